@@ -1,6 +1,6 @@
-"""A stand-in for the two APIs, on this machine alone: every request gets one short answer, streamed.
+"""A stand-in for the agents' APIs, on this machine alone: every request gets one short answer, streamed.
 
-It speaks as much of the Messages API and of the Responses API as an agent needs for a turn. What a person asks for may
+It speaks as much of the Messages, Responses and Gemini APIs as an agent needs for a turn. What a person asks for may
 have a call of a tool for its answer; the tool's result then has the short one. It holds no key and asks for none.
 """
 
@@ -26,6 +26,8 @@ REPLY = "Hello from the stand-in."
 SLOWLY = "take your time"
 """What a person says for an answer that comes slowly."""
 
+BADLY, REFUSAL = "bad request", "the stand-in refuses this"
+"""What a person says for an error of the API, and the error's words."""
 
 class Call(NamedTuple):
     """A tool that the model calls."""
@@ -52,19 +54,19 @@ class StandIn:
             def do_POST(self) -> None:
                 body = self.rfile.read(int(self.headers.get("content-length", 0)))
                 said = json.loads(body) if body.startswith(b"{") else {}
-                if self.path.partition("?")[0].endswith("/messages"):
-                    asked.append(said)
-                    slow, call = answer(said.get("messages", []) if said.get("tools") else [])
-                    if said.get("stream"):
-                        self._stream(_claude(said, call, is_long=slow > 0), slow)
-                    else:
-                        self._json(_message(said))
-                elif self.path.partition("?")[0].endswith("/responses"):
-                    asked.append(said)
-                    slow, call = answer(said.get("input", []))
-                    self._stream(_codex(call), slow)
-                else:
+                kind = self.path.partition("?")[0].replace(":", "/").rpartition("/")[2]
+                if kind not in _TURNS:
                     self._json({"input_tokens": 1})
+                    return
+                asked.append(said)
+                turns = said.get(_TURNS[kind], []) if said.get("tools") else []
+                slow, call = answer(turns)
+                if BADLY in _newest(turns):
+                    self._json({"type": "error", "error": {"type": "invalid_request_error", "message": REFUSAL}}, 400)
+                elif kind == "messages" and not said.get("stream"):
+                    self._json(_message(said))
+                else:
+                    self._stream(_events(kind, said, call, is_long=slow > 0), slow)
 
             def do_GET(self) -> None:
                 self._json({"data": [], "models": []})
@@ -73,9 +75,9 @@ class StandIn:
                 self.send_response(200)
                 self.end_headers()
 
-            def _json(self, said: object) -> None:
+            def _json(self, said: object, status: int = 200) -> None:
                 data = json.dumps(said).encode()
-                self.send_response(200)
+                self.send_response(status)
                 self.send_header("content-type", "application/json")
                 self.send_header("content-length", str(len(data)))
                 self.end_headers()
@@ -110,10 +112,21 @@ class StandIn:
         self._server.server_close()
 
 
+_TURNS = {"messages": "messages", "responses": "input", "streamGenerateContent": "contents"}
+"""The last word of each API's path, and under which key its requests hold the conversation."""
+
+
+def _events(kind: str, said: dict[str, Any], call: Call | None, *, is_long: bool) -> list[dict[str, Any]]:
+    if kind == "messages":
+        return _claude(said, call, is_long=is_long)
+    return _codex(call) if kind == "responses" else _gemini(call)
+
+
 def _send(file: BufferedIOBase, events: list[dict[str, Any]], pause_s: float) -> None:
     with suppress(ConnectionError):  # who asked was interrupted, and has left
         for event in events:
-            file.write(f"event: {event['type']}\ndata: {json.dumps(event)}\n\n".encode())
+            name = f"event: {event['type']}\n" if "type" in event else ""
+            file.write(f"{name}data: {json.dumps(event)}\n\n".encode())
             file.flush()
             time.sleep(pause_s)
 
@@ -128,7 +141,7 @@ def _answer(pause_s: float, calls: Mapping[str, Call], said: list[dict[str, Any]
 def _newest(messages: list[dict[str, Any]]) -> str:
     """Return what a person has said last; empty where a tool has answered since."""
     said = [message for message in messages if message.get("role") == "user" or "output" in message]
-    content = said[-1].get("content") if said else None
+    content = said[-1].get("content", said[-1].get("parts")) if said else None
     if not isinstance(content, list):
         return content or ""
     return str(content[-1].get("text", ""))
@@ -174,15 +187,23 @@ def _claude_call(call: Call) -> list[dict[str, Any]]:
 
 def _codex(call: Call | None) -> list[dict[str, Any]]:
     item: dict[str, Any] = {
-        "type": "message", "role": "assistant", "id": "item_1",
+        "type": "message", "role": "assistant", "id": f"item_{uuid.uuid4().hex}",
         "content": [{"type": "output_text", "text": REPLY}],
     }  # fmt: skip
     if call:
-        item = {"type": "function_call", "id": "item_1", "call_id": f"call_{uuid.uuid4().hex}"}
+        item = {"type": "function_call", "id": f"item_{uuid.uuid4().hex}", "call_id": f"call_{uuid.uuid4().hex}"}
         item |= {"name": call.tool, "arguments": json.dumps(call.arguments)}
     usage = {"input_tokens": 1, "output_tokens": 1, "total_tokens": 2}
     return [
         {"type": "response.created", "response": {"id": "resp_1"}},
         {"type": "response.output_item.done", "output_index": 0, "item": item},
         {"type": "response.completed", "response": {"id": "resp_1", "usage": usage}},
+    ]
+
+
+def _gemini(call: Call | None) -> list[dict[str, Any]]:
+    last = {"functionCall": {"name": call.tool, "args": call.arguments}} if call else {"text": "\n"}
+    return [
+        {"candidates": [{"content": {"role": "model", "parts": [{"text": REPLY}]}}]},
+        {"candidates": [{"content": {"role": "model", "parts": [last]}, "finishReason": "STOP"}]},
     ]
