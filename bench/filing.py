@@ -18,8 +18,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from bench.measure import Figure, together
+from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox, mounts
-from sot_tui.comm.clock import stamp
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.filer import Filed, Filer, Request

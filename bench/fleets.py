@@ -8,15 +8,15 @@ import time
 from typing import TYPE_CHECKING
 
 from bench.pane import Pane
+from sot_tui.base.clock import stamp
 from sot_tui.comm import cursor, frames, mounts, registry
-from sot_tui.comm.clock import stamp
 from sot_tui.comm.home import Home, ensure_home
 
 if TYPE_CHECKING:
     from pathlib import Path
     from typing import Any
 
-    from sot_tui.comm.disk import Disk
+    from sot_tui.base.disk import Disk
 
 COMMAND = os.path.join(os.path.dirname(sys.executable), "sot-tui")
 LINES_EACH = 3

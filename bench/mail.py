@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 from bench.fleets import Fleet
 from bench.measure import Figure
+from sot_tui.base.clock import stamp
 from sot_tui.comm import frames
-from sot_tui.comm.clock import stamp
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING
 from bench.fleets import BLOCKED, IDLE, Fleet
 from bench.measure import Figure
 from bench.pane import Pane
+from sot_tui.base.clock import stamp
+from sot_tui.base.disk import Disk
 from sot_tui.comm import frames, inbox
-from sot_tui.comm.clock import stamp
-from sot_tui.comm.disk import Disk
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

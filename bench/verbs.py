@@ -10,8 +10,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from bench.measure import BARE_PYTHON, Figure
+from sot_tui.base.clock import stamp
 from sot_tui.comm import mounts, registry
-from sot_tui.comm.clock import stamp
 from sot_tui.comm.home import Home, ensure_home
 
 if TYPE_CHECKING:

@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING
 
 from bench.measure import Figure
 from bench.rows import Box
+from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox, mounts, registry
-from sot_tui.comm.clock import stamp
 from sot_tui.comm.home import Home
 from sot_tui.comm.registry_lock import Wait
 

@@ -109,7 +109,7 @@ def _called_as(program: str) -> list[str]:
     """Return the verb that the name stands for under which this program was called: `comm-poll.sh` is `poll`."""
     if not os.path.basename(program).startswith("comm-"):
         return []
-    from sot_tui.comm.scripts import verb_of
+    from sot_tui.setup.scripts import verb_of
 
     verb = verb_of(program)
     return [verb] if verb else []
@@ -170,7 +170,7 @@ def _dashboard(*, readonly: bool) -> int:
 
 
 def _fault(error: Exception) -> int:
-    from sot_tui.comm.errors import Misuse, SotError, Unheard, told_by
+    from sot_tui.base.errors import Misuse, SotError, Unheard, told_by
     from sot_tui.verbs._session import tell
 
     if isinstance(error, Unheard) and error.quiet:
@@ -216,7 +216,7 @@ def _meant(word: str) -> str:
 
 
 def _version() -> str:
-    from sot_tui.comm.about import version
+    from sot_tui.base.about import version
     from sot_tui.comm.home import PROTOCOL_VERSION
 
     return f"sot-tui {version()}, sot-comm protocol v{PROTOCOL_VERSION}"

@@ -11,10 +11,11 @@ import os
 import sys
 from contextlib import suppress
 
-from sot_tui.comm import endpoints, names, topology
-from sot_tui.comm.errors import Misuse, SotError
+from sot_tui.base.errors import Misuse, SotError
+from sot_tui.comm import names
 from sot_tui.comm.home import home_here
 from sot_tui.verbs._session import named, say, tell
+from sot_tui.wire import endpoints, topology
 
 _CONNECT_SECS, _END_SECS, _POLL_SECS = 2.0, 15.0, 0.05
 """How long `stop` waits for a daemon to take the call, and for its end: its drain takes ten seconds at most."""
@@ -149,7 +150,8 @@ def _stop() -> str:
     """End the daemon at this box's socket; return what to say. Raises SotError where it is none, or does not end."""
     import signal  # noqa: PLC0415  (no other light command needs them)
 
-    from sot_tui.comm import daemon_lock, peers, wire  # noqa: PLC0415
+    from sot_tui.base import peers  # noqa: PLC0415
+    from sot_tui.wire import client as wire, daemon_lock  # noqa: PLC0415
 
     home = home_here()
     path = endpoints.own_socket(home, os.environ)
@@ -180,7 +182,7 @@ def _bridge(words: list[str]) -> int:
         tell(f"sotd: {wrong or 'stdio-bridge takes one of --endpoint and --host'}")
         return 2
     path = _bridge_path(values)
-    from sot_tui.comm import bridge  # noqa: PLC0415  (no other command needs it)
+    from sot_tui.wire import bridge  # noqa: PLC0415  (no other command needs it)
 
     why = bridge.run(home_here(), path)
     if why:
@@ -233,7 +235,7 @@ def _plan(words: list[str]) -> int:
 
 
 def _version() -> str:
-    from sot_tui.comm.about import version  # noqa: PLC0415  (only asked for by name)
-    from sot_tui.comm.wire import PROTOCOL  # noqa: PLC0415  (as above)
+    from sot_tui.base.about import version  # noqa: PLC0415  (only asked for by name)
+    from sot_tui.wire.client import PROTOCOL  # noqa: PLC0415  (as above)
 
     return f"sotd {version()} (sot-tui), protocol {PROTOCOL}"

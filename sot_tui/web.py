@@ -15,7 +15,7 @@ import signal
 import sys
 from typing import TYPE_CHECKING
 
-from sot_tui.comm.errors import Exit
+from sot_tui.base.errors import Exit
 from sot_tui.verbs._session import ask, misused, named, say, tell
 
 if TYPE_CHECKING:

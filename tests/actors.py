@@ -21,10 +21,10 @@ from typing import Any, Self
 
 import pytest
 
+from sot_tui.base.reach import listen
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.comm.mounts import proves_fresh_reads
-from sot_tui.comm.reach import listen
 from sot_tui.comm.registry import Registry, Wait, Written, replace
 from sot_tui.comm.registry_lock import Held, clear, release, take
 

@@ -6,9 +6,10 @@ import json
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.comm import hooks, mounts, turn_end
-from sot_tui.comm.clock import stamp
-from sot_tui.comm.hook_input import Input
+from sot_tui.base.clock import stamp
+from sot_tui.comm import mounts
+from sot_tui.hooks import hook_events, turn_end
+from sot_tui.hooks.hook_input import Input
 from tests.sessions import NOW, Machine, Session
 
 if TYPE_CHECKING:
@@ -98,7 +99,7 @@ class JoinedSession(Session):
 
     def prompt(self, text: str, key: str = KEY) -> str:
         """Let a prompt come in."""
-        return hooks.begin_turn(self.home, self.who_am_i(), text, key)
+        return hook_events.begin_turn(self.home, self.who_am_i(), text, key)
 
     def event(self, **fields: object) -> Input:
         """Return an input with these fields."""

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.base.clock import Clock, SystemClock
+from sot_tui.base.proof import UNREAD, SystemProcs
 from sot_tui.comm import mounts
-from sot_tui.comm.clock import Clock, SystemClock
 from sot_tui.comm.home import Home
-from sot_tui.comm.proof import UNREAD, SystemProcs
 from tests.seams import MountedDisk
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from sot_tui.comm.disk import Disk
+    from sot_tui.base.disk import Disk
 
 TS = "2026-01-02T03:04:05Z"
 

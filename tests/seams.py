@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.comm.disk import Disk
-from sot_tui.comm.proof import Record, own_record
+from sot_tui.base.disk import Disk
+from sot_tui.base.proof import Record, own_record
 
 if TYPE_CHECKING:
     from collections.abc import Callable

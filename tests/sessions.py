@@ -7,14 +7,14 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.comm import identity, joining
-from sot_tui.comm.clock import stamp
-from sot_tui.comm.disk import Disk
+from sot_tui.base.clock import stamp
+from sot_tui.base.disk import Disk
+from sot_tui.base.proof import SystemProcs
 from sot_tui.comm.home import Home
-from sot_tui.comm.proof import SystemProcs
+from sot_tui.session import identity, joining
 
 if TYPE_CHECKING:
-    from sot_tui.comm.identity import Context, Pin
+    from sot_tui.session.identity import Context, Pin
 
 NOW = 1_767_323_045.0
 """2026-01-02T03:04:05Z, the time of every made-up session."""

@@ -35,15 +35,19 @@ class Weight(NamedTuple):
     standard_library_only: bool = False
 
 
+LIGHT = frozenset({"base", "comm", "wire", "agents", "session", "fleet", "work", "hooks", "setup"})
+
 ROOMS = {
-    "comm": Weight(HEAVY | DEAR, frozenset({"comm"}), standard_library_only=True),
-    "verbs": Weight(HEAVY | DEAR, frozenset({"comm", "notify", "verbs"}), standard_library_only=True),
-    "wake": Weight(SCREEN | {"asyncio", "socket"}, frozenset({"comm", "wake"})),
-    "notify": Weight(SCREEN, frozenset({"comm", "notify"})),
-    "engine": Weight(SCREEN, frozenset({"comm", "wake", "notify", "engine"})),
+    **dict.fromkeys(sorted(LIGHT), Weight(HEAVY | DEAR, LIGHT, standard_library_only=True)),
+    "verbs": Weight(HEAVY | DEAR, LIGHT | {"notify", "verbs"}, standard_library_only=True),
+    "wake": Weight(SCREEN | {"asyncio", "socket"}, LIGHT | {"wake"}),
+    "notify": Weight(SCREEN, LIGHT | {"notify"}),
+    "engine": Weight(SCREEN, LIGHT | {"wake", "notify", "engine"}),
 }
 """The rooms that are held to a weight. The screens are not: they draw."""
-CAPSULE = Weight(SCREEN | {"asyncio", "watchfiles", "logging", "dataclasses"}, frozenset({"comm", "wake", "engine"}))
+CAPSULE = Weight(
+    SCREEN | {"asyncio", "watchfiles", "logging", "dataclasses"}, frozenset({"base", "agents", "wake", "engine"})
+)
 """The process that every row has: what it loads, each of sixty pays for."""
 NOT_IN_A_CAPSULE = frozenset({"sot_tui.engine.service", "sot_tui.engine.client", "sot_tui.engine.rows.lane"})
 """The engine's own parts, which have no place in a row's process."""

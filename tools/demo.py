@@ -24,10 +24,11 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from sot_tui.comm import mounts, paths, registry
-from sot_tui.comm.clock import stamp
+from sot_tui.base import paths
+from sot_tui.base.clock import stamp
+from sot_tui.base.proof import own_record
+from sot_tui.comm import mounts, registry
 from sot_tui.comm.home import Home, ensure_home
-from sot_tui.comm.proof import own_record
 from sot_tui.engine import operator
 from sot_tui.engine.client import CreateRow
 from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone

@@ -27,10 +27,10 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, NoReturn
 
+from sot_tui.base.clock import seconds_of
+from sot_tui.base.proof import SystemProcs
 from sot_tui.comm import registry, registry_lock
-from sot_tui.comm.clock import seconds_of
 from sot_tui.comm.home import Home, home_path
-from sot_tui.comm.proof import SystemProcs
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -35,7 +35,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
 ROOT = Path(__file__).parents[1]
-ROOMS = ("sot_tui/comm", "sot_tui/wake", "sot_tui/notify/claims.py")
+_WHOLE = ("base", "comm", "wire", "agents", "session", "fleet", "work", "hooks", "setup", "wake")
+ROOMS = (*(f"sot_tui/{room}" for room in _WHOLE), "sot_tui/notify/claims.py")
 QUICK = ("tests/unit", "tests/contract", "tests/faults", "tests/properties", "tests/notify/test_claims.py")
 """The tests that may notice: those that run in the process of pytest, so that it is known which lines each runs."""
 ENOUGH_SECS = 20.0
@@ -45,16 +46,16 @@ HANGING_SECS, HANGING_TIMES = 10.0, 6.0
 SECONDS = 240.0
 """The same for what runs in processes of its own."""
 PROCESS = {
-    "sot_tui/comm/bridge.py": ("tests/e2e/test_wire_process.py", "tests/e2e/test_sotd.py"),
-    "sot_tui/comm/doctor.py": ("tests/e2e/test_json.py", "tests/e2e/test_verbs_process.py"),
-    "sot_tui/comm/look.py": ("tests/e2e/test_verbs_process.py", "tests/e2e/test_json.py"),
-    "sot_tui/comm/disk.py": ("tests/unit/test_mount_watch.py", "tests/e2e/test_flushes.py"),
-    "sot_tui/comm/endpoints.py": ("tests/unit/test_endpoints.py",),
+    "sot_tui/wire/bridge.py": ("tests/e2e/test_wire_process.py", "tests/e2e/test_sotd.py"),
+    "sot_tui/setup/doctor.py": ("tests/e2e/test_json.py", "tests/e2e/test_verbs_process.py"),
+    "sot_tui/fleet/look.py": ("tests/e2e/test_verbs_process.py", "tests/e2e/test_json.py"),
+    "sot_tui/base/disk.py": ("tests/unit/test_mount_watch.py", "tests/e2e/test_flushes.py"),
+    "sot_tui/wire/endpoints.py": ("tests/unit/test_endpoints.py",),
     # What is run when the module is read passes in no test.
     "sot_tui/comm/registry_lock.py": (
         "tests/unit/test_registry_lock.py::test_turn_when_forked_inside_then_the_child_has_its_own",
     ),
-    "sot_tui/comm/text.py": ("tests/unit/test_text.py",),
+    "sot_tui/base/text.py": ("tests/unit/test_text.py",),
 }
 """What notices the guards of a file in processes of its own, and is tried on what the quick tests have not noticed."""
 ACCEPTED = ROOT / "docs" / "mutants.toml"

@@ -36,7 +36,7 @@ def _lock(what: str, was: str, now: str, test: str = "test_registry_lock.py") ->
 
 
 def _proof(what: str, was: str, now: str) -> Mutation:
-    return Mutation(what, "sot_tui/comm/proof.py", was, now, "tests/unit/test_proof.py")
+    return Mutation(what, "sot_tui/base/proof.py", was, now, "tests/unit/test_proof.py")
 
 
 def _registry(what: str, was: str, now: str) -> Mutation:

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Write the pages that are made of the product's own tables, so that the two never disagree.
 
-docs/config.md is made of the settings in sot_tui/comm/config.py, docs/keys.md of the actions in
+docs/config.md is made of the settings in sot_tui/base/config.py, docs/keys.md of the actions in
 sot_tui/screens/actions.py, docs/commands.md of what each command says of itself with --help.
 
 tools/pages.py            write them
@@ -16,7 +16,7 @@ from importlib import import_module
 from pathlib import Path
 
 from sot_tui import cli, sotd
-from sot_tui.comm.config import KEYS, Key, Kind
+from sot_tui.base.config import KEYS, Key, Kind
 from sot_tui.screens import actions
 
 DOCS = Path(__file__).resolve().parents[1] / "docs"
@@ -44,7 +44,7 @@ doubt_secs = 600
 quiet_hours = "22:00-07:00"
 ```
 
-This page is made by `make docs` from the table in `sot_tui/comm/config.py`.
+This page is made by `make docs` from the table in `sot_tui/base/config.py`.
 """
 _TYPES = {Kind.TEXT: "text", Kind.SWITCH: "`true` or `false`", Kind.SECONDS: "seconds", Kind.HOURS: "hours"}
 

@@ -26,10 +26,10 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.base.clock import stamp
+from sot_tui.base.proof import SystemProcs
 from sot_tui.comm import frames, inbox, registry, registry_lock
-from sot_tui.comm.clock import stamp
 from sot_tui.comm.home import Home, ensure_home
-from sot_tui.comm.proof import SystemProcs
 from sot_tui.engine.client import Kind
 from sot_tui.engine.service import Engine
 from sot_tui.screens.app import SotApp

@@ -22,13 +22,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from bench.registry import fill
-from sot_tui.comm.disk import Disk
-from sot_tui.comm.heartbeat import TICK_S
+from sot_tui.base.disk import Disk
 from sot_tui.comm.home import Home, ensure_home
-from sot_tui.comm.hooks import BEAT_S
 from sot_tui.comm.registry import LIVE_SECS, Registry, Written, replace
 from sot_tui.comm.registry_lock import POLL_S, Wait
 from sot_tui.engine.liveness import PASS_SECS
+from sot_tui.hooks.heartbeat import TICK_S
+from sot_tui.hooks.hook_events import BEAT_S
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

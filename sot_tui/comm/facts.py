@@ -9,12 +9,12 @@ from __future__ import annotations
 
 from enum import Enum
 
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from typing import Any
 
-    from sot_tui.comm.clock import Stamp
+    from sot_tui.base.clock import Stamp
 
 FACTS = ("floor", "dialog", "question", "waiting", "done", "note")
 """The facts of an entry; a fact that is not present is not set."""

@@ -11,8 +11,8 @@ from __future__ import annotations
 import json
 import re
 
-from sot_tui.comm.jsonline import NotStrict, decode_like_jq, decode_object
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.jsonline import NotStrict, decode_like_jq, decode_object
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from typing import Any

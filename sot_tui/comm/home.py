@@ -11,10 +11,10 @@ import errno
 import os
 import stat
 
-from sot_tui.comm.clock import Clock, SystemClock
-from sot_tui.comm.disk import FILE_MODE, FOLDER_MODE, Disk
-from sot_tui.comm.light import NamedTuple
-from sot_tui.comm.proof import Procs, SystemProcs
+from sot_tui.base.clock import Clock, SystemClock
+from sot_tui.base.disk import FILE_MODE, FOLDER_MODE, Disk
+from sot_tui.base.light import NamedTuple
+from sot_tui.base.proof import Procs, SystemProcs
 
 PROTOCOL_VERSION = 1
 """The version stamped into a new registry and checked on join (contract, Versioning)."""
@@ -102,7 +102,7 @@ def home_path(environ: dict[str, str] | os._Environ[str]) -> str:
     """Return the comm home's path: `$SOT_COMM_HOME` (a relative one against the working folder), else `~/.sot-comm`."""
     said = environ.get("SOT_COMM_HOME", "")
     if not said:
-        from sot_tui.comm.paths import home_folder  # noqa: PLC0415  (a session is told its comm home)
+        from sot_tui.base.paths import home_folder  # noqa: PLC0415  (a session is told its comm home)
 
         return os.path.join(home_folder(environ), ".sot-comm")
     return os.path.normpath(os.path.join(os.getcwd(), said)) if not os.path.isabs(said) else said

@@ -13,9 +13,9 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import cursor, frames, inbox_lock, mounts
 from sot_tui.comm.inbox_lock import Grip, Held
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -14,8 +14,8 @@ import re
 import sys
 from contextlib import suppress
 
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
-from sot_tui.comm.proof import UNREAD
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.proof import UNREAD
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.comm.errors import Misuse, Refused
-from sot_tui.comm.light import TYPE_CHECKING
+from sot_tui.base.errors import Misuse, Refused
+from sot_tui.base.light import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.proof import Procs
+    from sot_tui.base.proof import Procs
 
 BASE_LIMIT = 20
 """Characters of a project or parent folder's name in a derived handle (contract, Naming)."""

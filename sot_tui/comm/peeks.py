@@ -11,9 +11,9 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import cursor, inbox
 from sot_tui.comm.inbox import Failed
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -14,13 +14,13 @@ from _thread import allocate_lock, get_ident
 from contextlib import suppress
 from enum import Enum
 
-from sot_tui.comm.clock import seconds_said
-from sot_tui.comm.disk import NotRegular
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.clock import seconds_said
+from sot_tui.base.disk import NotRegular
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.proof import Proof, Record, Verdict, is_own, judge, own_record, parse_record
+from sot_tui.base.reach import reach
+from sot_tui.base.text import visible
 from sot_tui.comm.mounts import proves_fresh_reads
-from sot_tui.comm.proof import Proof, Record, Verdict, is_own, judge, own_record, parse_record
-from sot_tui.comm.reach import reach
-from sot_tui.comm.text import visible
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home

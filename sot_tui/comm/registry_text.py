@@ -14,8 +14,8 @@ from collections.abc import Iterator, Mapping, MutableMapping
 from json import JSONDecoder
 from json.encoder import encode_basestring
 
-from sot_tui.comm.jsonline import DEPTH_LIMIT, is_deeper
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.jsonline import DEPTH_LIMIT, is_deeper
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from typing import Any, NoReturn

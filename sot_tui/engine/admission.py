@@ -12,10 +12,10 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.comm import frames
-from sot_tui.comm.wire import PROTOCOL, shown
+from sot_tui.wire.client import PROTOCOL, shown
 
 if TYPE_CHECKING:
-    from sot_tui.comm.wire import Frame
+    from sot_tui.wire.client import Frame
 
 HOSTS_LIMIT = 4096
 """Hosts whose account is remembered; there are as many boxes as a person has."""

@@ -10,8 +10,8 @@ import json
 import sys
 from typing import TYPE_CHECKING
 
-from sot_tui.comm.errors import Exit, SotError
-from sot_tui.comm.text import visible
+from sot_tui.base.errors import Exit, SotError
+from sot_tui.base.text import visible
 from sot_tui.wake import prompt, replay
 
 if TYPE_CHECKING:

@@ -11,21 +11,21 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import TYPE_CHECKING, Generic, Protocol, TypeVar
 
-from sot_tui.comm.fleet import LockState
 from sot_tui.engine.rows.values import (
     History as History,
     Key as Key,
     Mouse as Mouse,
     Snapshot as Snapshot,
 )
+from sot_tui.fleet.state import LockState
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from sot_tui.comm.fleet import Fleet
-    from sot_tui.comm.proc_locks import InboxLocks
     from sot_tui.comm.registry_lock import Markers
     from sot_tui.engine.rows.lane import LaneStatus as RowStatus
+    from sot_tui.fleet.proc_locks import InboxLocks
+    from sot_tui.fleet.state import Fleet
     from sot_tui.wake.cells import Cell as Cell
     from sot_tui.wake.terminal import Screen
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple, TypeVar, cast
 
-from sot_tui.comm import fleet as rules, paths, registry, set_aside
-from sot_tui.comm.fleet import Fleet, MailCount, Stance
+from sot_tui.base import paths
+from sot_tui.comm import registry
 from sot_tui.engine import journal, operator, search
 from sot_tui.engine.client import (
     AnswerDialog,
@@ -49,6 +49,8 @@ from sot_tui.engine.client import (
 from sot_tui.engine.elsewhere import Elsewhere
 from sot_tui.engine.fold import AsideIs, Happened, LockLooked
 from sot_tui.engine.hosting import refusal
+from sot_tui.fleet import set_aside, state as rules
+from sot_tui.fleet.state import Fleet, MailCount, Stance
 
 if TYPE_CHECKING:
     from collections.abc import Callable

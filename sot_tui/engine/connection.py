@@ -13,14 +13,14 @@ from collections import deque
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.comm import wire
-from sot_tui.comm.fleet import Fleet
 from sot_tui.engine.admission import Hello, Role
+from sot_tui.fleet.state import Fleet
+from sot_tui.wire import client as wire
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from sot_tui.comm.wire import Frame
+    from sot_tui.wire.client import Frame
 
 WRITE_SECS = 10.0
 """Seconds in which a peer has to take one frame (daemon wire 2)."""

@@ -20,9 +20,9 @@ from sot_tui.engine.journal import Journal
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.comm.fleet import Fleet
+    from sot_tui.base.proof import Record
     from sot_tui.comm.home import Home
-    from sot_tui.comm.proof import Record
+    from sot_tui.fleet.state import Fleet
 
 T = TypeVar("T")
 

@@ -15,16 +15,16 @@ import sys
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import paths
-from sot_tui.comm.errors import SotError
-from sot_tui.comm.fleet import Stance
-from sot_tui.comm.text import visible
+from sot_tui.base import paths
+from sot_tui.base.errors import SotError
+from sot_tui.base.text import visible
 from sot_tui.engine import journal, listener
 from sot_tui.engine.client import ReadEvents
 from sot_tui.engine.executors import Executor
 from sot_tui.engine.hosting import Hosting
 from sot_tui.engine.leaving import running_rows
 from sot_tui.engine.service import Engine
+from sot_tui.fleet.state import Stance
 
 if TYPE_CHECKING:
     from collections.abc import MutableMapping

@@ -15,11 +15,12 @@ import threading
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import jsonline, waiting
-from sot_tui.comm.clock import stamp
-from sot_tui.comm.jsonline import NotStrict
-from sot_tui.comm.waiting import Waits
+from sot_tui.base import jsonline
+from sot_tui.base.clock import stamp
+from sot_tui.base.jsonline import NotStrict
 from sot_tui.engine.client import Body, Drafts, KeptDraft, Kind, Sheet
+from sot_tui.fleet import waiting
+from sot_tui.fleet.waiting import Waits
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

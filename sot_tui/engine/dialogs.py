@@ -12,13 +12,14 @@ import asyncio
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.comm import facts, registry, stamping
+from sot_tui.base.text import LINE_LIMIT
+from sot_tui.comm import facts, registry
 from sot_tui.comm.facts import Verb
 from sot_tui.comm.registry_lock import Wait
 from sot_tui.comm.registry_text import Registry
-from sot_tui.comm.stamping import Said
-from sot_tui.comm.text import LINE_LIMIT
 from sot_tui.engine.rows.row import LATCHED, Phase, Refused
+from sot_tui.session import stamping
+from sot_tui.session.stamping import Said
 from sot_tui.wake import dialog, policy
 from sot_tui.wake.dialog import Looks
 

@@ -10,13 +10,13 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
-from sot_tui.comm.errors import SotError, told_by
+from sot_tui.base.errors import SotError, told_by
 from sot_tui.engine.fold import Faulted, Mended
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from sot_tui.comm.clock import Clock
+    from sot_tui.base.clock import Clock
     from sot_tui.engine.fold import Event
 
 FIRST_PAUSE = 0.5

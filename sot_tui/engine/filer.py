@@ -17,11 +17,12 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
-from sot_tui.comm import endpoints, frames, inbox, inbox_lock, mounts, names, registry, topology, wire
-from sot_tui.comm.clock import stamp
-from sot_tui.comm.errors import Misuse
-from sot_tui.comm.links import NOT_HERE, PASSED_ON_SECS
-from sot_tui.comm.topology import Unlisted
+from sot_tui.base.clock import stamp
+from sot_tui.base.errors import Misuse
+from sot_tui.comm import frames, inbox, inbox_lock, mounts, names, registry
+from sot_tui.wire import client as wire, endpoints, topology
+from sot_tui.wire.links import NOT_HERE, PASSED_ON_SECS
+from sot_tui.wire.topology import Unlisted
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence

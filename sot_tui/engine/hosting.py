@@ -9,10 +9,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import ancestry, daemon_lock, endpoints, names, wire
-from sot_tui.comm.errors import Refused, SotError
-from sot_tui.comm.fleet import Stance
-from sot_tui.comm.text import visible
+from sot_tui.base.errors import Refused, SotError
+from sot_tui.base.text import visible
+from sot_tui.comm import names
 from sot_tui.engine import listener
 from sot_tui.engine.client import (
     AnswerDialog,
@@ -45,6 +44,9 @@ from sot_tui.engine.client import (
     TakeUp,
 )
 from sot_tui.engine.fold import StanceIs
+from sot_tui.fleet.state import Stance
+from sot_tui.session import ancestry
+from sot_tui.wire import client as wire, daemon_lock, endpoints
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

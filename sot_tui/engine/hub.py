@@ -12,19 +12,20 @@ from dataclasses import dataclass, field
 from itertools import count
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import inbox_lock, links, topology, wire
-from sot_tui.comm.links import Ok, Refusal, Silent
-from sot_tui.comm.text import visible
+from sot_tui.base.text import visible
+from sot_tui.comm import inbox_lock
 from sot_tui.engine.filer import Filed, NotFiled
+from sot_tui.wire import client as wire, links, topology
+from sot_tui.wire.links import Ok, Refusal, Silent
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.comm.home import Home
-    from sot_tui.comm.wire import Frame
     from sot_tui.engine.connection import Connection
     from sot_tui.engine.executors import InThread
     from sot_tui.engine.filer import Request
+    from sot_tui.wire.client import Frame
 
 OFFERS_LIMIT = 64
 """Offers to one link that may be under way; one more waits its turn, as long as it is waited for itself."""

@@ -11,11 +11,10 @@ import os
 from collections import deque
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.comm import paths
-from sot_tui.comm.clock import age_text, stamp
-from sot_tui.comm.errors import Unreadable
-from sot_tui.comm.fleet import LockPhase, Reading
-from sot_tui.comm.text import visible
+from sot_tui.base import paths
+from sot_tui.base.clock import age_text, stamp
+from sot_tui.base.errors import Unreadable
+from sot_tui.base.text import visible
 from sot_tui.engine.client import (
     AnswerDialog,
     Broadcast,
@@ -46,12 +45,13 @@ from sot_tui.engine.fold import (
     RegistryUnread,
     StanceIs,
 )
+from sot_tui.fleet.state import LockPhase, Reading
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from sot_tui.comm.fleet import Fleet
     from sot_tui.comm.home import Home
+    from sot_tui.fleet.state import Fleet
 
 MEMORY_LINES = 2000
 """Lines that are kept in memory, and at most so many that wait for a disk that fails."""

@@ -13,15 +13,17 @@ import subprocess
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import daemon_lock, paths, services
+from sot_tui.base import paths
 from sot_tui.engine.rows.row import Phase
+from sot_tui.setup import services
+from sot_tui.wire import daemon_lock
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.fleet import Fleet
     from sot_tui.comm.home import Home
     from sot_tui.engine.executors import InThread
+    from sot_tui.fleet.state import Fleet
 
 COME_SECS = 3.0
 """Seconds in which the daemon has to have the duties; it takes one."""

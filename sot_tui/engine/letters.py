@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.base.text import visible_lines
 from sot_tui.comm import cursor, frames
-from sot_tui.comm.text import visible_lines
 from sot_tui.engine.client import HEAD_CHARS, Kind, Letter
 
 if TYPE_CHECKING:

@@ -14,22 +14,22 @@ import signal
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import links, topology, wire
-from sot_tui.comm.links import LinkStanding
-from sot_tui.comm.text import visible
+from sot_tui.base.text import visible
 from sot_tui.engine.connection import PENDING_LIMIT, Connection, Dropped
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.filer import Filer
 from sot_tui.engine.ops import mail
 from sot_tui.engine.ops.asked import BadPayload
+from sot_tui.wire import client as wire, links, topology
+from sot_tui.wire.links import LinkStanding
 
 if TYPE_CHECKING:
     from asyncio.subprocess import Process
     from collections.abc import Callable, Mapping
 
-    from sot_tui.comm.endpoints import Remote
     from sot_tui.comm.home import Home
-    from sot_tui.comm.wire import Frame
+    from sot_tui.wire.client import Frame
+    from sot_tui.wire.endpoints import Remote
 
 GREETING_SECS = 30.0
 """Seconds in which ssh has to reach the hub, and the hub to answer the hello."""

@@ -16,9 +16,9 @@ from contextlib import suppress
 from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.comm import endpoints
-from sot_tui.comm.disk import FILE_MODE
-from sot_tui.comm.errors import Refused
+from sot_tui.base.disk import FILE_MODE
+from sot_tui.base.errors import Refused
+from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home

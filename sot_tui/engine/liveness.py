@@ -10,14 +10,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.base.clock import stamp
 from sot_tui.comm import registry
-from sot_tui.comm.clock import stamp
 from sot_tui.comm.registry_lock import Wait
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.comm.clock import Clock
+    from sot_tui.base.clock import Clock
     from sot_tui.comm.home import Home
     from sot_tui.comm.registry_text import Registry
 

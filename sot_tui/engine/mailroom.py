@@ -9,20 +9,22 @@ from __future__ import annotations
 import secrets
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import cursor, identity, inbox, look, names, peeks, registry, routes, waiting
-from sot_tui.comm.fleet import Mail, MailCount
+from sot_tui.comm import cursor, inbox, names, peeks, registry
 from sot_tui.engine import operator
 from sot_tui.engine.client import BODY_CHARS, Body, BroadcastDone, OpenMail, Outcome, Page, Sheet
 from sot_tui.engine.letters import for_an_editor, letter_of, text_of
+from sot_tui.fleet import look, waiting
+from sot_tui.fleet.state import Mail, MailCount
+from sot_tui.session import identity, routes
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from sot_tui.comm.home import Home
-    from sot_tui.comm.identity import Context
-    from sot_tui.comm.waiting import Waits
     from sot_tui.engine.client import Broadcast, Letter
     from sot_tui.engine.desk_store import DeskStore
+    from sot_tui.fleet.waiting import Waits
+    from sot_tui.session.identity import Context
 
 ALL = "--broadcast"
 """The target of a broadcast, as a FAILED line names it."""

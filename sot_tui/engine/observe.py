@@ -9,11 +9,14 @@ from __future__ import annotations
 import stat
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import endpoints, look as looks, proc_locks, registry as book_of, registry_lock, rows, wire
-from sot_tui.comm.fleet import RowSeen
+from sot_tui.comm import registry as book_of, registry_lock
 from sot_tui.comm.registry_lock import LockIs
 from sot_tui.engine.client import ANOTHER_WRITER, Locks, Recovered, Recovery
 from sot_tui.engine.fold import LockLooked, RegistryRead, RegistryUnread
+from sot_tui.fleet import look as looks, proc_locks
+from sot_tui.fleet.state import RowSeen
+from sot_tui.session import rows
+from sot_tui.wire import client as wire, endpoints
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

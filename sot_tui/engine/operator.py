@@ -9,16 +9,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.comm import identity, joining, names, registry
-from sot_tui.comm.errors import Refused
-from sot_tui.comm.identity import Pin
+from sot_tui.base.errors import Refused
+from sot_tui.comm import names, registry
 from sot_tui.engine.client import Outcome
+from sot_tui.session import identity, joining
+from sot_tui.session.identity import Pin
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.comm.home import Home
-    from sot_tui.comm.identity import Context
+    from sot_tui.session.identity import Context
 
 
 class Operator(NamedTuple):

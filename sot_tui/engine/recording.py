@@ -17,8 +17,9 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from sot_tui.comm import names, paths, registry
-from sot_tui.comm.errors import Exit, SotError
+from sot_tui.base import paths
+from sot_tui.base.errors import Exit, SotError
+from sot_tui.comm import names, registry
 from sot_tui.comm.home import home_here
 from sot_tui.comm.registry_text import Registry
 from sot_tui.engine import casts

@@ -14,10 +14,10 @@ import os
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
-from sot_tui.comm import about, names, peers, wire
-from sot_tui.comm.errors import Refused, SotError
-from sot_tui.comm.fleet import Fleet, Stance
-from sot_tui.comm.text import visible
+from sot_tui.base import about, peers
+from sot_tui.base.errors import Refused, SotError
+from sot_tui.base.text import visible
+from sot_tui.comm import names
 from sot_tui.engine.client import (
     Broadcast,
     BroadcastDone,
@@ -34,6 +34,8 @@ from sot_tui.engine.hosting import refusal
 from sot_tui.engine.mailroom import ALL
 from sot_tui.engine.ops import deltas, values
 from sot_tui.engine.rows.viewing import viewer_of
+from sot_tui.fleet.state import Fleet, Stance
+from sot_tui.wire import client as wire
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import spawning
 from sot_tui.engine.client import (
     AnswerDialog,
     CreateRow,
@@ -27,14 +26,15 @@ from sot_tui.engine.hosting import row_refusal
 from sot_tui.engine.rows import making
 from sot_tui.engine.rows.dialogs import Dialogs
 from sot_tui.engine.rows.row import Refused
+from sot_tui.session import spawning
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.comm.fleet import Fleet
     from sot_tui.comm.home import Home
     from sot_tui.engine.executors import InThread
     from sot_tui.engine.rows.supervisor import Rows
+    from sot_tui.fleet.state import Fleet
 
 
 class RowCommands:

@@ -12,13 +12,13 @@ import asyncio
 from contextlib import suppress
 from typing import TYPE_CHECKING, Self, TypeVar
 
-from sot_tui.comm import ancestry
-from sot_tui.comm.errors import Refused
-from sot_tui.comm.fleet import Fleet, Stance
+from sot_tui.base.errors import Refused
 from sot_tui.engine import remote
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.hosting import Hosting, why_only_look
 from sot_tui.engine.leaving import Leaving
+from sot_tui.fleet.state import Fleet, Stance
+from sot_tui.session import ancestry
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

@@ -17,10 +17,10 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import ancestry, endpoints, links, paths, peers, registry, wire
-from sot_tui.comm.errors import SotError, Unreadable
-from sot_tui.comm.links import LinkStanding
-from sot_tui.comm.text import visible
+from sot_tui.base import paths, peers
+from sot_tui.base.errors import SotError, Unreadable
+from sot_tui.base.text import visible
+from sot_tui.comm import registry
 from sot_tui.engine import listener as listeners
 from sot_tui.engine.admission import Admission, Denied, Hello, Role
 from sot_tui.engine.client import RestWrites
@@ -32,18 +32,21 @@ from sot_tui.engine.ops import rows as row_ops
 from sot_tui.engine.ops.about import topology_hash
 from sot_tui.engine.ops.asked import Asked, BadPayload, Control, Reply
 from sot_tui.engine.ops.table import ops
+from sot_tui.session import ancestry
+from sot_tui.wire import client as wire, endpoints, links
+from sot_tui.wire.links import LinkStanding
 
 if TYPE_CHECKING:
     import socket
     from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.comm.home import Home
-    from sot_tui.comm.wire import Frame
     from sot_tui.engine.client import Client
     from sot_tui.engine.filer import Offers
     from sot_tui.engine.listener import Listener
     from sot_tui.engine.ops.asked import Peer, Rows
     from sot_tui.engine.rows.row import Row
+    from sot_tui.wire.client import Frame
 
 HELLO_SECS = 10.0
 """Seconds in which a connection has to say hello (daemon wire 2.1)."""

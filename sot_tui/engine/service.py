@@ -14,23 +14,10 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Self, TypeVar
 
-from sot_tui.comm import (
-    about,
-    ancestry,
-    config,
-    look,
-    mounts,
-    names,
-    paths,
-    registry,
-    registry_lock,
-    set_aside,
-    topology,
-)
-from sot_tui.comm.errors import SotError, Unreadable
-from sot_tui.comm.fleet import Fleet, LockPhase, Reading, RowSeen, Stance
+from sot_tui.base import about, config, paths
+from sot_tui.base.errors import SotError, Unreadable
+from sot_tui.comm import mounts, names, registry, registry_lock
 from sot_tui.comm.home import ensure_home
-from sot_tui.comm.links import LinkStanding
 from sot_tui.engine import journal, liveness, operator
 from sot_tui.engine.client import (
     Command,
@@ -57,6 +44,11 @@ from sot_tui.engine.observe import Observer
 from sot_tui.engine.rows import agents
 from sot_tui.engine.rows.row import BOOT_AT_ONCE
 from sot_tui.engine.watch import watch
+from sot_tui.fleet import look, set_aside
+from sot_tui.fleet.state import Fleet, LockPhase, Reading, RowSeen, Stance
+from sot_tui.session import ancestry
+from sot_tui.wire import topology
+from sot_tui.wire.links import LinkStanding
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

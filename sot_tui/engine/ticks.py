@@ -15,13 +15,14 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.comm import inbox, registry, wakes
-from sot_tui.comm.clock import seconds_of
-from sot_tui.comm.fleet import Unwoken
+from sot_tui.base.clock import seconds_of
+from sot_tui.comm import inbox, registry
 from sot_tui.comm.registry_text import Registry
 from sot_tui.engine.client import Kind, Known
 from sot_tui.engine.rows import agents
 from sot_tui.engine.rows.row import LATCHED, Phase, Refused
+from sot_tui.fleet import wakes
+from sot_tui.fleet.state import Unwoken
 from sot_tui.wake import policy, prompt
 from sot_tui.wake.policy import UNSEEN, Due, RowFacts, Rung, Sight
 from sot_tui.wake.prompt import WAKE_LINE

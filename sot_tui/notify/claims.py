@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from threading import Lock
 
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from sot_tui.comm.clock import Clock
+    from sot_tui.base.clock import Clock
     from sot_tui.notify.event import Event
 
 LIFE_SECS = 24 * 3600.0

@@ -7,7 +7,7 @@ is not reliable the hook's own texts stand in, and the completion has no name.
 
 from __future__ import annotations
 
-from sot_tui.comm.light import TYPE_CHECKING
+from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.notify import event as events, text, transcript
 from sot_tui.notify.event import Event
 

@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import socket
 
-from sot_tui.comm.light import TYPE_CHECKING
+from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.notify import frame as frames
 
 if TYPE_CHECKING:
-    from sot_tui.comm.clock import Clock
+    from sot_tui.base.clock import Clock
     from sot_tui.notify.frame import Frame
 
 BUDGET_SECS = 0.25

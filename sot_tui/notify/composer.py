@@ -16,7 +16,7 @@ import subprocess
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.comm import jsonline
+from sot_tui.base import jsonline
 from sot_tui.notify import event as events, generated, text
 from sot_tui.notify.delivery import BAD_CONFIGURATION, NO_HELPER, Words
 from sot_tui.notify.labels import Plan, Unavailable
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from typing import Any
 
-    from sot_tui.comm.clock import Clock
+    from sot_tui.base.clock import Clock
     from sot_tui.notify.event import Event
     from sot_tui.notify.labels import Labels
 

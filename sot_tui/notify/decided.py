@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 from enum import Enum
 
-from sot_tui.comm import jsonline
-from sot_tui.comm.light import NamedTuple
+from sot_tui.base import jsonline
+from sot_tui.base.light import NamedTuple
 from sot_tui.notify import decide, decision_log, delivery
 
 _WORDED = re.compile(r" \((?:enriched|enrichment \w+: ([^()]+))\)")

@@ -13,9 +13,9 @@ import os
 import stat
 from contextlib import suppress
 
-from sot_tui.comm.errors import Unreadable
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
-from sot_tui.comm.text import visible
+from sot_tui.base.errors import Unreadable
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import visible
 from sot_tui.notify import decided, decision_log, own
 from sot_tui.notify.decided import Came
 

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 import json
 
-from sot_tui.comm import jsonline
-from sot_tui.comm.errors import Refused
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base import jsonline
+from sot_tui.base.errors import Refused
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events
 from sot_tui.notify.event import Event
 

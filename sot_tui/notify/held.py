@@ -10,8 +10,8 @@ from __future__ import annotations
 import json
 import os
 
-from sot_tui.comm import config, jsonline, paths
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base import config, jsonline, paths
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import decision_log, quiet
 from sot_tui.notify.decide import Notice
 

@@ -14,9 +14,9 @@ import os
 import stat
 from threading import Lock
 
-from sot_tui.comm import jsonline, paths
-from sot_tui.comm.errors import Refused
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base import jsonline, paths
+from sot_tui.base.errors import Refused
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events, generated, text
 
 if TYPE_CHECKING:

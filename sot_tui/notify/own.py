@@ -8,10 +8,11 @@ it is pure.
 
 from __future__ import annotations
 
-from sot_tui.comm import frames, jsonline
-from sot_tui.comm.clock import age_text
-from sot_tui.comm.fleet import LockPhase
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base import jsonline
+from sot_tui.base.clock import age_text
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.comm import frames
+from sot_tui.fleet.state import LockPhase
 from sot_tui.notify import event as events, text
 from sot_tui.notify.decide import INFO, Notice
 
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
     from typing import Any
 
-    from sot_tui.comm.fleet import LockState
+    from sot_tui.fleet.state import LockState
     from sot_tui.notify.event import Event
 
 WEDGED_SECS = 90.0

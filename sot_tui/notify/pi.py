@@ -6,7 +6,7 @@ so nothing is read here; a path of a transcript, should one be there, is never o
 
 from __future__ import annotations
 
-from sot_tui.comm.light import TYPE_CHECKING
+from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.notify import event as events, text
 from sot_tui.notify.event import Event
 

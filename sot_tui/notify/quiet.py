@@ -7,14 +7,14 @@ is pure: the moment is an argument, and what was held back is the caller's.
 
 from __future__ import annotations
 
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import text
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, Notice
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.comm.config import Config
+    from sot_tui.base.config import Config
 
 DIGEST_LINES = 12
 """Pushes that a digest tells of one by one, the newest of them; the others are counted."""

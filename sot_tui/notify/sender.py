@@ -14,11 +14,11 @@ from threading import Lock, Thread
 from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import unquote, urlsplit
 
-from sot_tui.comm.clock import SystemClock
+from sot_tui.base.clock import SystemClock
 from sot_tui.notify.decide import BLOCKED, DONE
 
 if TYPE_CHECKING:
-    from sot_tui.comm.clock import Clock
+    from sot_tui.base.clock import Clock
     from sot_tui.notify.decide import Notice
     from sot_tui.notify.settings import Target
 

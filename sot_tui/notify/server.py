@@ -19,8 +19,8 @@ from itertools import islice, takewhile
 from threading import Lock, Thread, current_thread
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from sot_tui.comm import paths
-from sot_tui.comm.errors import Refused
+from sot_tui.base import paths
+from sot_tui.base.errors import Refused
 from sot_tui.notify import claims as all_claims, decide, delivery, event as events, frame as frames
 
 if TYPE_CHECKING:

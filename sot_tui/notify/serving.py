@@ -10,8 +10,8 @@ from __future__ import annotations
 from contextlib import suppress
 from enum import Enum
 
-from sot_tui.comm import jsonline, paths
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base import jsonline, paths
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import settings
 
 if TYPE_CHECKING:

@@ -9,14 +9,14 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import decided, decision_log, held, quiet, server, serving, settings
 from sot_tui.notify.decided import Came
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.config import Config
+    from sot_tui.base.config import Config
     from sot_tui.comm.home import Home
 
 LOG_BYTES = 1 << 16

@@ -11,8 +11,8 @@ from __future__ import annotations
 import re
 import unicodedata
 
-from sot_tui.comm import jsonline
-from sot_tui.comm.light import TYPE_CHECKING
+from sot_tui.base import jsonline
+from sot_tui.base.light import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -10,16 +10,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import fleet as rules
-from sot_tui.comm.fleet import Reading, Why
-from sot_tui.comm.text import visible
+from sot_tui.base.text import visible
 from sot_tui.engine.client import What
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.state import Reading, Why
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from sot_tui.comm.fleet import Fleet, Need
     from sot_tui.engine.client import Happening
+    from sot_tui.fleet.state import Fleet, Need
 
 TOASTS_AT_ONCE = 3
 """More pushes than these at one look are one toast: a storm hides the fleet."""

@@ -23,12 +23,13 @@ from textual.css.query import NoMatches
 from textual.message import Message
 from textual.worker import Worker, WorkerFailed, WorkerState
 
-from sot_tui.comm import config as settings, fleet as rules
-from sot_tui.comm.config import Source
-from sot_tui.comm.fleet import Fleet
+from sot_tui.base import config as settings
+from sot_tui.base.config import Source
+from sot_tui.base.text import speaks_utf8, visible
 from sot_tui.comm.home import home_here
-from sot_tui.comm.text import speaks_utf8, visible
 from sot_tui.engine.client import Outcome
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.state import Fleet
 from sot_tui.screens import alerts, themes
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.coming import ComingClient
@@ -47,10 +48,10 @@ if TYPE_CHECKING:
     from textual.binding import BindingType
     from textual.screen import Screen
 
-    from sot_tui.comm.config import Config
-    from sot_tui.comm.fleet import Stance
+    from sot_tui.base.config import Config
     from sot_tui.comm.home import Home
     from sot_tui.engine.client import Client
+    from sot_tui.fleet.state import Stance
 
 _SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 """What ends the dashboard; Ctrl+C is a key like any other while it runs."""

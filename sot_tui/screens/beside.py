@@ -13,7 +13,7 @@ from textual import on
 from textual.containers import Vertical
 from textual.message import Message
 
-from sot_tui.comm import fleet as rules
+from sot_tui.fleet import state as rules
 from sot_tui.screens import handles, show
 from sot_tui.screens.nav import NavScreen
 from sot_tui.screens.place import WIDE_FROM

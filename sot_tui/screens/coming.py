@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, TypeVar
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.comm.clock import Clock
-    from sot_tui.comm.fleet import Fleet
+    from sot_tui.base.clock import Clock
     from sot_tui.engine.client import Client, Command, NotLive, Viewer
+    from sot_tui.fleet.state import Fleet
 
 T = TypeVar("T")
 

@@ -15,10 +15,10 @@ from textual.events import Paste
 from textual.message import Message
 from textual.widgets import Button, Input, TextArea
 
-from sot_tui.comm import fleet as rules
+from sot_tui.base.text import visible_lines
 from sot_tui.comm.names import is_handle
-from sot_tui.comm.text import visible_lines
 from sot_tui.engine.client import LayOut, TakeUp
+from sot_tui.fleet import state as rules
 from sot_tui.screens import editor, handles, show
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.confirm import Confirm
@@ -34,8 +34,8 @@ if TYPE_CHECKING:
     from textual.binding import BindingType
     from textual.timer import Timer
 
-    from sot_tui.comm.fleet import Fleet
     from sot_tui.engine.client import Letter
+    from sot_tui.fleet.state import Fleet
     from sot_tui.screens.desk import Desk
 
 PASTE_LIMIT = 100_000

@@ -12,10 +12,10 @@ import secrets
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import fleet as rules
-from sot_tui.comm.clock import stamp
+from sot_tui.base.clock import stamp
 from sot_tui.comm.names import is_handle
 from sot_tui.engine.client import Broadcast, DropDraft, KeepDraft, KeptDraft, LoadDrafts, Outcome, Send
+from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 
 if TYPE_CHECKING:

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, ClassVar
 from textual import on, work
 from textual.content import Content
 
-from sot_tui.comm import fleet as rules
 from sot_tui.engine.client import Outcome
+from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.eventlog import EventLog

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual import work
 
-from sot_tui.comm.clock import age_text
-from sot_tui.comm.fleet import Stance
+from sot_tui.base.clock import age_text
 from sot_tui.engine.client import FarScreen, LookElsewhere
+from sot_tui.fleet.state import Stance
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.mail import MailScreen

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from textual import on, work
 from textual.widgets import Input
 
-from sot_tui.comm.clock import seconds_of
+from sot_tui.base.clock import seconds_of
 from sot_tui.engine.client import Kind, Search
 from sot_tui.screens import mail, show
 from sot_tui.screens.actions import Where

@@ -1,7 +1,7 @@
 """How handles are drawn: one line each, in columns that a width has room for, and the counts above them.
 
 The nav draws them, and so does whatever is open beside it. Every column has its exact number of cells, whatever foreign
-text is in it; what is drawn is what `comm.fleet` answers, and nothing is decided here.
+text is in it; what is drawn is what `fleet.state` answers, and nothing is decided here.
 """
 
 from __future__ import annotations
@@ -11,15 +11,15 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from textual.content import Content
 
-from sot_tui.comm import fleet as rules
-from sot_tui.comm.clock import age_text
-from sot_tui.comm.fleet import LockPhase, MailCount, Reading, State
+from sot_tui.base.clock import age_text
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.state import LockPhase, MailCount, Reading, State
 from sot_tui.screens import show
 from sot_tui.screens.place import MEDIUM_FROM, WIDE_FROM
 from sot_tui.screens.widgets.lines import Piece
 
 if TYPE_CHECKING:
-    from sot_tui.comm.fleet import Fleet, Shown
+    from sot_tui.fleet.state import Fleet, Shown
 
 _STATE_CELLS = 11
 _MAIL_CELLS = 4

@@ -15,9 +15,9 @@ from textual import on, work
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
 
-from sot_tui.comm.clock import seconds_of
+from sot_tui.base.clock import seconds_of
+from sot_tui.base.text import visible_lines
 from sot_tui.comm.names import is_handle
-from sot_tui.comm.text import visible_lines
 from sot_tui.engine.client import Body, Kind, Known, LayOut, MarkOpened, Outcome, ReadLetter, TakeUp
 from sot_tui.screens import compose, editor, show
 from sot_tui.screens.actions import Where, bindings

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 
 from textual import events, on, work
 
-from sot_tui.comm.fleet import Stance
 from sot_tui.engine.client import Kind, Listed, OpenMail, Page
+from sot_tui.fleet.state import Stance
 from sot_tui.screens import show
 from sot_tui.screens.beside import Beside
 from sot_tui.screens.letters import LettersScreen

@@ -1,6 +1,6 @@
 """The nav, the first screen: one line per handle, and in one glance who needs the person.
 
-It shows what `comm.fleet` answers and decides nothing itself. A click on a line means that a person viewed it, so it
+It shows what `fleet.state` answers and decides nothing itself. A click on a line means that a person viewed it, so it
 clears `done`; moving by keys clears nothing. An unreadable registry shows the contract's sentence above the last good
 lines, dimmed and with their age, and is never shown as an empty fleet.
 """
@@ -14,9 +14,7 @@ from textual import on, work
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
 
-from sot_tui.comm import fleet as rules
-from sot_tui.comm.clock import age_text
-from sot_tui.comm.fleet import UNLISTED, Agent, Reading, Stance, State
+from sot_tui.base.clock import age_text
 from sot_tui.comm.home import PROTOCOL_VERSION
 from sot_tui.comm.names import is_handle
 from sot_tui.engine.client import (
@@ -32,6 +30,8 @@ from sot_tui.engine.client import (
     RowDialog,
     SetAside,
 )
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.state import UNLISTED, Agent, Reading, Stance, State
 from sot_tui.screens import handles, nav_words, show
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.place import MEDIUM_FROM, WIDE_FROM, Place
@@ -46,8 +46,8 @@ if TYPE_CHECKING:
     from textual.binding import BindingType
     from textual.widget import AwaitMount
 
-    from sot_tui.comm.fleet import Fleet, RowSeen
     from sot_tui.engine.client import Letter
+    from sot_tui.fleet.state import Fleet, RowSeen
     from sot_tui.screens.desk import Desk
 
 _ASKING_PART = 0.55

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from textual.command import DiscoveryHit, Hit, Provider
 from textual.content import Content
 
-from sot_tui.comm import fleet as rules
+from sot_tui.fleet import state as rules
 from sot_tui.screens import actions, handles, show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.nav import NavScreen

@@ -17,10 +17,10 @@ from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.widgets import Input
 
-from sot_tui.comm import fleet as rules
-from sot_tui.comm.clock import age_text
-from sot_tui.comm.errors import SotError
+from sot_tui.base.clock import age_text
+from sot_tui.base.errors import SotError
 from sot_tui.engine.client import Line, NotLive, Outcome, ResumeLine
+from sot_tui.fleet import state as rules
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.beside import Beside
@@ -35,8 +35,8 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.binding import BindingType
 
-    from sot_tui.comm.fleet import Agent, RowSeen
     from sot_tui.engine.client import Viewer
+    from sot_tui.fleet.state import Agent, RowSeen
     from sot_tui.screens.desk import Desk
 
 LEAST_COLUMNS, LEAST_LINES = 20, 5

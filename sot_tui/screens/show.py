@@ -15,9 +15,9 @@ from rich.cells import cell_len, get_character_cell_size, set_cell_size
 from textual.content import Content
 from textual.widgets import Static
 
-from sot_tui.comm.clock import age_text
-from sot_tui.comm.fleet import State
-from sot_tui.comm.text import visible, visible_lines
+from sot_tui.base.clock import age_text
+from sot_tui.base.text import visible, visible_lines
+from sot_tui.fleet.state import State
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -11,7 +11,7 @@ from textual import on, work
 from textual.containers import Vertical
 from textual.content import Content
 
-from sot_tui.comm.clock import seconds_of
+from sot_tui.base.clock import seconds_of
 from sot_tui.screens import compose, show
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.confirm import Confirm

@@ -1,18 +1,19 @@
-"""The fleet as a verb reads it, once; `comm.fleet_json` says how `--json` names its parts."""
+"""The fleet as a verb reads it, once; `fleet.as_json` says how `--json` names its parts."""
 
 from __future__ import annotations
 
 import os
 
-from sot_tui.comm import config, look
-from sot_tui.comm.fleet import UNLISTED
-from sot_tui.comm.light import TYPE_CHECKING
+from sot_tui.base import config
+from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm.registry import Unread
+from sot_tui.fleet import look
+from sot_tui.fleet.state import UNLISTED
 from sot_tui.verbs._session import tell
 
 if TYPE_CHECKING:
-    from sot_tui.comm.fleet import Fleet
     from sot_tui.comm.home import Home
+    from sot_tui.fleet.state import Fleet
 
 
 def read(home: Home) -> Fleet | None:

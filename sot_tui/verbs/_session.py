@@ -9,16 +9,16 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.comm import identity
-from sot_tui.comm.errors import Exit, Unheard
-from sot_tui.comm.light import TYPE_CHECKING
-from sot_tui.comm.text import printable, printable_error
+from sot_tui.base.errors import Exit, Unheard
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.text import printable, printable_error
+from sot_tui.session import identity
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from sot_tui.comm.home import Home
-    from sot_tui.comm.identity import Context
+    from sot_tui.session.identity import Context
 
 OUT, ERR = 1, 2
 _BREAK = "\u240a"
@@ -45,7 +45,7 @@ def answer(line: str) -> None:
 
 def say_json(value: object) -> None:
     """Write a value to stdout as one strict JSON document; raises Unheard when it cannot all be written."""
-    from sot_tui.comm.jsonline import encode  # noqa: PLC0415  (only what was asked for as JSON needs it)
+    from sot_tui.base.jsonline import encode  # noqa: PLC0415  (only what was asked for as JSON needs it)
 
     say(encode(value))
 

@@ -9,18 +9,19 @@ from __future__ import annotations
 import os
 import stat
 
-from sot_tui.comm import endpoints, links, names, registry, topology
-from sot_tui.comm.clock import seconds_said
-from sot_tui.comm.doctor import Entry
-from sot_tui.comm.endpoints import Local
-from sot_tui.comm.errors import SotError
+from sot_tui.base.clock import seconds_said
+from sot_tui.base.errors import SotError
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.comm import names, registry
 from sot_tui.comm.inbox_lock import DEFAULT_WAITS, READ_WAIT, WRITE_WAIT
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry_lock import Wait
+from sot_tui.setup.doctor import Entry
+from sot_tui.wire import endpoints, links, topology
+from sot_tui.wire.endpoints import Local
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
-    from sot_tui.comm.links import Concern, LinkStanding
+    from sot_tui.wire.links import Concern, LinkStanding
 
 
 DAEMON_SECS = 2.0
@@ -85,7 +86,7 @@ def silence_of(home: Home, host: str, endpoint: str) -> str:
     """Return why this box's own daemon does not answer; empty when it does, or when none is there."""
     if not isinstance(endpoints.parsed(endpoint), Local):
         return ""
-    from sot_tui.comm import wire  # noqa: PLC0415  (as below)
+    from sot_tui.wire import client as wire  # noqa: PLC0415  (as below)
 
     answer = wire.ask(home.clock, endpoint, wire.caller(os.environ, host, "", home.path), "ping", {}, DAEMON_SECS)
     return answer.why if isinstance(answer, wire.NoAnswer) else ""
@@ -101,7 +102,7 @@ def links_of(home: Home, host: str) -> Links | None:
         return Links(concern, None)
     if not isinstance(endpoints.parsed(endpoint), Local):
         return Links(concern, None, f"{endpoint} is asked in the place of this box's own daemon")
-    from sot_tui.comm import wire  # noqa: PLC0415  (most boxes have no links)
+    from sot_tui.wire import client as wire  # noqa: PLC0415  (most boxes have no links)
 
     asker = wire.caller(os.environ, host, "", home.path)
     answer = wire.ask(home.clock, endpoint, asker, "version.query", {}, DAEMON_SECS)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.comm.errors import Exit
+from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.verbs._session import ask, misused, say, say_json, tell, who_am_i
 

@@ -1,6 +1,6 @@
 """`sot-tui doctor`: is everything set up, and what is the next step where it is not (product, The habits people bring).
 
-It looks and judges: nothing is made, locked, stamped or written. The judgements are `comm.doctor`'s.
+It looks and judges: nothing is made, locked, stamped or written. The judgements are `setup.doctor`'s.
 """
 
 from __future__ import annotations
@@ -9,41 +9,27 @@ import os
 import stat
 import sys
 
-from sot_tui.comm import (
-    config,
-    cursor,
-    daemon_lock,
-    doctor,
-    endpoints,
-    hook_entries,
-    hook_settings,
-    look,
-    mounts,
-    names,
-    paths,
-    program,
-    registry,
-    registry_lock,
-    scripts,
-    services,
-    set_aside,
-    topology,
-)
-from sot_tui.comm.clock import is_stamp_shape, seconds_of
-from sot_tui.comm.disk import FOLDER_MODE
-from sot_tui.comm.doctor import Finding, Hooks, Level, Seen, Terminal
-from sot_tui.comm.errors import Exit, SotError
+from sot_tui.base import config, paths, program
+from sot_tui.base.clock import is_stamp_shape, seconds_of
+from sot_tui.base.disk import FOLDER_MODE
+from sot_tui.base.errors import Exit, SotError
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.proof import own_record
+from sot_tui.base.text import speaks_utf8, visible
+from sot_tui.comm import cursor, mounts, names, registry, registry_lock
 from sot_tui.comm.home import home_here, is_anothers, open_entries
-from sot_tui.comm.light import TYPE_CHECKING
-from sot_tui.comm.proof import own_record
 from sot_tui.comm.registry import Registry
-from sot_tui.comm.text import speaks_utf8, visible
+from sot_tui.fleet import look, set_aside
+from sot_tui.hooks import hook_entries, settings as hook_settings
 from sot_tui.notify import settings as notifier
+from sot_tui.setup import doctor, scripts, services
+from sot_tui.setup.doctor import Finding, Hooks, Level, Seen, Terminal
 from sot_tui.verbs import _setup
 from sot_tui.verbs._session import ask, misused, say, say_json
+from sot_tui.wire import daemon_lock, endpoints, topology
 
 if TYPE_CHECKING:
-    from sot_tui.comm.config import Config
+    from sot_tui.base.config import Config
     from sot_tui.comm.home import Home
     from sot_tui.comm.mounts import LockRecord
 

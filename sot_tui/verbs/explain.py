@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from sot_tui.comm import fleet as rules, fleet_json
-from sot_tui.comm.clock import age_text
-from sot_tui.comm.errors import Exit
+from sot_tui.base.clock import age_text
+from sot_tui.base.errors import Exit
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.text import visible
 from sot_tui.comm.home import home_here
-from sot_tui.comm.light import TYPE_CHECKING
-from sot_tui.comm.text import visible
+from sot_tui.fleet import as_json, state as rules
 from sot_tui.verbs import _fleet
 from sot_tui.verbs._session import ask, misused, say, say_json, tell
 
 if TYPE_CHECKING:
-    from sot_tui.comm.fleet import Agent, Fleet
+    from sot_tui.fleet.state import Agent, Fleet
 
 USAGE = """\
 Examples:
@@ -42,7 +42,7 @@ def main(argv: list[str]) -> int:
         return Exit.FAILED
     now = home.clock.now()
     if words != argv:
-        say_json({**fleet_json.agent_object(fleet, one, now), "reasons": _reasons(fleet, one, now)})
+        say_json({**as_json.agent_object(fleet, one, now), "reasons": _reasons(fleet, one, now)})
     else:
         say(_told(fleet, one, now))
     return Exit.OK

@@ -9,19 +9,20 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.comm import hook_input, scratch
-from sot_tui.comm.errors import Exit, SotError, Unheard
+from sot_tui.base.errors import Exit, SotError, Unheard
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.home import home_here
-from sot_tui.comm.hook_input import Unfit
-from sot_tui.comm.light import TYPE_CHECKING, NamedTuple
+from sot_tui.hooks import hook_input
+from sot_tui.hooks.hook_input import Unfit
+from sot_tui.session import scratch
 from sot_tui.verbs._session import ask, named, say, tell
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from sot_tui.comm.home import Home
-    from sot_tui.comm.hook_input import Input
-    from sot_tui.comm.identity import Context
+    from sot_tui.hooks.hook_input import Input
+    from sot_tui.session.identity import Context
 
 USAGE = """\
 Examples:
@@ -125,7 +126,7 @@ def _does_hold(home: Home, event: str, agent: str, data: bytes | Unfit) -> bool:
     if not os.path.isdir(home.path) and not (event == "session-start" and os.environ.get("SOT_WORKSPACE_ID")):
         return False  # nobody has joined on this box, and a hook is not what makes a comm home
     if event == "heartbeat" and agent != _CODEX and found.text("tool_name") != _ASK_TOOL:
-        from sot_tui.comm import heartbeat  # noqa: PLC0415  (each hook loads what it needs)
+        from sot_tui.hooks import heartbeat  # noqa: PLC0415  (each hook loads what it needs)
 
         if not heartbeat.is_due(home, call.session):
             return False
@@ -134,7 +135,7 @@ def _does_hold(home: Home, event: str, agent: str, data: bytes | Unfit) -> bool:
 
 def _for_session(home: Home, call: _Call) -> bool:
     """Act for the session, if it has an identity and may have one; tell whether its turn is held."""
-    from sot_tui.comm import identity  # noqa: PLC0415  (as above)
+    from sot_tui.session import identity  # noqa: PLC0415  (as above)
 
     here = identity.who_am_i(home, os.environ, _project_folder(os.environ))
     if here.refusal:
@@ -149,20 +150,20 @@ def _for_session(home: Home, call: _Call) -> bool:
         return False
     if call.event == "stop":
         return _end_turn(home, here, call)
-    from sot_tui.comm import hooks  # noqa: PLC0415  (as above)
+    from sot_tui.hooks import hook_events  # noqa: PLC0415  (as above)
 
     fault = ""
     if call.event == "prompt":
-        fault = hooks.begin_turn(home, here, call.input.text("prompt"), call.session)
+        fault = hook_events.begin_turn(home, here, call.input.text("prompt"), call.session)
     elif call.event == "blocked" and call.input.text("tool_name") in {"", _ASK_TOOL}:
-        fault = hooks.ask(home, here, call.input)
+        fault = hook_events.ask(home, here, call.input)
     elif call.event == "permission":
-        fault = hooks.show_dialog(home, here, call.input)
+        fault = hook_events.show_dialog(home, here, call.input)
     elif call.event == "heartbeat":
         if call.input.text("tool_name") == _ASK_TOOL:
-            fault = hooks.answer(home, here, call.input)
+            fault = hook_events.answer(home, here, call.input)
         else:
-            hooks.beat(home, here, call.session, resumes=call.agent == _CODEX)
+            hook_events.beat(home, here, call.session, resumes=call.agent == _CODEX)
     if fault:
         tell(fault)
     return False
@@ -170,14 +171,15 @@ def _for_session(home: Home, call: _Call) -> bool:
 
 def _project_folder(environ: Mapping[str, str]) -> str:
     """Return the folder the session was started in, which the agent may have left since: it is whose the session is."""
-    from sot_tui.comm import identity  # noqa: PLC0415  (as above)
+    from sot_tui.session import identity  # noqa: PLC0415  (as above)
 
     said = environ.get("CLAUDE_PROJECT_DIR", "")
     return said if said.startswith("/") and os.path.isdir(said) else identity.working_folder()
 
 
 def _end_turn(home: Home, here: Context, call: _Call) -> bool:
-    from sot_tui.comm import stamping, turn_end, turns  # noqa: PLC0415  (as above)
+    from sot_tui.hooks import turn_end  # noqa: PLC0415  (as above)
+    from sot_tui.session import stamping, turns  # noqa: PLC0415  (as above)
 
     if stamping.entry_of(here) is None:
         turns.end(home, here.self_file)
@@ -203,7 +205,7 @@ def _end_turn(home: Home, here: Context, call: _Call) -> bool:
 
 def _deny(event: Input) -> None:
     """Deny a subagent's command that uses mail; it has no need of a comm home or an identity."""
-    from sot_tui.comm import subagent  # noqa: PLC0415  (as above)
+    from sot_tui.hooks import subagent  # noqa: PLC0415  (as above)
 
     why = subagent.denial(event)
     if why:
@@ -216,7 +218,7 @@ def _greet(home: Home, here: Context, call: _Call) -> None:
 
     After a compaction or a clear the session is the same, and its handle with it (contract, Cases).
     """
-    from sot_tui.comm import greeting  # noqa: PLC0415  (as above)
+    from sot_tui.session import greeting  # noqa: PLC0415  (as above)
 
     text = greeting.greet(home, here, os.environ, _project_folder(os.environ), call.input.text("source"))
     if text:

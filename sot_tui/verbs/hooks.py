@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.comm import hook_entries, hook_settings, skills
-from sot_tui.comm.errors import Exit, SotError
+from sot_tui.base.errors import Exit, SotError
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.program import own_command
 from sot_tui.comm.home import home_here
-from sot_tui.comm.hook_settings import Changed
-from sot_tui.comm.light import TYPE_CHECKING
-from sot_tui.comm.program import own_command
-from sot_tui.comm.skills import Skill
+from sot_tui.hooks import hook_entries, settings as hook_settings, skills
+from sot_tui.hooks.settings import Changed
+from sot_tui.hooks.skills import Skill
 from sot_tui.notify import settings
 from sot_tui.verbs._session import answer, ask, misused, named, say, say_json, tell
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.comm.home import Home
-    from sot_tui.comm.hook_entries import Entry
+    from sot_tui.hooks.hook_entries import Entry
 
 USAGE = """\
 Examples:

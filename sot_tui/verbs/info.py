@@ -9,20 +9,24 @@ from __future__ import annotations
 import os
 import sys
 
-from sot_tui.comm import config, doctor, endpoints, look, mounts, paths, scripts, topology
-from sot_tui.comm.clock import age_text, seconds_said
-from sot_tui.comm.config import Source
-from sot_tui.comm.errors import Exit
+from sot_tui.base import config, paths
+from sot_tui.base.clock import age_text, seconds_said
+from sot_tui.base.config import Source
+from sot_tui.base.errors import Exit
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.text import visible
+from sot_tui.comm import mounts
 from sot_tui.comm.home import PROTOCOL_VERSION, home_here
-from sot_tui.comm.light import TYPE_CHECKING
-from sot_tui.comm.text import visible
+from sot_tui.fleet import look
+from sot_tui.setup import doctor, scripts
 from sot_tui.verbs import _setup
 from sot_tui.verbs._session import ask, misused, say, say_json, tell
+from sot_tui.wire import endpoints, topology
 
 if TYPE_CHECKING:
     from typing import Any
 
-    from sot_tui.comm.config import Config
+    from sot_tui.base.config import Config
     from sot_tui.comm.home import Home
 
 USAGE = """\

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.comm import program, scripts
-from sot_tui.comm.errors import Exit, SotError
+from sot_tui.base import program
+from sot_tui.base.errors import Exit, SotError
 from sot_tui.comm.home import home_here
+from sot_tui.setup import scripts
 from sot_tui.verbs import _setup
 from sot_tui.verbs._session import answer, ask, misused, tell
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from sot_tui.comm import joining
-from sot_tui.comm.errors import Exit
+from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
+from sot_tui.session import joining
 from sot_tui.verbs._session import answer, ask, misused, named, tell, who_am_i
 
 USAGE = """\

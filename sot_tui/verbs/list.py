@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.comm import facts, identity, registry
-from sot_tui.comm.clock import seconds_of
-from sot_tui.comm.errors import Exit
+from sot_tui.base.clock import seconds_of
+from sot_tui.base.errors import Exit
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.text import printable_line
+from sot_tui.comm import facts, registry
 from sot_tui.comm.home import home_here
-from sot_tui.comm.light import TYPE_CHECKING
 from sot_tui.comm.registry import Registry, Unread
-from sot_tui.comm.text import printable_line
+from sot_tui.session import identity
 from sot_tui.verbs._session import ask, misused, say, say_json, tell
 
 if TYPE_CHECKING:
@@ -49,13 +50,13 @@ def main(argv: list[str]) -> int:
 
 def _as_json(home: Home, me: str) -> Exit:
     """Print the whole fleet as the nav has it, in its order."""
-    from sot_tui.comm import fleet_json  # noqa: PLC0415  (the listing in words needs none of it)
+    from sot_tui.fleet import as_json  # noqa: PLC0415  (the listing in words needs none of it)
     from sot_tui.verbs import _fleet  # noqa: PLC0415  (as above)
 
     seen = _fleet.read(home)
     if seen is None:
         return Exit.FAILED
-    say_json({"me": me or None, **fleet_json.fleet_object(seen, home.clock.now())})
+    say_json({"me": me or None, **as_json.fleet_object(seen, home.clock.now())})
     return Exit.OK
 
 

@@ -5,8 +5,8 @@ It takes the reclaim path, never a bare removal, and never clears a holder that 
 
 from __future__ import annotations
 
+from sot_tui.base.errors import Exit
 from sot_tui.comm import registry_lock
-from sot_tui.comm.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.verbs._session import answer, ask, misused, tell
 

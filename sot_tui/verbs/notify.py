@@ -10,9 +10,9 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.comm.errors import Exit
+from sot_tui.base.errors import Exit
+from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm.home import Home, home_here
-from sot_tui.comm.light import TYPE_CHECKING
 from sot_tui.notify import event as events, hook, settings
 from sot_tui.verbs._session import ask, misused, say, tell
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.comm.errors import Exit
+from sot_tui.base.errors import Exit
+from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm.home import Home, home_here
-from sot_tui.comm.light import TYPE_CHECKING
 from sot_tui.notify import settings
 from sot_tui.verbs._session import ask, misused, say, tell
 from sot_tui.verbs.notify import options_of

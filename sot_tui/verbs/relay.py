@@ -8,12 +8,14 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.comm import endpoints, names, routes, wire
-from sot_tui.comm.errors import Exit
+from sot_tui.base.errors import Exit
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.comm import names
 from sot_tui.comm.home import home_here
-from sot_tui.comm.light import TYPE_CHECKING
+from sot_tui.session import routes
 from sot_tui.verbs._session import answer, ask, tell, who_am_i
 from sot_tui.verbs.send import deliver
+from sot_tui.wire import client as wire, endpoints
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home

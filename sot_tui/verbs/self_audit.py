@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from sot_tui.comm.errors import Exit
+from sot_tui.base.errors import Exit
+from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm.home import home_here
-from sot_tui.comm.light import TYPE_CHECKING
-from sot_tui.comm.slots import Finding, audit
+from sot_tui.session.slots import Finding, audit
 from sot_tui.verbs._session import ask, say, say_json, tell
 
 if TYPE_CHECKING:
-    from sot_tui.comm.slots import Slot
+    from sot_tui.session.slots import Slot
 
 USAGE = """\
 Examples:

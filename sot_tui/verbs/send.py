@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from sot_tui.comm import identity, names, registry, routes
-from sot_tui.comm.errors import Exit
+from sot_tui.base.errors import Exit
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.comm import names, registry
 from sot_tui.comm.home import home_here
-from sot_tui.comm.light import TYPE_CHECKING
 from sot_tui.comm.registry import Registry, Unread
+from sot_tui.session import identity, routes
 from sot_tui.verbs._session import answer, ask, misused, tell, who_am_i
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
-    from sot_tui.comm.identity import Context
+    from sot_tui.session.identity import Context
 
 USAGE = """\
 Examples:

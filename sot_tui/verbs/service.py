@@ -7,16 +7,17 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.comm import daemon_lock, services
-from sot_tui.comm.errors import Exit, SotError
+from sot_tui.base.errors import Exit, SotError
+from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm.home import home_here
-from sot_tui.comm.light import TYPE_CHECKING
-from sot_tui.comm.services import Manager, Stand
+from sot_tui.setup import services
+from sot_tui.setup.services import Manager, Stand
 from sot_tui.verbs._session import answer, ask, misused, tell
+from sot_tui.wire import daemon_lock
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
-    from sot_tui.comm.services import Service
+    from sot_tui.setup.services import Service
 
 USAGE = """\
 Examples:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import os
 
-from sot_tui.comm.errors import Exit
+from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.notify import event as events, hook, labels, settings
 from sot_tui.verbs._session import ask, say

@@ -8,19 +8,20 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.comm import ancestry, facts, identity, names, scratch, stamping, turns
-from sot_tui.comm.errors import Exit
+from sot_tui.base.errors import Exit
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.comm import facts, names
 from sot_tui.comm.facts import EVENTS, ROW_EVENTS, Verb
 from sot_tui.comm.home import home_here
-from sot_tui.comm.light import TYPE_CHECKING
 from sot_tui.comm.registry import NotWritten, Unread
 from sot_tui.comm.registry_lock import Wait
-from sot_tui.comm.stamping import Discarded, Said
+from sot_tui.session import ancestry, identity, scratch, stamping, turns
+from sot_tui.session.stamping import Discarded, Said
 from sot_tui.verbs._session import ask, tell
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
-    from sot_tui.comm.identity import Context
+    from sot_tui.session.identity import Context
 
 USAGE = """\
 Examples:

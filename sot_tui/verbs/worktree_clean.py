@@ -8,17 +8,18 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.comm import identity, registry, worktrees
-from sot_tui.comm.errors import Exit, SotError
+from sot_tui.base.errors import Exit, SotError
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.comm import registry
 from sot_tui.comm.home import home_here
-from sot_tui.comm.light import TYPE_CHECKING
 from sot_tui.comm.registry import Unread
-from sot_tui.verbs import _git
+from sot_tui.session import identity
 from sot_tui.verbs._session import answer, ask, misused, tell, who_am_i
+from sot_tui.work import git, worktrees
 
 if TYPE_CHECKING:
-    from sot_tui.comm.worktrees import State
-    from sot_tui.verbs._git import Repository
+    from sot_tui.work.git import Repository
+    from sot_tui.work.worktrees import State
 
 USAGE = """\
 Examples:
@@ -56,11 +57,11 @@ def main(argv: list[str]) -> int:
         return Exit.FAILED
     cwd = identity.working_folder()
     try:
-        repo = _git.repository(cwd)
+        repo = git.repository(cwd)
     except SotError as error:
         tell(f"{_SAYS} {error.sentence}")
         return Exit.FAILED
-    states = [_git.state_of(repo, tree, book, home.clock.now()) for tree in repo.linked]
+    states = [git.state_of(repo, tree, book, home.clock.now()) for tree in repo.linked]
     code = Exit.OK
     for missing in sorted(set(wanted) - {state.shortname for state in states}):
         tell(f"{_SAYS} there is no worktree {missing}")
@@ -82,12 +83,12 @@ def main(argv: list[str]) -> int:
 
 def _unseen(state: State) -> str:
     """Return why a worktree stays for what neither git's status nor the registry shows: hidden files, and a process."""
-    hidden = _git.hidden_changes(state.tree.path)
+    hidden = git.hidden_changes(state.tree.path)
     if hidden is None:
         return "git did not say which files it was told not to look at"
     if hidden:
         return f"git was told not to look at {hidden} of its files, which may be changed"
-    pid = _git.process_in(state.tree.path)
+    pid = git.process_in(state.tree.path)
     return f"process {pid} works in it" if pid else ""
 
 
@@ -97,12 +98,12 @@ def _removed(repo: Repository, state: State, *, dry: bool) -> str:
     if dry:
         answer(f"would remove {tree.path} and {tree.branch}")
         return ""
-    gone = _git.run(repo.main.path, "worktree", "remove", tree.path, bound=_git.WRITE_S)
+    gone = git.run(repo.main.path, "worktree", "remove", tree.path, bound=git.WRITE_S)
     if not gone.ok:
         return gone.why
     # Only while it is the commit that was judged: whatever came on top meanwhile stays.
     ref = f"refs/heads/{tree.branch}"
-    branch = _git.run(repo.main.path, "update-ref", "-d", ref, tree.head, bound=_git.WRITE_S)
+    branch = git.run(repo.main.path, "update-ref", "-d", ref, tree.head, bound=git.WRITE_S)
     answer(f"removed {tree.path}" + (f" and {tree.branch}" if branch.ok else f"; {tree.branch} stays: {branch.why}"))
     for handle in state.handles:
         answer(f"  @{handle} is still listed: sot-tui leave --name {handle}")

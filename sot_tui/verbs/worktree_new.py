@@ -8,18 +8,20 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.comm import endpoints, identity, names, spawning, worktrees
-from sot_tui.comm.errors import Exit, SotError
+from sot_tui.base.errors import Exit, SotError
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.comm import names
 from sot_tui.comm.home import home_here
-from sot_tui.comm.light import TYPE_CHECKING
-from sot_tui.comm.worktrees import Mark
-from sot_tui.verbs import _git
+from sot_tui.session import identity, spawning
 from sot_tui.verbs._session import answer, ask, misused, named, tell, who_am_i
 from sot_tui.verbs.spawn import told
+from sot_tui.wire import endpoints
+from sot_tui.work import git, worktrees
+from sot_tui.work.worktrees import Mark
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
-    from sot_tui.comm.identity import Context
+    from sot_tui.session.identity import Context
 
 USAGE = """\
 Examples:
@@ -78,10 +80,10 @@ def _row(home: Home, here: Context, path: str, values: dict[str, str]) -> Exit:
 
 def _made(shortname: str, said: str) -> str:
     """Make the worktree, and return where it lies; empty when nothing was made, which has been said."""
-    repo = _git.repository(identity.working_folder())
+    repo = git.repository(identity.working_folder())
     path, branch = worktrees.place(repo.main.path, shortname), worktrees.branch(shortname)
     base = said or repo.main.branch or repo.main.head
-    start = _git.run(repo.main.path, "rev-parse", "--verify", "--quiet", f"{_git.as_ref(base)}^{{commit}}")
+    start = git.run(repo.main.path, "rev-parse", "--verify", "--quiet", f"{git.as_ref(base)}^{{commit}}")
     if not start.ok:
         tell(f"{_SAYS} there is no branch {base} to start from; nothing was made")
         return ""
@@ -89,11 +91,11 @@ def _made(shortname: str, said: str) -> str:
     if os.path.lexists(path):
         tell(f"{_SAYS} {path} is there already; nothing was made")
         return ""
-    if _git.run(repo.main.path, "rev-parse", "--verify", "--quiet", f"refs/heads/{branch}").ok:
+    if git.run(repo.main.path, "rev-parse", "--verify", "--quiet", f"refs/heads/{branch}").ok:
         tell(f"{_SAYS} there is a branch {branch} already, which may hold work; nothing was made")
         return ""
-    made = _git.run(
-        repo.main.path, "worktree", "add", "--quiet", "--no-track", "-b", branch, path, commit, bound=_git.WRITE_S
+    made = git.run(
+        repo.main.path, "worktree", "add", "--quiet", "--no-track", "-b", branch, path, commit, bound=git.WRITE_S
     )
     if not made.ok:
         tell(f"{_SAYS} {made.why}")
@@ -105,7 +107,7 @@ def _made(shortname: str, said: str) -> str:
 
 
 def _marked(path: str, mark: Mark) -> bool:
-    folder = _git.git_folder(path)
+    folder = git.git_folder(path)
     try:
         with open(f"{folder}/{worktrees.MARK}", "x", encoding="utf-8") as file:
             file.write(worktrees.mark_text(mark))

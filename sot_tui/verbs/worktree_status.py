@@ -5,18 +5,19 @@ It only looks: nothing is locked, stamped, fetched or written, so it needs no id
 
 from __future__ import annotations
 
-from sot_tui.comm import identity, registry, worktrees
-from sot_tui.comm.errors import Exit, SotError
+from sot_tui.base.errors import Exit, SotError
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.comm import registry
 from sot_tui.comm.home import home_here
-from sot_tui.comm.light import TYPE_CHECKING
 from sot_tui.comm.registry import Unread
-from sot_tui.verbs import _git
+from sot_tui.session import identity
 from sot_tui.verbs._session import ask, misused, say, say_json, tell
+from sot_tui.work import git, worktrees
 
 if TYPE_CHECKING:
     from typing import Any
 
-    from sot_tui.comm.worktrees import State
+    from sot_tui.work.worktrees import State
 
 USAGE = """\
 Examples:
@@ -37,14 +38,14 @@ def main(argv: list[str]) -> int:
         return misused(USAGE, f"{_SAYS} unknown argument {unknown[0]}")
     cwd = identity.working_folder()
     try:
-        repo = _git.repository(cwd)
+        repo = git.repository(cwd)
     except SotError as error:
         tell(f"{_SAYS} {error.sentence}")
         return Exit.FAILED
     home = home_here()
     book = registry.read(home)
     known = None if isinstance(book, Unread) else book
-    states = [_git.state_of(repo, tree, known, home.clock.now()) for tree in repo.linked]
+    states = [git.state_of(repo, tree, known, home.clock.now()) for tree in repo.linked]
     if argv:
         shown = [_as_json(state, cwd) for state in states]
         say_json({"main": repo.main.path, "base": repo.main.branch or repo.main.head, "worktrees": shown})

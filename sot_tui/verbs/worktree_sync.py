@@ -9,18 +9,19 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.comm import identity, registry, routes
-from sot_tui.comm.errors import Exit, SotError
+from sot_tui.base.errors import Exit, SotError
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.comm import registry
 from sot_tui.comm.home import home_here
-from sot_tui.comm.light import TYPE_CHECKING
 from sot_tui.comm.registry import Unread
-from sot_tui.verbs import _git
+from sot_tui.session import identity, routes
 from sot_tui.verbs._session import answer, ask, misused, tell, who_am_i
+from sot_tui.work import git
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
-    from sot_tui.comm.identity import Context
-    from sot_tui.comm.worktrees import State
+    from sot_tui.session.identity import Context
+    from sot_tui.work.worktrees import State
 
 USAGE = """\
 Examples:
@@ -62,10 +63,10 @@ def _remind(home: Home, here: Context) -> Exit:
     if fault:
         tell(f"FAILED: {fault}; nobody was reminded")
         return Exit.FAILED
-    repo = _git.repository(identity.working_folder())
+    repo = git.repository(identity.working_folder())
     code, reminded = Exit.OK, 0
     for tree in repo.linked:
-        state = _git.state_of(repo, tree, book, home.clock.now())
+        state = git.state_of(repo, tree, book, home.clock.now())
         if state.behind is None:
             tell(f"{_SAYS} {tree.path} could not be looked at: {state.fault}")
             code = Exit.FAILED
@@ -97,14 +98,14 @@ def _words(state: State) -> str:
 
 def _merge(home: Home, here: Context) -> Exit:
     """Merge the base into the worktree that this process stands in."""
-    repo = _git.repository(identity.working_folder())
+    repo = git.repository(identity.working_folder())
     folder = os.path.realpath(here.project.folder)
     tree = next((each for each in repo.linked if os.path.realpath(each.path) == folder), None)
     if tree is None:
         tell(f"{_SAYS} this is no worktree; nothing was merged")
         return Exit.FAILED
     book = registry.read(home)
-    state = _git.state_of(repo, tree, None if isinstance(book, Unread) else book, home.clock.now())
+    state = git.state_of(repo, tree, None if isinstance(book, Unread) else book, home.clock.now())
     why = _unmergeable(state)
     if why:
         tell(f"{_SAYS} {why}; nothing was merged")
@@ -112,19 +113,19 @@ def _merge(home: Home, here: Context) -> Exit:
     if not state.behind:
         answer(f"{tree.branch} has all of {state.base} already")
         return Exit.OK
-    covered = _git.covered(tree.path, state.base)
+    covered = git.covered(tree.path, state.base)
     if covered:
         tell(f"{_SAYS} {state.base} brings {covered}, and what lies there is in no commit; nothing was merged")
         return Exit.FAILED
-    merged = _git.run(
-        tree.path, "-c", "merge.autoStash=false", "merge", "--no-edit", "--quiet", _git.as_ref(state.base),
-        bound=_git.WRITE_S,
+    merged = git.run(
+        tree.path, "-c", "merge.autoStash=false", "merge", "--no-edit", "--quiet", git.as_ref(state.base),
+        bound=git.WRITE_S,
     )  # fmt: skip
     if merged.ok:
         answer(f"merged {state.base} into {tree.branch}: {state.behind} commit(s)")
         return Exit.OK
     if _is_merging(tree.path):
-        back = _git.run(tree.path, "merge", "--abort", bound=_git.WRITE_S)
+        back = git.run(tree.path, "merge", "--abort", bound=git.WRITE_S)
         if not back.ok:
             tell(f"{_SAYS} the merge conflicts and could not be taken back: {back.why}; it is open in {tree.path}")
             return Exit.FAILED
@@ -145,4 +146,4 @@ def _unmergeable(state: State) -> str:
 
 
 def _is_merging(path: str) -> bool:
-    return os.path.lexists(f"{_git.git_folder(path)}/MERGE_HEAD")
+    return os.path.lexists(f"{git.git_folder(path)}/MERGE_HEAD")

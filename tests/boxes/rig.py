@@ -19,7 +19,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.comm.clock import stamp
+from sot_tui.base.clock import stamp
 from tests.caller import DEADLINE_S
 
 if TYPE_CHECKING:

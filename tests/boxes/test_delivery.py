@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
 
+from sot_tui.base.clock import stamp
 from sot_tui.comm import mounts
-from sot_tui.comm.clock import stamp
 from sot_tui.comm.home import Home
 from tests.boxes.rig import until
 

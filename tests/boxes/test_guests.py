@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
 
-from sot_tui.comm.clock import stamp
+from sot_tui.base.clock import stamp
 from tests.boxes.rig import until
 
 if TYPE_CHECKING:

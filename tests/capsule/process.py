@@ -15,8 +15,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from sot_tui.comm import paths
-from sot_tui.comm.disk import Disk
+from sot_tui.base import paths
+from sot_tui.base.disk import Disk
 from sot_tui.engine.rows import lane_wire, voyage
 
 if TYPE_CHECKING:

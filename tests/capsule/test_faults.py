@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.disk import Disk
+from sot_tui.base.disk import Disk
 from sot_tui.engine.rows import capsules, voyage
 from sot_tui.engine.rows.capsule import HELD
 from tests.capsule.process import Wire, alive, new_run, until
@@ -30,8 +30,8 @@ pytestmark = pytest.mark.e2e
 
 BROKEN_MODEL = """\
 import os, signal, sys, time
-from sot_tui.comm.clock import SystemClock
-from sot_tui.comm.disk import Disk
+from sot_tui.base.clock import SystemClock
+from sot_tui.base.disk import Disk
 from sot_tui.engine.rows.child import Child
 from sot_tui.engine.rows.emulation import Emulation
 from sot_tui.engine.rows.run import Run
@@ -95,8 +95,8 @@ def test_environment_when_it_is_meant_for_another_python_then_only_the_agent_goe
 
 LOOP = """\
 import os, sys, time
-from sot_tui.comm.clock import SystemClock
-from sot_tui.comm.disk import Disk
+from sot_tui.base.clock import SystemClock
+from sot_tui.base.disk import Disk
 from sot_tui.engine.rows import lane_server
 from sot_tui.engine.rows.answers import Place
 from sot_tui.engine.rows.child import Child

@@ -14,12 +14,13 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import ancestry, paths
-from sot_tui.comm.disk import Disk
+from sot_tui.base import paths
+from sot_tui.base.disk import Disk
+from sot_tui.base.proof import SystemProcs
 from sot_tui.comm.home import Home
-from sot_tui.comm.proof import SystemProcs
 from sot_tui.engine.rows import last_screen, voyage
 from sot_tui.engine.rows.capsule import HELD, REFUSED
+from sot_tui.session import ancestry
 from tests.capsule.process import CapsuleRow, alive, new_run, until
 
 if TYPE_CHECKING:

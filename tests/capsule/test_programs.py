@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
 
-from sot_tui.comm.disk import Disk
+from sot_tui.base.disk import Disk
 from sot_tui.engine.rows import lane_wire, voyage
 from tests.capsule.process import until
 from tests.oracles import AFRESH, Tmux, seen

@@ -17,12 +17,13 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import pytest
 
-from sot_tui.comm import inbox_lock, mounts, wire
-from sot_tui.comm.clock import SystemClock, stamp
+from sot_tui.base.clock import SystemClock, stamp
+from sot_tui.comm import inbox_lock, mounts
 from sot_tui.comm.inbox_lock import Grip, Held
 from sot_tui.engine import admission
 from sot_tui.engine.filer import Filed, Filer, NotFiled, Request
 from sot_tui.engine.rows.row import Phase, Refused
+from sot_tui.wire import client as wire
 from tests.caller import Caller, burst, hello, request
 from tests.daemons import Daemon, daemon
 from tests.mailbox import NAMELESS, Machine, mail_home
@@ -32,9 +33,9 @@ from tests.seams import STALE_MOUNT, JumpingClock, MountedDisk
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
-    from sot_tui.comm.disk import Disk
+    from sot_tui.base.disk import Disk
+    from sot_tui.base.proof import SystemProcs
     from sot_tui.comm.home import Home
-    from sot_tui.comm.proof import SystemProcs
 
 T = TypeVar("T")
 
@@ -333,7 +334,7 @@ async def test_file_when_it_is_too_late_to_pass_a_message_on_then_no_other_daemo
     comm_home: Path, monkeypatch: pytest.MonkeyPatch, *, guest: bool
 ) -> None:
     """What is offered or forwarded now would be filed behind its sender's five seconds."""
-    monkeypatch.setattr("sot_tui.comm.topology.runtime_base", lambda: str(comm_home.parent))
+    monkeypatch.setattr("sot_tui.wire.topology.runtime_base", lambda: str(comm_home.parent))
     home = home_at(comm_home)
     if guest:
         boxes(TWO_BOXES)
@@ -421,7 +422,7 @@ async def test_file_when_a_guest_may_not_append_then_it_forwards_once_and_passes
 ) -> None:
     """Contract, Sending: "a guest forwards anything else to the hub, once, marked forwarded, and answers with the hub's
     own verdict"."""
-    monkeypatch.setattr("sot_tui.comm.topology.runtime_base", lambda: str(comm_home.parent))
+    monkeypatch.setattr("sot_tui.wire.topology.runtime_base", lambda: str(comm_home.parent))
     monkeypatch.setenv("SOT_INBOX_LOCK_WAIT_SECS", "0")
     boxes(TWO_BOXES)
     home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=Machine("m9"), h=live())
@@ -486,7 +487,7 @@ async def test_file_when_the_hub_takes_its_time_then_a_guest_waits_for_the_lock_
     comm_home: Path, monkeypatch: pytest.MonkeyPatch, at: float, *, heard: bool
 ) -> None:
     """Contract, The one result: "a daemon gives a guest's forward ... the lock wait plus 1 second"."""
-    monkeypatch.setattr("sot_tui.comm.topology.runtime_base", lambda: str(comm_home.parent))
+    monkeypatch.setattr("sot_tui.wire.topology.runtime_base", lambda: str(comm_home.parent))
     boxes(TWO_BOXES)
     home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=Machine("m9"), h=live())
     (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm2\n")

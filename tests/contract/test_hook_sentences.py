@@ -8,12 +8,13 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import hooks, session_start, stamping
+from sot_tui.hooks import hook_events
+from sot_tui.session import stamping, start as session_start
 from tests.joined import KEY, MAIL, JoinedSession
 from tests.sessions import Session
 
 if TYPE_CHECKING:
-    from sot_tui.comm.session_start import Started
+    from sot_tui.session.start import Started
 
 
 @pytest.fixture
@@ -107,7 +108,7 @@ def test_wake_line_when_it_comes_in_then_a_machine_started_the_turn(session: Joi
 def test_question_when_asked_by_the_agents_own_tool_then_it_is_blocked_with_its_text(session: JoinedSession) -> None:
     """Contract, registry.json: "PreToolUse on AskUserQuestion (blocked)"."""
     asked = session.event(tool_input={"questions": [{"question": "Which branch?"}]})
-    hooks.ask(session.home, session.who_am_i(), asked)
+    hook_events.ask(session.home, session.who_am_i(), asked)
     assert (session.h["state"], session.h["question"]) == ("blocked", "Which branch?")
 
 

@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.comm import identity, joining, names
-from sot_tui.comm.errors import Exit
+from sot_tui.base.errors import Exit
+from sot_tui.comm import names
+from sot_tui.session import identity, joining
 from tests.sessions import Session
 
 

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.base.proof import Record
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import Home, ensure_home
-from sot_tui.comm.proof import Record
 from sot_tui.comm.registry import NotWritten, Written, replace
 from sot_tui.comm.registry_lock import Cleared, Free, Held, NotCleared, NotTaken, Wait, clear, release, take
 from tests.seams import STALE_MOUNT, JumpingClock, Machine, MountedDisk, Process

@@ -9,10 +9,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import cursor, frames, inbox, inbox_lock, mounts, routes
-from sot_tui.comm.clock import SystemClock, stamp
-from sot_tui.comm.disk import Disk
+from sot_tui.base.clock import SystemClock, stamp
+from sot_tui.base.disk import Disk
+from sot_tui.comm import cursor, frames, inbox, inbox_lock, mounts
 from sot_tui.comm.inbox import Batch, Busy, Count, Filed, NotFiled
+from sot_tui.session import routes
 from tests.mailbox import TS, Machine, mail_home
 from tests.seams import JumpingClock
 

@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.comm import identity, joining, names, session_start
+from sot_tui.comm import names
+from sot_tui.session import identity, joining, start as session_start
 from tests.contract.test_row_sentences import FREE, HELD, NO_RULING
 from tests.peer import TWO_ACCOUNTS, Peer
 from tests.sessions import Session

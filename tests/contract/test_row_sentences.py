@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.comm import joining, names, session_start
+from sot_tui.comm import names
+from sot_tui.session import joining, start as session_start
 from tests.peer import MISMATCH, TWO_ACCOUNTS, Peer
 from tests.sessions import Session
 

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui import cli
-from sot_tui.comm import probing, spawning
-from sot_tui.comm.errors import Misuse
-from sot_tui.comm.spawning import Done, Failed, Wish
+from sot_tui.base.errors import Misuse
+from sot_tui.session import probing, spawning
+from sot_tui.session.spawning import Done, Failed, Wish
 from tests.peer import Peer
 from tests.seams import JumpingClock
 from tests.sessions import NOW, Session

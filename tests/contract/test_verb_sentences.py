@@ -10,10 +10,12 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui import cli
-from sot_tui.comm import facts, hooks, identity, mounts
-from sot_tui.comm.clock import SystemClock, stamp
+from sot_tui.base.clock import SystemClock, stamp
+from sot_tui.comm import facts, mounts
 from sot_tui.comm.home import Home
-from sot_tui.comm.hook_input import Input
+from sot_tui.hooks import hook_events
+from sot_tui.hooks.hook_input import Input
+from sot_tui.session import identity
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -408,7 +410,7 @@ def test_status_when_a_question_bears_its_calls_id_then_the_heartbeat_after_the_
     assert (mark.read_bytes(), mark.stat().st_mode & 0o777) == (b"", 0o600)
     home = Home(str(run.comm))
     here = identity.who_am_i(home, {"SOT_COMM_TEST_HOST": "box", "SOT_SELF_HOST": "box"}, str(run.project))
-    assert hooks.answer(home, here, Input({"tool_name": "AskUserQuestion", "tool_use_id": "toolu_01/x y"})) == ""
+    assert hook_events.answer(home, here, Input({"tool_name": "AskUserQuestion", "tool_use_id": "toolu_01/x y"})) == ""
     assert run.agents()["h"]["floor"] == "user"
     assert not mark.exists()
 

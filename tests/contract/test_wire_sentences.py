@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui import cli
-from sot_tui.comm import routes
-from sot_tui.comm.clock import SystemClock, stamp
-from sot_tui.comm.routes import NO_DAEMON, NO_LOCK_HERE, Failed, Filed
+from sot_tui.base.clock import SystemClock, stamp
+from sot_tui.session import routes
+from sot_tui.session.routes import NO_DAEMON, NO_LOCK_HERE, Failed, Filed
 from tests.mailbox import NAMELESS, mail_home
 from tests.peer import EVENT, MISMATCH, TWO_ACCOUNTS, Peer, line
 

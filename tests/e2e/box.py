@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from sot_tui.comm.clock import stamp
+from sot_tui.base.clock import stamp
 from sot_tui.comm.home import Home
 from sot_tui.comm.mounts import lock_identity
 

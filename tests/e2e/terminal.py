@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from sot_tui.comm import daemon_lock
+from sot_tui.base.proof import SystemProcs
 from sot_tui.comm.home import Home
-from sot_tui.comm.proof import SystemProcs
+from sot_tui.wire import daemon_lock
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.comm.clock import stamp
+from sot_tui.base.clock import stamp
 from sot_tui.comm.home import Home
 from sot_tui.comm.mounts import lock_identity
 from tests.caller import hello, request

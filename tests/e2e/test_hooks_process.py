@@ -11,7 +11,8 @@ from typing import Any
 
 import pytest
 
-from sot_tui.comm import hook_entries, proof
+from sot_tui.base import proof
+from sot_tui.hooks import hook_entries
 from tests.e2e.box import COMMAND, Box
 from tests.e2e.test_verbs_process import beneath
 from tests.notify import ntfy

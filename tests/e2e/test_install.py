@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.comm.scripts import SCRIPTS
+from sot_tui.setup.scripts import SCRIPTS
 from tests.e2e.box import COMMAND, Box
 
 pytestmark = pytest.mark.e2e

@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.comm.clock import stamp
+from sot_tui.base.clock import stamp
+from sot_tui.base.jsonline import decode
 from sot_tui.comm.home import Home
-from sot_tui.comm.jsonline import decode
 from tests.e2e.box import COMMAND
 from tests.screens.real import hold_lock, kill
 

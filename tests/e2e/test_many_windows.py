@@ -23,10 +23,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
 
-from sot_tui.comm import daemon_lock
+from sot_tui.base.proof import SystemProcs
 from sot_tui.comm.home import Home
-from sot_tui.comm.proof import SystemProcs
 from sot_tui.wake.prompt import WAKE_LINE
+from sot_tui.wire import daemon_lock
 from tests.caller import hello, request
 from tests.e2e.terminal import Terminal
 from tests.rows.supervised import end_below, scripted

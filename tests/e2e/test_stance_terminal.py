@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import daemon_lock
 from sot_tui.comm.home import Home
+from sot_tui.wire import daemon_lock
 from tests.e2e.terminal import Terminal
 from tests.screens.real import entry, put
 from tests.unit.test_hosting import everything

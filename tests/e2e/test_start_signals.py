@@ -18,8 +18,9 @@ from typing import TYPE_CHECKING, Any
 import pexpect
 import pytest
 
-from sot_tui.comm import daemon_lock, registry
-from sot_tui.comm.proof import SystemProcs
+from sot_tui.base.proof import SystemProcs
+from sot_tui.comm import registry
+from sot_tui.wire import daemon_lock
 from tests.screens.real import entry, put
 
 if TYPE_CHECKING:

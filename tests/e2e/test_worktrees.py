@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.comm.clock import stamp
-from sot_tui.comm.worktrees import MARK
+from sot_tui.base.clock import stamp
+from sot_tui.work.worktrees import MARK
 from tests.e2e.test_json import documented, keys_of
 from tests.peer import Peer
 

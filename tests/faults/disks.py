@@ -11,7 +11,7 @@ import os
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from sot_tui.comm.disk import Disk
+from sot_tui.base.disk import Disk
 from tests.seams import FRESH_MOUNT
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.disk import Disk
+from sot_tui.base.disk import Disk
 from tests.faults.disks import STEPS, Counting, Dying, Failing, dies, steps_of
 
 if TYPE_CHECKING:

@@ -10,7 +10,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.comm import hooks, registry_lock, scratch, turn_end
+from sot_tui.comm import registry_lock
+from sot_tui.hooks import hook_events, turn_end
+from sot_tui.session import scratch
 from tests.faults.disks import Counting, Dying, Failing, dies, steps_of
 from tests.joined import KEY, MAIL, JoinedSession, NamedMachine
 
@@ -65,11 +67,11 @@ def acts(session: JoinedSession) -> dict[str, Act]:
     asked = session.event(tool_use_id="t", tool_input={"questions": [{"question": "q?"}]})
     return {
         "stop": stop,
-        "prompt": lambda home: hooks.begin_turn(home, here, "go", KEY),
-        "ask": lambda home: hooks.ask(home, here, asked),
-        "answer": lambda home: hooks.answer(home, here, asked),
-        "dialog": lambda home: hooks.show_dialog(home, here, asked),
-        "beat": lambda home: hooks.beat(home, here, KEY, resumes=True),
+        "prompt": lambda home: hook_events.begin_turn(home, here, "go", KEY),
+        "ask": lambda home: hook_events.ask(home, here, asked),
+        "answer": lambda home: hook_events.answer(home, here, asked),
+        "dialog": lambda home: hook_events.show_dialog(home, here, asked),
+        "beat": lambda home: hook_events.beat(home, here, KEY, resumes=True),
     }
 
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from sot_tui.comm.disk import Disk
+    from sot_tui.base.disk import Disk
     from tests.faults.disks import Counting, Step
 
 pytestmark = pytest.mark.disk

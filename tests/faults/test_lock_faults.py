@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from pathlib import Path
 
-    from sot_tui.comm.proof import Record
+    from sot_tui.base.proof import Record
 
 pytestmark = pytest.mark.disk
 

@@ -11,15 +11,19 @@ import json
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.comm import config, cursor, frames, hook_input, jsonline, names, registry_text, slots, topology, wire
-from sot_tui.comm.disk import Disk
+from sot_tui.base import config, jsonline
+from sot_tui.base.disk import Disk
+from sot_tui.base.text import ACTING, LINE_LIMIT
+from sot_tui.comm import cursor, frames, names, registry_text
 from sot_tui.comm.home import Home
-from sot_tui.comm.text import ACTING, LINE_LIMIT
 from sot_tui.engine import admission
 from sot_tui.engine.rows import store
 from sot_tui.engine.rows.row import Row
+from sot_tui.hooks import hook_input
 from sot_tui.notify import event as events, frame as requests, hook
+from sot_tui.session import slots
 from sot_tui.wake.terminal import Screen, Terminal
+from sot_tui.wire import client as wire, topology
 from tests.caller import hello, request
 from tests.notify.pieces import ASKED, IDLE, PI_TURN, STOP, fields, line
 from tests.seams import JumpingClock

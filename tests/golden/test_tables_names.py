@@ -6,9 +6,10 @@ from typing import Any
 
 import pytest
 
-from sot_tui.comm import ancestry, facts, names
-from sot_tui.comm.ancestry import Process, Walk
-from sot_tui.comm.clock import Stamp
+from sot_tui.base.clock import Stamp
+from sot_tui.comm import facts, names
+from sot_tui.session import ancestry
+from sot_tui.session.ancestry import Process, Walk
 from tests.golden.tables import rows
 
 

@@ -29,6 +29,7 @@ SLOWLY = "take your time"
 BADLY, REFUSAL = "bad request", "the stand-in refuses this"
 """What a person says for an error of the API, and the error's words."""
 
+
 class Call(NamedTuple):
     """A tool that the model calls."""
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.clock import SystemClock
+from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import home_here
 from sot_tui.notify import composer as composers
 from sot_tui.notify.composer import Composed, Composer, Model, answer, configured, request, words_by

@@ -14,14 +14,14 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox
-from sot_tui.comm.clock import stamp
-from sot_tui.comm.fleet import Fleet, LockPhase, LockState, Mail, MailCount, Stance
 from sot_tui.comm.home import Home
 from sot_tui.engine import pushing, service
 from sot_tui.engine.client import ReadEvents, What
 from sot_tui.engine.pushing import Pusher
 from sot_tui.engine.service import Engine
+from sot_tui.fleet.state import Fleet, LockPhase, LockState, Mail, MailCount, Stance
 from sot_tui.notify import decided as decisions, decision_log, event as events, held, own, server, settings
 from sot_tui.notify.decide import Notice
 from tests.e2e.box import COMMAND

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.errors import Unreadable
+from sot_tui.base.errors import Unreadable
 from sot_tui.comm.home import Home
 from sot_tui.notify import decision_log, event as events, own
 from sot_tui.notify.decide import SEND, SILENT

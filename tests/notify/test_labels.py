@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.comm.clock import SystemClock
+from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import Home, home_here
 from sot_tui.notify import delivery, labels
 from sot_tui.notify.composer import Composer, words_by

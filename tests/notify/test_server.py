@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.clock import SystemClock
+from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import Home, home_here
 from sot_tui.notify import client, frame as frames, server as servers
 from sot_tui.notify.delivery import Channel, Words

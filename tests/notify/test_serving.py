@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import doctor
-from sot_tui.comm.doctor import Level, Unlike
 from sot_tui.comm.home import home_here
 from sot_tui.notify import serving, settings
 from sot_tui.notify.serving import Sends, Serves
 from sot_tui.notify.settings import Target
+from sot_tui.setup import doctor
+from sot_tui.setup.doctor import Level, Unlike
 from tests.notify.running import Notifyd
 from tests.notify.test_standing import SOMEBODY, info, ran
 from tests.screens.real import put

@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.comm import doctor
-from sot_tui.comm.doctor import Level, Notifier
 from sot_tui.comm.home import home_here
 from sot_tui.notify import decided, decision_log, frame as frames, own, server, settings as configured, standing
 from sot_tui.notify.decided import Came, Decided
 from sot_tui.notify.decision_log import Entry
+from sot_tui.setup import doctor
+from sot_tui.setup.doctor import Level, Notifier
 from tests.e2e.box import COMMAND
 from tests.notify.pieces import PI_TURN, fields, line
 from tests.notify.running import ACCEPTED, Notifyd

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.clock import SystemClock
+from sot_tui.base.clock import SystemClock
 from sot_tui.notify import sender as senders
 from sot_tui.notify.decide import Notice
 from sot_tui.notify.sender import Sender, Sent

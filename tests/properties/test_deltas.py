@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.comm.fleet import (
+from sot_tui.engine.ops import deltas, values
+from sot_tui.fleet.state import (
     Agent,
     Aside,
     Fault,
@@ -25,7 +26,6 @@ from sot_tui.comm.fleet import (
     State,
     Unwoken,
 )
-from sot_tui.engine.ops import deltas, values
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -22,7 +22,7 @@ from tests.faults.disks import Crash, Dying, Failing
 from tests.mailbox import TS, Machine, mail_home
 
 if TYPE_CHECKING:
-    from sot_tui.comm.disk import Disk
+    from sot_tui.base.disk import Disk
 
 SENDERS = st.sampled_from(["b", "a"])
 BODIES = st.text(max_size=20)

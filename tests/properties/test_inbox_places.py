@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 from hypothesis import given, strategies as st
 
+from sot_tui.base.disk import Disk
 from sot_tui.comm import cursor, frames, inbox
-from sot_tui.comm.disk import Disk
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.comm.inbox import Batch, Count, Filed, NotFiled
 from tests.mailbox import mail_home

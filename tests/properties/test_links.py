@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 from hypothesis import given, strategies as st
 
-from sot_tui.comm import links
-from sot_tui.comm.links import LinkStanding, Ok, Refusal, Silent
+from sot_tui.wire import links
+from sot_tui.wire.links import LinkStanding, Ok, Refusal, Silent
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

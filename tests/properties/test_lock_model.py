@@ -18,10 +18,10 @@ from typing import TYPE_CHECKING, Any
 from hypothesis import HealthCheck, settings, strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
+from sot_tui.base.proof import Record, parse_record
+from sot_tui.base.reach import listen
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import Home
-from sot_tui.comm.proof import Record, parse_record
-from sot_tui.comm.reach import listen
 from sot_tui.comm.registry_lock import Held, NotTaken, Wait, clear, release, take
 from tests.faults.disks import Counting, Crash, Step
 from tests.seams import JumpingClock, Machine, Process

@@ -24,8 +24,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from sot_tui.base.disk import Disk
 from sot_tui.comm import mounts
-from sot_tui.comm.disk import Disk
 from sot_tui.comm.home import Home
 from sot_tui.engine.service import Engine
 from sot_tui.screens import letters

@@ -8,8 +8,8 @@ from itertools import pairwise
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.comm import wire
-from sot_tui.comm.wire import Frame
+from sot_tui.wire import client as wire
+from sot_tui.wire.client import Frame
 from tests.fuzz.targets import read
 
 pytestmark = pytest.mark.bytes

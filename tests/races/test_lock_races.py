@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.base.proof import SystemProcs, own_record
 from sot_tui.comm import registry_lock
-from sot_tui.comm.proof import SystemProcs, own_record
 from sot_tui.comm.registry_lock import LockIs, look
 from tests.actors import Actor, proving_home
 

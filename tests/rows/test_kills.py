@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.comm.clock import stamp
+from sot_tui.base.clock import stamp
 from sot_tui.comm.home import Home, ensure_home
 from tests.caller import hello, request
 from tests.rows.supervised import capsules_below, end_below

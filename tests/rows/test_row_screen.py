@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, NamedTuple
 import pytest
 from textual import events
 
-from sot_tui.comm.fleet import row_key
 from sot_tui.engine.client import NotLive
 from sot_tui.engine.rows.row import Row, Wanted
+from sot_tui.fleet.state import row_key
 from sot_tui.screens.nav import NavScreen
 from sot_tui.screens.row import RowScreen
 from sot_tui.screens.show import Words

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import paths
-from sot_tui.comm.proof import SystemProcs
+from sot_tui.base import paths
+from sot_tui.base.proof import SystemProcs
 from sot_tui.engine.rows.row import LATCHED, Phase, Refused, Row, Wanted
 from sot_tui.engine.rows.supervisor import Gone, Rows, Typed
 from tests.rows.supervised import capsules_below, until

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, TypeVar
 
 import pytest
 
-from sot_tui.comm import paths
-from sot_tui.comm.disk import Disk
+from sot_tui.base import paths
+from sot_tui.base.disk import Disk
 from sot_tui.engine.client import NotLive
 from sot_tui.engine.rows import last_screen, voyage
 from sot_tui.engine.rows.lane import PASTE_CHARS, Lane

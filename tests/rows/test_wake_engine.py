@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui import cli
-from sot_tui.comm.clock import stamp
+from sot_tui.base.clock import stamp
 from sot_tui.comm.home import Home
 from sot_tui.engine.client import Known, OpenMail, Send
 from sot_tui.engine.rows.row import Row, Wanted

@@ -21,8 +21,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox, mounts, registry
-from sot_tui.comm.clock import stamp
 from sot_tui.comm.home import Home
 from sot_tui.comm.registry_lock import Wait
 from sot_tui.engine import ticks
@@ -38,9 +38,9 @@ from tests.rows.supervised import scripted, until
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping
 
-    from sot_tui.comm.fleet import Unwoken
     from sot_tui.comm.registry_text import Registry
     from sot_tui.engine.rows.supervisor import Rows
+    from sot_tui.fleet.state import Unwoken
     from tests.rows.supervised import Supervised
 
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e]

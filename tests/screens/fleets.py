@@ -6,22 +6,8 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import TYPE_CHECKING, TypeVar, cast
 
-from sot_tui.comm.clock import stamp
-from sot_tui.comm.fleet import (
-    Agent,
-    Fleet,
-    LockPhase,
-    LockState,
-    Mail,
-    MailCount,
-    Reading,
-    RegistryState,
-    RowSeen,
-    State,
-    agent,
-)
-from sot_tui.comm.proc_locks import Hold, InboxLocks, Process
-from sot_tui.comm.proof import Record
+from sot_tui.base.clock import stamp
+from sot_tui.base.proof import Record
 from sot_tui.comm.registry_lock import LockIs, Marker, Markers
 from sot_tui.engine.client import (
     Broadcast,
@@ -60,6 +46,20 @@ from sot_tui.engine.client import (
     Send,
     Viewer,
     What,
+)
+from sot_tui.fleet.proc_locks import Hold, InboxLocks, Process
+from sot_tui.fleet.state import (
+    Agent,
+    Fleet,
+    LockPhase,
+    LockState,
+    Mail,
+    MailCount,
+    Reading,
+    RegistryState,
+    RowSeen,
+    State,
+    agent,
 )
 
 if TYPE_CHECKING:

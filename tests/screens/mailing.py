@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 from textual.widgets import TextArea
 
+from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox
-from sot_tui.comm.clock import stamp
 from sot_tui.screens.compose import ComposeScreen
 from sot_tui.screens.letters import LettersScreen
 from sot_tui.screens.mail import MailScreen

@@ -9,8 +9,8 @@ import sys
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.base.clock import stamp
 from sot_tui.comm import registry
-from sot_tui.comm.clock import stamp
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.comm.registry import NotWritten, Wait
 from sot_tui.engine.rows.row import Row
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from textual.pilot import Pilot
 
-    from sot_tui.comm.fleet import Fleet
+    from sot_tui.fleet.state import Fleet
 
 HOST = "box"
 DEADLINE_SECS = 20.0

@@ -9,7 +9,6 @@ import pytest
 from textual.events import Key, Paste
 from textual.widgets import Button, Input
 
-from sot_tui.comm.fleet import Stance
 from sot_tui.engine.client import (
     Broadcast,
     BroadcastDone,
@@ -21,6 +20,7 @@ from sot_tui.engine.client import (
     Outcome,
     Send,
 )
+from sot_tui.fleet.state import Stance
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.compose import ComposeScreen, completions, quoted
 from sot_tui.screens.confirm import Confirm

@@ -9,8 +9,9 @@ import pytest
 from textual.events import MouseScrollDown, Paste
 from textual.widgets import Button, Input
 
-from sot_tui.comm import registry, set_aside
-from sot_tui.comm.fleet import Mail, MailCount
+from sot_tui.comm import registry
+from sot_tui.fleet import set_aside
+from sot_tui.fleet.state import Mail, MailCount
 from sot_tui.screens.confirm import Confirm
 from sot_tui.screens.handles import columns, line
 from tests.screens.fleets import NOW, fleet

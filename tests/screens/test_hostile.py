@@ -12,8 +12,7 @@ import pytest
 from rich.cells import cell_len
 
 from sot_tui import screens
-from sot_tui.comm.fleet import Fault, Fleet, LockPhase, LockState, Mail, MailCount, Reading, RegistryState
-from sot_tui.comm.text import ACTING
+from sot_tui.base.text import ACTING
 from sot_tui.engine.client import (
     Body,
     Drafts,
@@ -29,6 +28,7 @@ from sot_tui.engine.client import (
     Search,
     Send,
 )
+from sot_tui.fleet.state import Fault, Fleet, LockPhase, LockState, Mail, MailCount, Reading, RegistryState
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.found import SearchScreen
 from sot_tui.screens.nav import NavScreen

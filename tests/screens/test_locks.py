@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.proc_locks import InboxLocks
 from sot_tui.comm.registry_lock import Markers
 from sot_tui.engine.client import Locks
+from sot_tui.fleet.proc_locks import InboxLocks
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.recover import RecoverDialog

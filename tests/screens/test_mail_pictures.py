@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.clock import stamp
-from sot_tui.comm.fleet import Stance
+from sot_tui.base.clock import stamp
 from sot_tui.engine.client import (
     Body,
     Broadcast,
@@ -27,6 +26,7 @@ from sot_tui.engine.client import (
     Search,
     Send,
 )
+from sot_tui.fleet.state import Stance
 from sot_tui.screens.glyphs import AsciiSigns
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import DEAD, NOW, FakeClient, fleet, letter

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import fleet as rules
 from sot_tui.engine.client import AnswerDialog, CreateRow, EndRow, Line, ReadDialog, ResumeLine, ResumeRow, RowDialog
+from sot_tui.fleet import state as rules
 from sot_tui.screens import nav as nav_module
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.confirm import Confirm

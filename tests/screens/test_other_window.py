@@ -6,11 +6,11 @@ import asyncio
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import fleet as rules
-from sot_tui.comm.fleet import LockPhase, Stance
 from sot_tui.engine.client import CreateRow, EndRow
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.seat import Seat
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.state import LockPhase, Stance
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.recover import RecoverDialog
 from tests.screens.real import Opened, entry, hold_lock, kill, put

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 from textual import events
 
-from sot_tui.comm.fleet import Stance
 from sot_tui.engine.client import Key, Mouse, NotLive
+from sot_tui.fleet.state import Stance
 from sot_tui.screens.nav import NavScreen
 from sot_tui.screens.row import RowScreen
 from sot_tui.screens.show import Words

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 import pytest
 from textual.widgets import Input, TextArea
 
-from sot_tui.comm import fleet as rules
 from sot_tui.engine.client import CreateRow, Folders, KeepDraft, ListFolders, Outcome, RowDone, Send
+from sot_tui.fleet import state as rules
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.help import HelpScreen
 from sot_tui.screens.nav import NavScreen

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING
 import pytest
 from textual.widgets import Button
 
+from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox
-from sot_tui.comm.clock import stamp
-from sot_tui.comm.fleet import Stance
 from sot_tui.comm.home import Home
 from sot_tui.engine.service import Engine
+from sot_tui.fleet.state import Stance
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.mail import MailScreen
 from sot_tui.screens.recover import RecoverDialog

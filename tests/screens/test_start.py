@@ -9,9 +9,9 @@ import sys
 
 import pytest
 
-from sot_tui.comm.clock import SystemClock
-from sot_tui.comm.fleet import Fleet, Reading
+from sot_tui.base.clock import SystemClock
 from sot_tui.engine.client import ClearDone, Outcome
+from sot_tui.fleet.state import Fleet, Reading
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.coming import ComingClient
 from tests.screens.fleets import FakeClient, fleet

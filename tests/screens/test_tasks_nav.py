@@ -10,7 +10,8 @@ import pytest
 from textual.command import CommandPalette
 from textual.widgets import Button, Input
 
-from sot_tui.comm import fleet as rules, registry, set_aside
+from sot_tui.comm import registry
+from sot_tui.fleet import set_aside, state as rules
 from sot_tui.screens.compose import ComposeScreen
 from sot_tui.screens.confirm import Confirm
 from sot_tui.screens.events import EventsScreen

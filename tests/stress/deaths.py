@@ -24,10 +24,10 @@ import traceback
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.comm.clock import SystemClock
-from sot_tui.comm.disk import Disk
+from sot_tui.base.clock import SystemClock
+from sot_tui.base.disk import Disk
+from sot_tui.base.reach import listen
 from sot_tui.comm.home import Home
-from sot_tui.comm.reach import listen
 from sot_tui.comm.registry import Registry, Wait, Written, replace_locked
 from sot_tui.comm.registry_lock import NotTaken, release, take
 from tests.faults.disks import Counting, Step

@@ -14,9 +14,10 @@ import sys
 import time
 from pathlib import Path
 
-from sot_tui.comm import frames, inbox, mounts, routes
-from sot_tui.comm.disk import Disk
+from sot_tui.base.disk import Disk
+from sot_tui.comm import frames, inbox, mounts
 from sot_tui.comm.home import Home
+from sot_tui.session import routes
 from tests.mailbox import Machine
 
 BOXES = 8

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.comm.clock import stamp
+from sot_tui.base.clock import stamp
 from sot_tui.comm.home import Home, ensure_home
 from tests.caller import hello, request
 

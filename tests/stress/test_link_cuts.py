@@ -46,7 +46,7 @@ async def test_offers_when_the_link_is_cut_again_and_again_then_each_answer_agre
 ) -> None:
     boxes(LAB)
     put_in_the_place_of_ssh(comm_home.parent / "bin", monkeypatch)
-    monkeypatch.setattr("sot_tui.comm.links.LASTED_SECS", 0.0)
+    monkeypatch.setattr("sot_tui.wire.links.LASTED_SECS", 0.0)
     agents: Any = {"far-lab": live(host="lab")}
     hub, lab = home_at(comm_home / "hub"), home_at(comm_home / "lab", **agents)
     answers: dict[str, str] = {}

@@ -13,8 +13,8 @@ import os
 import sys
 from contextlib import suppress
 
+from sot_tui.base.reach import listen
 from sot_tui.comm.home import Home
-from sot_tui.comm.reach import listen
 from sot_tui.comm.registry import Registry, Wait, Written, replace
 
 

@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING, cast
 
 import pytest
 
-from sot_tui.comm.fleet import Need, Reading, Why
 from sot_tui.engine.client import Events, Happening, What
+from sot_tui.fleet.state import Need, Reading, Why
 from sot_tui.screens import alerts
 from sot_tui.screens.eventlog import EventLog
 from tests.screens.fleets import NOW, agents, counted, entry, fleet
 
 if TYPE_CHECKING:
-    from sot_tui.comm.fleet import Fleet
     from sot_tui.engine.client import Client, ReadEvents
+    from sot_tui.fleet.state import Fleet
 
 
 def of(**states: str) -> Fleet:

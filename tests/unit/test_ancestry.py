@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 import pytest
 
-from sot_tui.comm import ancestry
-from sot_tui.comm.ancestry import Process, Verdict, Walk
-from sot_tui.comm.disk import Disk
+from sot_tui.base.disk import Disk
 from sot_tui.comm.home import Home
+from sot_tui.session import ancestry
+from sot_tui.session.ancestry import Process, Verdict, Walk
 
 
 class Entry(NamedTuple):
@@ -112,7 +112,7 @@ def test_walk_when_arguments_are_no_utf8_or_none_then_they_are_kept_as_they_are(
 @linux_only
 def test_parent_when_asked_for_then_its_program_is_named() -> None:
     code = (
-        "import os; from sot_tui.comm import ancestry; from sot_tui.comm.home import Home; "
+        "import os; from sot_tui.session import ancestry; from sot_tui.comm.home import Home; "
         "print(ancestry.parent_name(Home('/none'), os.getpid()))"
     )
     outer = ["bash", "-c", 'exec -a /x/sotd bash -c \'"$0" -c "$1"; exit\' "$0" "$1"', sys.executable, code]

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from sot_tui.comm import ancestry, identity, joining, session_start
-from sot_tui.comm.ancestry import Judgement, Verdict
-from sot_tui.comm.proof import SystemProcs
+from sot_tui.base.proof import SystemProcs
+from sot_tui.session import ancestry, identity, joining, start as session_start
+from sot_tui.session.ancestry import Judgement, Verdict
 from tests.golden.tables import rows
 from tests.sessions import Machine, Session
 

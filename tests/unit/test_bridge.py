@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import bridge
 from sot_tui.comm.home import Home
+from sot_tui.wire import bridge
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

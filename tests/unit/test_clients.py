@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
 
-from sot_tui.comm import about, frames, inbox
-from sot_tui.comm.clock import stamp
-from sot_tui.comm.fleet import LockPhase, Reading, Stance
+from sot_tui.base import about
+from sot_tui.base.clock import stamp
+from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import Home
 from sot_tui.engine import fold, remote
 from sot_tui.engine.client import (
@@ -43,6 +43,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.service import Engine
+from sot_tui.fleet.state import LockPhase, Reading, Stance
 from tests.daemons import daemon
 from tests.screens.real import DEADLINE_SECS, entry, hold_lock, kill, put
 

@@ -7,8 +7,8 @@ import math
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.comm import clock
-from sot_tui.comm.errors import Misuse
+from sot_tui.base import clock
+from sot_tui.base.errors import Misuse
 
 NEWEST = 253_402_300_799
 """The last second of the year 9999: what four digits can say."""

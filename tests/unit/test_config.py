@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.comm import config
-from sot_tui.comm.config import KEYS, Config, Kind, Source
+from sot_tui.base import config
+from sot_tui.base.config import KEYS, Config, Kind, Source
 
 TOLD = 10
 """Unknown keys of a table that are told by name."""

@@ -9,13 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.comm import daemon_lock, paths
-from sot_tui.comm.daemon_lock import Held, HeldBy, NotHere
+from sot_tui.base import paths
 from sot_tui.comm.home import Home
+from sot_tui.wire import daemon_lock
+from sot_tui.wire.daemon_lock import Held, HeldBy, NotHere
 from tests.seams import FRESH_MOUNT, MountedDisk
 
 _HOLDER = (
-    "import os, sys; from sot_tui.comm import daemon_lock; from sot_tui.comm.home import home_here; "
+    "import os, sys; from sot_tui.wire import daemon_lock; from sot_tui.comm.home import home_here; "
     "print(type(daemon_lock.take(home_here(), os.environ)).__name__, flush=True); sys.stdin.read()"
 )
 

@@ -9,22 +9,15 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import (
-    daemon_lock,
-    frames,
-    hook_settings,
-    identity,
-    inbox,
-    peeks,
-    registry,
-    report,
-    scratch,
-    scripts,
-    set_aside,
-)
-from sot_tui.comm.disk import Disk
-from sot_tui.comm.fleet import Aside
+from sot_tui.base.disk import Disk
+from sot_tui.comm import frames, inbox, peeks, registry
 from sot_tui.comm.inbox import Batch, Count, Failed, Filed
+from sot_tui.fleet import set_aside
+from sot_tui.fleet.state import Aside
+from sot_tui.hooks import settings as hook_settings, turn_report
+from sot_tui.session import identity, scratch
+from sot_tui.setup import scripts
+from sot_tui.wire import daemon_lock
 from tests.mailbox import TS, mail_home
 from tests.seams import MountedDisk
 
@@ -151,7 +144,7 @@ def small_files(home: Home) -> None:
 def transcript(home: Home) -> None:
     path = f"{home.path}/transcript"
     home.disk.put(path, b'{"type":"assistant","message":{"role":"assistant","content":"SITREP: x"}}\n' * 2)
-    assert report.marker_of_turn(home, path, "", "", ()) is not None
+    assert turn_report.marker_of_turn(home, path, "", "", ()) is not None
 
 
 def whole_files(home: Home) -> None:

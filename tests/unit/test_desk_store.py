@@ -20,7 +20,7 @@ from tests.seams import EPOCH, JumpingClock
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from sot_tui.comm.disk import Disk
+    from sot_tui.base.disk import Disk
 
 LETTER = Letter(3, Kind.DIRECTED, "anna", "me", "r", "hello", "", read=True, inbox="me", mark="7-5")
 DRAFT = KeptDraft("to:anna", "anna", "half a\nmessage \u2028\x1b", "hello", "FAILED -> @anna: no", left=("a", "b"))

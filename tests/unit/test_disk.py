@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.disk import Disk, NotRegular
+from sot_tui.base.disk import Disk, NotRegular
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -9,16 +9,16 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import doctor
-from sot_tui.comm.doctor import Entry, Fault, Finding, Hooks, Level, Notifier, Room, Seen, Terminal, Unlike
+from sot_tui.base.proof import Record
 from sot_tui.comm.home import Home, ensure_home, open_entries
-from sot_tui.comm.links import Concern, LinkStanding
 from sot_tui.comm.mounts import LockRecord, Mount
-from sot_tui.comm.proof import Record
 from sot_tui.comm.registry import Registry, Unread
 from sot_tui.comm.registry_lock import LockIs, LockLook
-from sot_tui.comm.scripts import SCRIPTS, Stand, Standing
-from sot_tui.comm.topology import Box, Topology, Unlisted
+from sot_tui.setup import doctor
+from sot_tui.setup.doctor import Entry, Fault, Finding, Hooks, Level, Notifier, Room, Seen, Terminal, Unlike
+from sot_tui.setup.scripts import SCRIPTS, Stand, Standing
+from sot_tui.wire.links import Concern, LinkStanding
+from sot_tui.wire.topology import Box, Topology, Unlisted
 from tests.seams import Machine
 
 if TYPE_CHECKING:

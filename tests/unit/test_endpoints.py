@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import endpoints
-from sot_tui.comm.endpoints import Found, Local, Remote
 from sot_tui.comm.home import Home
-from sot_tui.comm.topology import Unlisted
+from sot_tui.wire import endpoints
+from sot_tui.wire.endpoints import Found, Local, Remote
+from sot_tui.wire.topology import Unlisted
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import identity, registry_lock
-from sot_tui.comm.clock import SystemClock
-from sot_tui.comm.errors import Refused
+from sot_tui.base.clock import SystemClock
+from sot_tui.base.errors import Refused
+from sot_tui.comm import registry_lock
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.engine import operator, watch
 from sot_tui.engine.client import ANOTHER_WRITER, Recovery
@@ -19,6 +19,7 @@ from sot_tui.engine.duties import FIRST_PAUSE, Duties
 from sot_tui.engine.executors import Executor, Pool
 from sot_tui.engine.fold import Event, Faulted, Mended
 from sot_tui.engine.observe import Observer
+from sot_tui.session import identity
 
 if TYPE_CHECKING:
     from collections.abc import Callable

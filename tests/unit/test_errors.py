@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from sot_tui.comm.errors import Misuse, Refused, SotError, Unheard, Unreadable
+from sot_tui.base.errors import Misuse, Refused, SotError, Unheard, Unreadable
 
 
 @pytest.mark.parametrize("kind", [SotError, Unreadable, Refused, Misuse, Unheard])

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
+from sot_tui.base.clock import Stamp
 from sot_tui.comm import facts
-from sot_tui.comm.clock import Stamp
 from sot_tui.comm.facts import State, Verb
 
 NOW = Stamp("2026-01-02T03:04:05Z")

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from sot_tui.base.clock import SystemClock, stamp
 from sot_tui.comm import inbox_lock
-from sot_tui.comm.clock import SystemClock, stamp
 from sot_tui.comm.inbox_lock import Grip, Held
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.filer import Filed, Filer, NotFiled, Request

@@ -6,8 +6,8 @@ from types import MappingProxyType
 
 import pytest
 
-from sot_tui.comm.clock import stamp
-from sot_tui.comm.fleet import (
+from sot_tui.base.clock import stamp
+from sot_tui.fleet.state import (
     Agent,
     Counts,
     Fleet,

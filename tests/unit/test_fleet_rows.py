@@ -7,9 +7,9 @@ from types import MappingProxyType
 
 import pytest
 
-from sot_tui.comm import fleet_json
-from sot_tui.comm.clock import stamp
-from sot_tui.comm.fleet import (
+from sot_tui.base.clock import stamp
+from sot_tui.fleet import as_json
+from sot_tui.fleet.state import (
     Fleet,
     LockPhase,
     LockState,
@@ -168,7 +168,7 @@ def test_row_of_when_asked_of_an_entry_then_is_the_row_of_this_box_alone() -> No
 
 def test_json_when_a_row_has_no_entry_then_is_a_line_without_a_handle() -> None:
     fleet = fleet_of(API, anna=entry(state="idle"))
-    said = json.loads(json.dumps(fleet_json.fleet_object(fleet, NOW)))
+    said = json.loads(json.dumps(as_json.fleet_object(fleet, NOW)))
     anna, row = said["agents"]
     assert (anna["handle"], anna["run"]) == ("anna", None)
     assert (row["handle"], row["row"], row["state"], row["needs_you"]) == (None, "ws-api-1", "no signal", None)
@@ -198,23 +198,23 @@ def test_line_when_its_key_is_no_row_then_is_nothing() -> None:
 def test_json_when_a_version_is_no_number_that_every_reader_holds_then_is_null(version: object, told: object) -> None:
     fleet = fleet_of()
     fleet = fleet._replace(registry=fleet.registry._replace(version=version))
-    assert fleet_json.fleet_object(fleet, NOW)["protocol_version"] == told
+    assert as_json.fleet_object(fleet, NOW)["protocol_version"] == told
 
 
 def test_json_when_mail_was_not_counted_then_is_null_and_says_why_and_never_0() -> None:
     mail = {"me": Mail(MailCount.FAULT, words="no such disk"), "anna": Mail(MailCount.COUNTED, 3)}
     fleet = fleet_of(anna=entry(state="idle"), me=entry())
-    told = fleet_json.fleet_object(fleet._replace(mail=MappingProxyType(mail)), NOW)
+    told = as_json.fleet_object(fleet._replace(mail=MappingProxyType(mail)), NOW)
     by_handle = {one["handle"]: one["mail"] for one in told["agents"]}
     assert told["counts"]["mail"] is None
     shown = {name: (one["counted"], one["unread"], one["words"]) for name, one in by_handle.items()}
     assert shown == {"me": (False, None, "no such disk"), "anna": (True, 3, None)}
     mail["me"] = Mail(MailCount.COUNTED, 2)
-    assert fleet_json.fleet_object(fleet._replace(mail=MappingProxyType(mail)), NOW)["counts"]["mail"] == 2
+    assert as_json.fleet_object(fleet._replace(mail=MappingProxyType(mail)), NOW)["counts"]["mail"] == 2
 
 
 def test_json_when_the_registry_lock_is_free_then_it_has_no_age() -> None:
     fleet = fleet_of()
     for phase, age in ((LockPhase.FREE, None), (LockPhase.HELD, 42)):
         lock = LockState(phase, age_s=30.0, looked_at=NOW - 12)
-        assert fleet_json.fleet_object(fleet._replace(lock=lock), NOW)["registry_lock"]["age_s"] == age
+        assert as_json.fleet_object(fleet._replace(lock=lock), NOW)["registry_lock"]["age_s"] == age

@@ -6,18 +6,6 @@ from types import MappingProxyType
 
 import pytest
 
-from sot_tui.comm.fleet import (
-    Agent,
-    Fleet,
-    LockPhase,
-    LockState,
-    Mail,
-    MailCount,
-    Reading,
-    RegistryState,
-    RowSeen,
-    State,
-)
 from sot_tui.engine.fold import (
     Event,
     Faulted,
@@ -29,6 +17,18 @@ from sot_tui.engine.fold import (
     RegistryUnread,
     RowsAre,
     fold,
+)
+from sot_tui.fleet.state import (
+    Agent,
+    Fleet,
+    LockPhase,
+    LockState,
+    Mail,
+    MailCount,
+    Reading,
+    RegistryState,
+    RowSeen,
+    State,
 )
 
 ANNA, BEA = Agent("anna", state=State.IDLE), Agent("bea", state=State.WORKING)

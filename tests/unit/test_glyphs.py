@@ -43,7 +43,7 @@ def test_line_when_filtered_then_keeps_its_styles_and_leaves_ascii_alone() -> No
     assert drawn[1] == Segment("* x", bold)
 
 
-_ASK = "import os; from sot_tui.comm.text import speaks_utf8; print(speaks_utf8(os.environ))"
+_ASK = "import os; from sot_tui.base.text import speaks_utf8; print(speaks_utf8(os.environ))"
 
 
 @pytest.mark.parametrize(

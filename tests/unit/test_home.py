@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.disk import Disk
+from sot_tui.base.disk import Disk
 from sot_tui.comm.home import Home, ensure_home, home_path
 
 if TYPE_CHECKING:

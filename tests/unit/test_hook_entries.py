@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from sot_tui.comm import hook_entries
-from sot_tui.comm.errors import Refused
+from sot_tui.base.errors import Refused
+from sot_tui.hooks import hook_entries
 
 AGENTS = tuple(hook_entries.ENTRIES)
 

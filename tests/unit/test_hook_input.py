@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import hook_input
-from sot_tui.comm.clock import SystemClock
-from sot_tui.comm.hook_input import Input, Unfit
+from sot_tui.base.clock import SystemClock
+from sot_tui.hooks import hook_input
+from sot_tui.hooks.hook_input import Input, Unfit
 from tests.seams import JumpingClock
 
 if TYPE_CHECKING:

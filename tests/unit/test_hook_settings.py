@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
-from sot_tui.comm import hook_settings
-from sot_tui.comm.disk import Disk
-from sot_tui.comm.errors import Refused, SotError, Unreadable
+from sot_tui.base.disk import Disk
+from sot_tui.base.errors import Refused, SotError, Unreadable
 from sot_tui.comm.home import Home
-from sot_tui.comm.hook_settings import Changed, Unchanged
+from sot_tui.hooks import settings as hook_settings
+from sot_tui.hooks.settings import Changed, Unchanged
 from tests.faults.disks import Dying, Failing, dies, steps_of
 from tests.seams import JumpingClock, Machine
 

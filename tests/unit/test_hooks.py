@@ -8,9 +8,11 @@ from typing import Any
 
 import pytest
 
-from sot_tui.comm import facts, greeting, heartbeat, hooks, joining, scratch, turns
-from sot_tui.comm.clock import Stamp
-from sot_tui.comm.joining import Wish
+from sot_tui.base.clock import Stamp
+from sot_tui.comm import facts
+from sot_tui.hooks import heartbeat, hook_events
+from sot_tui.session import greeting, joining, scratch, turns
+from sot_tui.session.joining import Wish
 from tests.joined import KEY, MAIL, JoinedSession
 from tests.sessions import NOW, Session
 
@@ -103,7 +105,7 @@ def test_turn_when_its_note_is_torn_then_there_is_none(session: JoinedSession) -
 
 
 def ask(session: JoinedSession, tool_input: object, **more: object) -> str:
-    return hooks.ask(session.home, session.who_am_i(), session.event(tool_input=tool_input, **more))
+    return hook_events.ask(session.home, session.who_am_i(), session.event(tool_input=tool_input, **more))
 
 
 @pytest.mark.parametrize(
@@ -129,10 +131,10 @@ def test_answer_when_it_is_to_the_question_then_the_turn_goes_on_as_the_users(se
     ask(session, {"questions": [{"question": "q?"}]}, tool_use_id="toolu/1 x")
     assert session.scratch("askq-toolu_1_x.marker") == ""
     before = session.h
-    assert hooks.answer(session.home, session.who_am_i(), session.event(tool_use_id="toolu_2")) == ""
-    assert hooks.answer(session.home, session.who_am_i(), session.event()) == ""
+    assert hook_events.answer(session.home, session.who_am_i(), session.event(tool_use_id="toolu_2")) == ""
+    assert hook_events.answer(session.home, session.who_am_i(), session.event()) == ""
     assert session.h == before
-    assert hooks.answer(session.home, session.who_am_i(), session.event(tool_use_id="toolu/1 x")) == ""
+    assert hook_events.answer(session.home, session.who_am_i(), session.event(tool_use_id="toolu/1 x")) == ""
     assert (session.h["floor"], session.h["state"]) == ("user", "working")
     assert "question" not in session.h
     assert session.scratch("askq-toolu_1_x.marker") is None
@@ -145,7 +147,7 @@ def test_answer_when_it_cannot_be_stamped_then_its_mark_stays(
     ask(session, {}, tool_use_id="t")
     here = session.who_am_i()
     Path(session.home.registry).write_text("broken")
-    assert hooks.answer(session.home, here, session.event(tool_use_id="t")).startswith("FAILED")
+    assert hook_events.answer(session.home, here, session.event(tool_use_id="t")).startswith("FAILED")
     assert session.scratch("askq-t.marker") == ""
 
 
@@ -158,11 +160,11 @@ def test_dialog_when_codex_asks_for_a_permission_then_it_reads_red_until_a_tool_
     """
     session.facts(floor="user", note="n")
     here = session.who_am_i()
-    assert hooks.show_dialog(session.home, here, session.event(tool_name="Bash")) == ""
+    assert hook_events.show_dialog(session.home, here, session.event(tool_name="Bash")) == ""
     assert (session.h["state"], session.h["summary"]) == ("blocked", "Allow Bash?")
-    hooks.beat(session.home, session.who_am_i(), KEY, resumes=False)
+    hook_events.beat(session.home, session.who_am_i(), KEY, resumes=False)
     assert session.h["dialog"] == "Allow Bash?"
-    hooks.beat(session.home, session.who_am_i(), KEY, resumes=True)
+    hook_events.beat(session.home, session.who_am_i(), KEY, resumes=True)
     assert (session.h["state"], session.h["summary"]) == ("working", "n")
     assert "dialog" not in session.h
 
@@ -190,14 +192,14 @@ def test_heartbeat_when_a_turn_runs_then_its_stamp_is_renewed_after_a_minute(
     old = entry.pop("status_at", None) if age is None else session.ago(age)
     session.book({"h": session.entry(last_seen=session.ago(3600), note="n", **entry) | {"status_at": old}})
     before = session.h
-    hooks.beat(session.home, session.who_am_i(), KEY, resumes=False)
+    hook_events.beat(session.home, session.who_am_i(), KEY, resumes=False)
     now = {"last_seen": session.ago(0), "status_at": session.ago(0), "state": "working", "summary": "n"}
     assert session.h == ({**before, **now} if stamped else before)
 
 
 def test_heartbeat_when_it_looked_just_then_then_it_is_not_due(session: JoinedSession) -> None:
     assert heartbeat.is_due(session.home, KEY)
-    hooks.beat(session.home, session.who_am_i(), KEY, resumes=False)
+    hook_events.beat(session.home, session.who_am_i(), KEY, resumes=False)
     tick = Path(session.home.scratch, f"hb-{KEY}.tick")
     for age, due in ((0, False), (9.9, False), (10, True), (-5, True)):
         os.utime(tick, (NOW - age, NOW - age))
@@ -220,7 +222,7 @@ def test_heartbeat_when_the_lock_is_held_then_it_makes_one_try_and_is_silent(ses
     session.facts(floor="user")
     Path(session.home.lock).write_text("box-b:m:b:1:1:1\n")
     before = session.h
-    hooks.beat(session.home, session.who_am_i(), KEY, resumes=True)
+    hook_events.beat(session.home, session.who_am_i(), KEY, resumes=True)
     assert session.h == before
 
 
@@ -232,10 +234,10 @@ def test_hooks_when_the_session_is_no_agent_then_they_stamp_nothing_and_leave_no
 ) -> None:
     session.slot.unlink()
     here, before = session.who_am_i(), session.agents()
-    hooks.ask(session.home, here, session.event(tool_use_id="t"))
-    hooks.answer(session.home, here, session.event(tool_use_id="t"))
-    hooks.show_dialog(session.home, here, session.event(tool_name="Bash"))
-    hooks.beat(session.home, here, KEY, resumes=True)
+    hook_events.ask(session.home, here, session.event(tool_use_id="t"))
+    hook_events.answer(session.home, here, session.event(tool_use_id="t"))
+    hook_events.show_dialog(session.home, here, session.event(tool_name="Bash"))
+    hook_events.beat(session.home, here, KEY, resumes=True)
     assert session.agents() == before
     assert not Path(session.home.scratch).exists()
 

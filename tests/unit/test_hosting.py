@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import about, frames, inbox, paths, registry
-from sot_tui.comm.clock import stamp
-from sot_tui.comm.fleet import Aside, MailCount, Reading, Stance
+from sot_tui.base import about, paths
+from sot_tui.base.clock import stamp
+from sot_tui.comm import frames, inbox, registry
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.engine import client, hosting
 from sot_tui.engine.client import (
@@ -58,6 +58,7 @@ from sot_tui.engine.client import (
     What,
 )
 from sot_tui.engine.service import Engine
+from sot_tui.fleet.state import Aside, MailCount, Reading, Stance
 from tests.peer import Peer
 from tests.screens.real import DEADLINE_SECS, hold_lock, kill, put
 from tests.seams import MountedDisk
@@ -139,7 +140,7 @@ async def test_engine_when_another_one_hosts_then_only_looks_and_takes_over_when
 async def test_engine_when_its_host_was_killed_then_takes_over(comm_home: Path) -> None:
     home = put(comm_home, anna=DONE)
     words = (
-        "import os, sys; from sot_tui.comm import daemon_lock; from sot_tui.comm.home import home_here; "
+        "import os, sys; from sot_tui.wire import daemon_lock; from sot_tui.comm.home import home_here; "
         "print(type(daemon_lock.take(home_here(), os.environ)).__name__, flush=True); sys.stdin.read()"
     )
     holder = await asyncio.create_subprocess_exec(

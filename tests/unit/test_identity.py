@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import identity, names
-from sot_tui.comm.errors import Misuse, Refused, Unreadable
-from sot_tui.comm.identity import Binding, Pin
+from sot_tui.base.errors import Misuse, Refused, Unreadable
+from sot_tui.comm import names
+from sot_tui.session import identity
+from sot_tui.session.identity import Binding, Pin
 from tests.sessions import Above, Session
 
 if TYPE_CHECKING:

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from sot_tui.base.disk import Disk
 from sot_tui.comm import cursor, frames, inbox, peeks
-from sot_tui.comm.disk import Disk
 from sot_tui.comm.inbox import Batch, Busy, Count, CursorMoved, CursorStays, Failed, Filed, NotFiled
 from sot_tui.comm.peeks import PeekedLine
 from tests.mailbox import NAMELESS, TS, mail_home

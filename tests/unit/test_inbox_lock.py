@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.base.clock import SystemClock
+from sot_tui.base.disk import Disk
+from sot_tui.base.errors import Misuse
 from sot_tui.comm import inbox_lock
-from sot_tui.comm.clock import SystemClock
-from sot_tui.comm.disk import Disk
-from sot_tui.comm.errors import Misuse
 from sot_tui.comm.inbox_lock import Busy, Fault, Grip, Held, release, take, wait_bound
 from tests.mailbox import mail_home
 

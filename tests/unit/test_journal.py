@@ -8,9 +8,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import paths
-from sot_tui.comm.errors import Unreadable
-from sot_tui.comm.fleet import Agent, Fleet, LockPhase, LockState, Mail, MailCount, Stance
+from sot_tui.base import paths
+from sot_tui.base.errors import Unreadable
 from sot_tui.comm.home import Home
 from sot_tui.engine import journal
 from sot_tui.engine.client import Happening, What
@@ -30,6 +29,7 @@ from sot_tui.engine.fold import (
     fold,
 )
 from sot_tui.engine.journal import Journal, Said
+from sot_tui.fleet.state import Agent, Fleet, LockPhase, LockState, Mail, MailCount, Stance
 from tests.seams import MountedDisk
 
 if TYPE_CHECKING:

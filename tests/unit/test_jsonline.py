@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from sot_tui.comm.errors import Refused
-from sot_tui.comm.jsonline import NotStrict, decode, decode_like_jq, decode_object, encode
-from sot_tui.comm.text import ACTING
+from sot_tui.base.errors import Refused
+from sot_tui.base.jsonline import NotStrict, decode, decode_like_jq, decode_object, encode
+from sot_tui.base.text import ACTING
 
 
 def nested(depth: int) -> bytes:

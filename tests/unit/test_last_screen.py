@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.disk import Disk
-from sot_tui.comm.errors import Unreadable
+from sot_tui.base.disk import Disk
+from sot_tui.base.errors import Unreadable
 from sot_tui.engine.rows import last_screen
 from sot_tui.wake.terminal import Screen, Terminal
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.comm import light
+from sot_tui.base import light
 
 
 class Light(light.NamedTuple):

@@ -19,9 +19,9 @@ import pytest
 
 from sot_tui.comm import inbox_lock
 from sot_tui.comm.inbox_lock import Grip, Held
-from sot_tui.comm.links import LinkStanding
 from sot_tui.engine import links
 from sot_tui.engine.links import Link
+from sot_tui.wire.links import LinkStanding
 from tests.caller import burst
 from tests.contract.test_daemon_sentences import boxes, home_at, live
 from tests.daemons import daemon
@@ -161,7 +161,7 @@ def put_in_the_place_of_ssh(folder: Path, monkeypatch: pytest.MonkeyPatch) -> No
     (folder / "ssh").chmod(0o700)
     monkeypatch.setenv("PATH", f"{folder}:{os.environ['PATH']}")
     monkeypatch.setenv("SAID", str(folder / "said"))
-    monkeypatch.setattr("sot_tui.comm.links.FIRST_PAUSE_SECS", 0.01)
+    monkeypatch.setattr("sot_tui.wire.links.FIRST_PAUSE_SECS", 0.01)
 
 
 @pytest.fixture

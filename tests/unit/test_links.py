@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from sot_tui.comm import links
-from sot_tui.comm.endpoints import Remote
-from sot_tui.comm.topology import Box, Topology, Unlisted
+from sot_tui.wire import links
+from sot_tui.wire.endpoints import Remote
+from sot_tui.wire.topology import Box, Topology, Unlisted
 
 BOXES = Topology(
     "hub",

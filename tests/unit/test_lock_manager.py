@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.base.disk import Disk
 from sot_tui.comm import mounts
-from sot_tui.comm.disk import Disk
 from sot_tui.comm.home import Home
 from sot_tui.comm.mounts import LockRecord, Recorded
 from tests.mailbox import NAMELESS, Machine
@@ -17,7 +17,7 @@ from tests.mailbox import NAMELESS, Machine
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from sot_tui.comm.proof import SystemProcs
+    from sot_tui.base.proof import SystemProcs
 
 ROOT = b"1 0 8:1 / / rw,relatime - ext4 /dev/root rw\n"
 

@@ -10,8 +10,10 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.comm import config, frames, look, registry
-from sot_tui.comm.fleet import WEDGED_SECS, Fleet, LockPhase
+from sot_tui.base import config
+from sot_tui.comm import frames, registry
+from sot_tui.fleet import look
+from sot_tui.fleet.state import WEDGED_SECS, Fleet, LockPhase
 from tests.mailbox import TS, mail_home
 from tests.seams import JumpingClock
 

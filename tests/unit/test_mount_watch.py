@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from sot_tui.comm.disk import MOUNTINFO, Disk
+from sot_tui.base.disk import MOUNTINFO, Disk
 
 pytestmark = pytest.mark.skipif(not os.path.exists(MOUNTINFO), reason="Linux alone has a mountinfo")
 
@@ -18,7 +18,7 @@ libc = ctypes.CDLL(None, use_errno=True)
 if libc.unshare(0x20000) or libc.mount(b"none", b"/", None, 0x4000 | 0x40000, None):
     print("refused:", os.strerror(ctypes.get_errno()))
     sys.exit()
-from sot_tui.comm.disk import Disk
+from sot_tui.base.disk import Disk
 folder = sys.argv[1]
 disk, other = Disk(), Disk()
 seen = [folder.encode() in one.mount_table() for one in (disk, other)]

@@ -13,11 +13,12 @@ from typing import Any
 
 import pytest
 
-from sot_tui.comm import darwin, mounts
-from sot_tui.comm.disk import MOUNTINFO, Disk
+from sot_tui.base import darwin
+from sot_tui.base.disk import MOUNTINFO, Disk
+from sot_tui.base.proof import _start_of
+from sot_tui.comm import mounts
 from sot_tui.comm.home import Home
 from sot_tui.comm.mounts import home_mount, is_fresh, mount_of, parse_mountinfo, proves_fresh_reads
-from sot_tui.comm.proof import _start_of
 
 ROOT = "27 1 254:0 / / rw,relatime - ext4 /dev/vda rw,discard"
 

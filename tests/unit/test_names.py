@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from hypothesis import given, strategies as st
 
+from sot_tui.base.errors import Misuse, Refused
+from sot_tui.base.proof import SystemProcs
 from sot_tui.comm import names
-from sot_tui.comm.errors import Misuse, Refused
-from sot_tui.comm.proof import SystemProcs
 
 
 class Machine(SystemProcs):

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.disk import Disk
-from sot_tui.comm.proof import SystemProcs
+from sot_tui.base.disk import Disk
+from sot_tui.base.proof import SystemProcs
 from sot_tui.engine.rows import orphans, voyage
 from sot_tui.engine.rows.orphans import end_for_good, end_orphan
 from sot_tui.engine.rows.voyage import Record, Voyage

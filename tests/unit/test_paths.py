@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import paths
-from sot_tui.comm.disk import Disk
+from sot_tui.base import paths
+from sot_tui.base.disk import Disk
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import proc_locks
 from sot_tui.comm.home import Home, ensure_home
-from sot_tui.comm.proc_locks import Hold, InboxLocks, Listed, Process
+from sot_tui.fleet import proc_locks
+from sot_tui.fleet.proc_locks import Hold, InboxLocks, Listed, Process
 from tests.seams import FRESH_MOUNT, JumpingClock, Machine, MountedDisk
 
 if TYPE_CHECKING:

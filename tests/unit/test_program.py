@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import program
-from sot_tui.comm.program import NAME
+from sot_tui.base import program
+from sot_tui.base.program import NAME
 
 if TYPE_CHECKING:
     from pathlib import Path

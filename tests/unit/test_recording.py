@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui import cli
-from sot_tui.comm import paths
+from sot_tui.base import paths
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.engine import casts, recording
 

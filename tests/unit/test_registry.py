@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from sot_tui.base.clock import stamp
+from sot_tui.base.disk import Disk
+from sot_tui.base.errors import Misuse
+from sot_tui.base.reach import listen
 from sot_tui.comm import registry
-from sot_tui.comm.clock import stamp
-from sot_tui.comm.disk import Disk
-from sot_tui.comm.errors import Misuse
 from sot_tui.comm.home import Home, ensure_home
-from sot_tui.comm.reach import listen
 from sot_tui.comm.registry import NotWritten, Registry, Unread, Written, replace
 from sot_tui.comm.registry_lock import Held, Wait, release, take
 from tests.faults.disks import Counting, Failing, Step

@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from sot_tui.base.errors import Misuse
+from sot_tui.base.proof import Record
+from sot_tui.base.reach import listen
 from sot_tui.comm import registry_lock
-from sot_tui.comm.errors import Misuse
 from sot_tui.comm.home import Home
-from sot_tui.comm.proof import Record
-from sot_tui.comm.reach import listen
 from sot_tui.comm.registry_lock import (
     Cleared,
     Free,
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from pathlib import Path
 
-    from sot_tui.comm.disk import Disk
+    from sot_tui.base.disk import Disk
 
 ELSEWHERE = Record("otherbox", "m2", "b2", "1", "4242", "77")
 

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.comm import notices, report
+from sot_tui.base.text import LINE_LIMIT
 from sot_tui.comm.facts import Verb
 from sot_tui.comm.home import Home
-from sot_tui.comm.report import Marker, marker_in
-from sot_tui.comm.text import LINE_LIMIT
+from sot_tui.hooks import notices, turn_report
+from sot_tui.hooks.turn_report import Marker, marker_in
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -41,7 +41,7 @@ HELD = "New sot-comm mail for @h — run comm-poll.sh now, act on it, then end t
     ],
 )
 def test_marker_when_a_message_has_one_then_the_last_with_its_text(text: str, marker: Marker) -> None:
-    assert report.marker_in(text) == marker
+    assert turn_report.marker_in(text) == marker
 
 
 @pytest.mark.parametrize(
@@ -50,7 +50,7 @@ def test_marker_when_a_message_has_one_then_the_last_with_its_text(text: str, ma
      "sitrep: x", "MYSITREP: x"],
 )  # fmt: skip
 def test_marker_when_a_message_has_none_then_nothing(text: str) -> None:
-    assert report.marker_in(text) is None
+    assert turn_report.marker_in(text) is None
 
 
 # -- the turn ---------------------------------------------------------------------------------------------------------
@@ -80,7 +80,7 @@ def marker(folder: Path, lines: Iterable[dict[str, Any] | str], last: str = "", 
     path.write_text("".join((line if isinstance(line, str) else json.dumps(line)) + "\n" for line in lines))
     home = Home(str(folder / "comm"))
     since, told = more.get("since", ""), more.get("told", ())
-    return report.marker_of_turn(home, str(path), last, since, told)
+    return turn_report.marker_of_turn(home, str(path), last, since, told)
 
 
 def test_marker_when_anywhere_in_the_turn_then_the_last_one(tmp_path: Path) -> None:
@@ -155,7 +155,7 @@ def test_turn_when_it_is_codexs_then_its_messages_are_read_too(tmp_path: Path) -
     assert marker(tmp_path, lines[:3]) is None
 
 
-@pytest.mark.parametrize("at", [1, 100, report._BLOCK - 60, report._BLOCK, report._BLOCK * 3])
+@pytest.mark.parametrize("at", [1, 100, turn_report._BLOCK - 60, turn_report._BLOCK, turn_report._BLOCK * 3])
 def test_transcript_when_it_is_longer_than_a_look_then_no_line_is_lost(tmp_path: Path, at: int) -> None:
     filler = {"type": "assistant", "message": {"role": "assistant", "content": "x" * at}}
     lines = [user(), says("SITREP: far"), *[filler] * 5]
@@ -166,7 +166,7 @@ def test_transcript_when_it_is_longer_than_a_look_then_no_line_is_lost(tmp_path:
 def test_transcript_when_it_is_longer_than_the_bound_then_only_its_end_counts(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(report, "TRANSCRIPT_LIMIT", 3000)
+    monkeypatch.setattr(turn_report, "TRANSCRIPT_LIMIT", 3000)
     filler = says("x" * 1000)
     assert marker(tmp_path, [user(), says("SITREP: far"), *[filler] * 9]) is None
     assert marker(tmp_path, [user(), *[filler] * 9, says("SITREP: near")]) == Marker(Verb.DONE, "near")
@@ -178,7 +178,7 @@ def test_transcript_when_it_cannot_be_read_then_there_is_no_marker(tmp_path: Pat
     home = Home(str(tmp_path))
     os.mkfifo(tmp_path / "pipe")
     for path in ("/nonexistent/x", str(tmp_path), str(tmp_path / "pipe"), "a\0b", "relative"):
-        assert report.marker_of_turn(home, path, "", "", ()) is None
+        assert turn_report.marker_of_turn(home, path, "", "", ()) is None
 
 
 def test_notice_when_a_prompt_only_looks_close_then_it_is_a_prompt() -> None:

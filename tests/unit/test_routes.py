@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import routes
-from sot_tui.comm.clock import SystemClock, stamp
-from sot_tui.comm.errors import Misuse
-from sot_tui.comm.routes import NO_DAEMON, NO_LOCK_HERE, Failed, Filed
+from sot_tui.base.clock import SystemClock, stamp
+from sot_tui.base.errors import Misuse
+from sot_tui.session import routes
+from sot_tui.session.routes import NO_DAEMON, NO_LOCK_HERE, Failed, Filed
 from tests.golden.tables import rows
 from tests.mailbox import Machine, mail_home
 

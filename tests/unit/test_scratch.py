@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import scratch
-from sot_tui.comm.disk import Disk
+from sot_tui.base.disk import Disk
 from sot_tui.comm.home import Home
+from sot_tui.session import scratch
 
 if TYPE_CHECKING:
     from pathlib import Path

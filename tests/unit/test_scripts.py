@@ -10,13 +10,13 @@ from pathlib import Path
 
 import pytest
 
+from sot_tui.base.disk import Disk
+from sot_tui.base.errors import Refused, Unreadable
 from sot_tui.cli import VERBS
-from sot_tui.comm import scripts
-from sot_tui.comm.disk import Disk
-from sot_tui.comm.errors import Refused, Unreadable
 from sot_tui.comm.home import Home
-from sot_tui.comm.scripts import RECORD, SCRIPTS, STEWARD, STEWARD_VERBS, Stand, install, standing
-from sot_tui.comm.subagent import SESSION_VERBS
+from sot_tui.hooks.subagent import SESSION_VERBS
+from sot_tui.setup import scripts
+from sot_tui.setup.scripts import RECORD, SCRIPTS, STEWARD, STEWARD_VERBS, Stand, install, standing
 from tests.faults.disks import Dying, Failing, dies, steps_of
 
 THEIRS = "#!/usr/bin/env bash\n# another client's\n"

@@ -13,9 +13,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import ancestry, daemon_lock, paths
-from sot_tui.comm.disk import Disk
-from sot_tui.comm.fleet import Fleet, RowSeen, Stance
+from sot_tui.base import paths
+from sot_tui.base.disk import Disk
 from sot_tui.comm.home import Home
 from sot_tui.engine import fold
 from sot_tui.engine.client import ClearDone, Outcome, ReadEvents, SetAside, What
@@ -23,6 +22,9 @@ from sot_tui.engine.daemon import until_needless
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.leaving import Leaving
 from sot_tui.engine.seat import Seat
+from sot_tui.fleet.state import Fleet, RowSeen, Stance
+from sot_tui.session import ancestry
+from sot_tui.wire import daemon_lock
 from tests.screens.real import DEADLINE_SECS, entry, put
 from tests.unit.test_clients import DONE, engine_at, environ, until
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.errors import Refused
+from sot_tui.base.errors import Refused
 from sot_tui.comm.home import Home
 from sot_tui.engine import connection, listener, server
 from sot_tui.engine.rows.row import Phase

@@ -12,12 +12,12 @@ from typing import Any
 
 import pytest
 
-from sot_tui.comm import doctor, services
-from sot_tui.comm.disk import Disk
-from sot_tui.comm.doctor import Level
-from sot_tui.comm.errors import Refused, Unreadable
+from sot_tui.base.disk import Disk
+from sot_tui.base.errors import Refused, Unreadable
 from sot_tui.comm.home import Home
-from sot_tui.comm.services import Manager, Service, Stand
+from sot_tui.setup import doctor, services
+from sot_tui.setup.doctor import Level
+from sot_tui.setup.services import Manager, Service, Stand
 
 SOTD = '/opt/a b/50%/$x/"q"/sotd'
 

@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import paths, set_aside
-from sot_tui.comm.fleet import Aside
+from sot_tui.base import paths
 from sot_tui.comm.home import Home
+from sot_tui.fleet import set_aside
+from sot_tui.fleet.state import Aside
 from tests.seams import MountedDisk
 
 if TYPE_CHECKING:

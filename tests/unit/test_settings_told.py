@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import paths
+from sot_tui.base import paths
 from sot_tui.comm.home import Home
 from sot_tui.engine.client import ReadEvents, What
 from sot_tui.engine.service import Engine

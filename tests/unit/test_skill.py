@@ -9,11 +9,11 @@ import pytest
 
 import sot_tui
 from sot_tui.cli import VERBS
-from sot_tui.comm import report, skills
 from sot_tui.comm.facts import Verb
 from sot_tui.comm.home import Home
-from sot_tui.comm.scripts import SCRIPTS
-from sot_tui.comm.skills import Skill
+from sot_tui.hooks import skills, turn_report
+from sot_tui.hooks.skills import Skill
+from sot_tui.setup.scripts import SCRIPTS
 
 TEXT = (Path(sot_tui.__file__).parent / "skills" / "sot-comm" / "SKILL.md").read_text(encoding="utf-8")
 COMMANDS = re.findall(r"sot-tui ([a-z-]+)((?: +(?:--[a-z]+|'[^']*'|@?[A-Za-z.-]+))*)", TEXT)
@@ -38,7 +38,7 @@ def test_skill_when_it_names_a_script_then_an_install_puts_it_there() -> None:
 
 def test_skill_when_it_shows_the_report_markers_then_each_is_read_as_it_says() -> None:
     shown = [line.strip() for line in TEXT.splitlines() if line.strip().startswith("SITREP")]
-    found = [marker.verb for line in shown if (marker := report.marker_in(line)) is not None]
+    found = [marker.verb for line in shown if (marker := turn_report.marker_in(line)) is not None]
     assert found == [Verb.DONE, Verb.BLOCKED, Verb.WAITING]
 
 

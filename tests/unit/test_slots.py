@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from sot_tui import cli
-from sot_tui.comm import slots
 from sot_tui.comm.home import Home
-from sot_tui.comm.slots import Finding
+from sot_tui.session import slots
+from sot_tui.session.slots import Finding
 
 SLOTS = {
     "box__ws-alpha-1.txt": ("alpha", "/w/alpha", Finding.AGREES),

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from sot_tui import cli
-from sot_tui.comm import subagent
-from sot_tui.comm.ancestry import Process, Walk, judge
-from sot_tui.comm.hook_entries import ENTRIES
-from sot_tui.comm.hook_input import Input
+from sot_tui.hooks import subagent
+from sot_tui.hooks.hook_entries import ENTRIES
+from sot_tui.hooks.hook_input import Input
+from sot_tui.session.ancestry import Process, Walk, judge
 
 
 def event(command: object, **more: object) -> Input:

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import text
-from sot_tui.comm.text import INDENT, visible
+from sot_tui.base import text
+from sot_tui.base.text import INDENT, visible
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.comm import topology
-from sot_tui.comm.config import FILE_LIMIT
-from sot_tui.comm.errors import Refused
-from sot_tui.comm.topology import Box, Topology, Unlisted
+from sot_tui.base.config import FILE_LIMIT
+from sot_tui.base.errors import Refused
+from sot_tui.wire import topology
+from sot_tui.wire.topology import Box, Topology, Unlisted
 
 GOOD = """\ufeff# the boxes
 hub = "atlas"

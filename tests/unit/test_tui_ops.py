@@ -13,9 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.comm import ancestry, fleet_json
-from sot_tui.comm.disk import Disk
-from sot_tui.comm.fleet import Agent, Stance
+from sot_tui.base.disk import Disk
 from sot_tui.comm.home import Home
 from sot_tui.engine.client import (
     Broadcast,
@@ -41,6 +39,9 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.ops import values
 from sot_tui.engine.service import Engine
+from sot_tui.fleet import as_json
+from sot_tui.fleet.state import Agent, Stance
+from sot_tui.session import ancestry
 from tests.caller import DEADLINE_S, Caller, burst, hello, request
 from tests.daemons import Daemon, daemon
 from tests.mailbox import mail_home
@@ -78,7 +79,7 @@ async def test_fleet_when_asked_then_as_list_json_has_it_with_its_revision(one: 
     one.desk.fleet = one.desk.fleet._replace(agents=agents, revision=41)
     said = await burst(one.path, "tui.fleet", {})
     assert said["revision"] == 41
-    expected = fleet_json.fleet_object(one.desk.fleet, one.desk.now())
+    expected = as_json.fleet_object(one.desk.fleet, one.desk.now())
     assert {**said, "at": ""} == {"revision": 41, **expected, "at": ""}
     assert said["agents"][0]["handle"] == "web"
 

@@ -7,8 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.comm import notices, registry, scratch, turn_end, turns
-from sot_tui.comm.disk import Disk
+from sot_tui.base.disk import Disk
+from sot_tui.comm import registry
+from sot_tui.hooks import notices, turn_end
+from sot_tui.session import scratch, turns
 from tests.joined import KEY, MAIL, JoinedSession
 from tests.sessions import Above
 

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.comm.disk import Disk
-from sot_tui.comm.errors import Unreadable
+from sot_tui.base.disk import Disk
+from sot_tui.base.errors import Unreadable
 from sot_tui.engine.rows import voyage
 from sot_tui.engine.rows.voyage import Busy, Record, Voyage
 from tests.faults.disks import Failing, steps_of

@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import paths, wakes
-from sot_tui.comm.disk import Disk
-from sot_tui.comm.fleet import Unwoken
+from sot_tui.base import paths
+from sot_tui.base.disk import Disk
 from sot_tui.comm.home import Home
+from sot_tui.fleet import wakes
+from sot_tui.fleet.state import Unwoken
 from tests.seams import EPOCH, JumpingClock
 
 if TYPE_CHECKING:

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import wire
-from sot_tui.comm.clock import SystemClock
-from sot_tui.comm.endpoints import Remote
-from sot_tui.comm.errors import Misuse
-from sot_tui.comm.wire import Answer, Caller, NoAnswer
+from sot_tui.base.clock import SystemClock
+from sot_tui.base.errors import Misuse
+from sot_tui.wire import client as wire
+from sot_tui.wire.client import Answer, Caller, NoAnswer
+from sot_tui.wire.endpoints import Remote
 from tests.peer import EVENT, MISMATCH, TWO_ACCOUNTS, Peer, line
 from tests.seams import JumpingClock
 

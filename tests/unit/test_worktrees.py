@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import registry, worktrees
-from sot_tui.comm.worktrees import Changes, Mark, State, Tree, counted, is_shortname, parsed, why_kept
+from sot_tui.comm import registry
+from sot_tui.work import worktrees
+from sot_tui.work.worktrees import Changes, Mark, State, Tree, counted, is_shortname, parsed, why_kept
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -6,12 +6,12 @@ import hashlib
 import os
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import paths
-from sot_tui.comm.wire import PROTOCOL
+from sot_tui.base import paths
 from sot_tui.engine.admission import Role
 from sot_tui.engine.ops.asked import Asked, BadPayload, Control, Reply
 from sot_tui.engine.rows import agents
 from sot_tui.engine.rows.lane_wire import LANE
+from sot_tui.wire.client import PROTOCOL
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -13,15 +13,15 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
-    from sot_tui.comm.fleet import Fleet
     from sot_tui.comm.home import Home
-    from sot_tui.comm.links import LinkStanding
     from sot_tui.engine.admission import Hello
     from sot_tui.engine.client import Client
     from sot_tui.engine.executors import InThread
     from sot_tui.engine.filer import Filer
     from sot_tui.engine.rows.row import Refused, Row, Wanted
     from sot_tui.engine.rows.values import Snapshot
+    from sot_tui.fleet.state import Fleet
+    from sot_tui.wire.links import LinkStanding
 
 
 class BadPayload(Exception):

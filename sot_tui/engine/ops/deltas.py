@@ -11,9 +11,9 @@ import types
 from collections.abc import Mapping
 from typing import Any
 
-from sot_tui.comm.fleet import Fleet
 from sot_tui.engine.ops import values
 from sot_tui.engine.ops.values import BadValue
+from sot_tui.fleet.state import Fleet
 
 
 def changes(was: Fleet, newer: Fleet) -> dict[str, Any]:

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.comm.clock import stamp
-from sot_tui.comm.text import visible
+from sot_tui.base.clock import stamp
+from sot_tui.base.text import visible
 from sot_tui.engine.filer import NotFiled, Request
 from sot_tui.engine.ops.asked import Asked, Control, Reply, refused, switch_in, text_in
 

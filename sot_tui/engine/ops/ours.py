@@ -13,14 +13,14 @@ import json
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.comm import fleet_json
 from sot_tui.engine.client import Outcome, RestWrites
 from sot_tui.engine.ops import deltas, values
 from sot_tui.engine.ops.asked import Asked, BadPayload, Control, Reply, refused
+from sot_tui.fleet import as_json
 
 if TYPE_CHECKING:
-    from sot_tui.comm.fleet import Fleet
     from sot_tui.engine.ops.asked import Peer
+    from sot_tui.fleet.state import Fleet
 
 PART_CHARS = 1 << 18
 """Characters of a text that go into one answer; each takes two bytes there at most, and a frame holds a mebibyte."""
@@ -31,7 +31,7 @@ PARTS_LIMIT = 8
 async def fleet(control: Control, asked: Asked) -> Reply:
     """Return the newest fleet as `sot-tui list --json` has it; the next change of it is told."""
     newest = control.client.fleet
-    said = await control.in_thread(partial(fleet_json.fleet_object, newest, control.client.now()))
+    said = await control.in_thread(partial(as_json.fleet_object, newest, control.client.now()))
     _tell_next(control, asked.peer, newest)
     return Reply({"revision": newest.revision, **said})
 

@@ -12,7 +12,8 @@ import binascii
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
-from sot_tui.comm import names, paths, registry
+from sot_tui.base import paths
+from sot_tui.comm import names, registry
 from sot_tui.engine.ops.asked import Asked, Control, Reply, refusal, refused
 from sot_tui.engine.rows.row import Phase, Refused, Row, Wanted
 

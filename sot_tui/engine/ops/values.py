@@ -14,10 +14,10 @@ from enum import Enum
 from functools import cache
 from typing import Any, ForwardRef, Union, get_args, get_origin, get_type_hints
 
-from sot_tui.comm.proc_locks import InboxLocks
 from sot_tui.comm.registry_lock import Markers
 from sot_tui.engine import client
 from sot_tui.engine.client import Command
+from sot_tui.fleet.proc_locks import InboxLocks
 
 _NAMES = {"Mapping": Mapping, "InboxLocks": InboxLocks, "Markers": Markers}
 """What the fields of the values are said to be, where their modules name it for type checkers alone."""

@@ -14,7 +14,8 @@ import sys
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import names, paths
+from sot_tui.base import paths
+from sot_tui.comm import names
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

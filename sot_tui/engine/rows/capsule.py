@@ -17,10 +17,10 @@ import sys
 from contextlib import suppress
 from typing import NamedTuple
 
-from sot_tui.comm import paths
-from sot_tui.comm.clock import SystemClock
-from sot_tui.comm.disk import Disk
-from sot_tui.comm.proof import UNREAD, SystemProcs
+from sot_tui.base import paths
+from sot_tui.base.clock import SystemClock
+from sot_tui.base.disk import Disk
+from sot_tui.base.proof import UNREAD, SystemProcs
 from sot_tui.engine.rows import lane_server, lane_wire, voyage
 from sot_tui.engine.rows.answers import Place
 from sot_tui.engine.rows.child import Child, program_path

@@ -16,14 +16,14 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import paths
-from sot_tui.comm.errors import told_by
-from sot_tui.comm.text import visible
+from sot_tui.base import paths
+from sot_tui.base.errors import told_by
+from sot_tui.base.text import visible
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.disk import Disk
+    from sot_tui.base.disk import Disk
 
 START_SECS = 15.0
 """Seconds in which a capsule is up or has said why not."""

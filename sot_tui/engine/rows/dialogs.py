@@ -16,7 +16,7 @@ from sot_tui.engine.rows.row import Phase, Refused
 from sot_tui.wake import dialog
 
 if TYPE_CHECKING:
-    from sot_tui.comm.clock import Clock
+    from sot_tui.base.clock import Clock
     from sot_tui.engine.rows.row import Row
     from sot_tui.engine.rows.values import Snapshot
     from sot_tui.wake.dialog import Dialog

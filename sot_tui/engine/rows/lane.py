@@ -13,8 +13,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Self
 
-from sot_tui.comm import peers
-from sot_tui.comm.errors import SotError
+from sot_tui.base import peers
+from sot_tui.base.errors import SotError
 from sot_tui.engine.rows import lane_wire, last_screen
 from sot_tui.engine.rows.lane_wire import LANE, Malformed
 from sot_tui.engine.rows.values import History, Snapshot

@@ -14,13 +14,13 @@ import stat
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.comm import paths, peers
+from sot_tui.base import paths, peers
 from sot_tui.engine.rows import lane_wire
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from sot_tui.comm.disk import Disk
+    from sot_tui.base.disk import Disk
 
 VIEWERS_LIMIT = 32
 """Viewers at once; the next one is dropped."""

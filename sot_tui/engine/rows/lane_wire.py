@@ -12,8 +12,8 @@ import json
 from itertools import groupby
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.comm import jsonline
-from sot_tui.comm.errors import Refused
+from sot_tui.base import jsonline
+from sot_tui.base.errors import Refused
 from sot_tui.engine.rows import keys
 from sot_tui.engine.rows.values import Key, Mouse
 from sot_tui.wake.cells import Cell

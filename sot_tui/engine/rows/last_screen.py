@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.comm.errors import Unreadable
+from sot_tui.base.errors import Unreadable
 from sot_tui.engine.rows import lane_wire
 from sot_tui.engine.rows.lane_wire import LANE, Malformed
 from sot_tui.wake.terminal import Screen
@@ -18,7 +18,7 @@ from sot_tui.wake.terminal import Screen
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.disk import Disk
+    from sot_tui.base.disk import Disk
 
 FILE = "screen.json"
 """The file's name in the folder of a run."""

@@ -1,6 +1,6 @@
 """A row that a person asks for: named after its project, given a handle that nobody has, and announced.
 
-The rules are those of `comm.spawning`, by which a session spawns one (contract, Naming): a task-like label is refused,
+The rules are those of `session.spawning`, as for a session's spawn (contract, Naming): a task-like label is refused,
 and so is a handle with a registry row. A shell, or a command of the person's, is no session before something in it
 joins, so it is given no handle and announced to nobody. It reads the disk and the registry, so it runs in a thread.
 """
@@ -11,16 +11,18 @@ import os
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import identity, names, paths, registry, spawning
+from sot_tui.base import paths
+from sot_tui.comm import names, registry
 from sot_tui.engine.client import FOLDERS_LIMIT, CreateRow, Folders
 from sot_tui.engine.rows import agents, wishes
 from sot_tui.engine.rows.row import Refused, Wanted
+from sot_tui.session import identity, spawning
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from sot_tui.comm.fleet import Fleet
     from sot_tui.comm.home import Home
+    from sot_tui.fleet.state import Fleet
 
 SCANNED = 5000
 """Names of a folder that are looked at for a completion."""

@@ -13,14 +13,14 @@ import signal
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.comm.errors import Unreadable
-from sot_tui.comm.proof import UNREAD
+from sot_tui.base.errors import Unreadable
+from sot_tui.base.proof import UNREAD
 from sot_tui.engine.rows import voyage
 
 if TYPE_CHECKING:
-    from sot_tui.comm.clock import Clock
-    from sot_tui.comm.disk import Disk
-    from sot_tui.comm.proof import Procs
+    from sot_tui.base.clock import Clock
+    from sot_tui.base.disk import Disk
+    from sot_tui.base.proof import Procs
     from sot_tui.engine.rows.voyage import Record
 
 PATIENCE_SECS = 2.0

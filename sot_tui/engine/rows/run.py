@@ -19,7 +19,7 @@ from sot_tui.engine.rows.lane_server import LaneServer
 if TYPE_CHECKING:
     import socket
 
-    from sot_tui.comm.clock import Clock
+    from sot_tui.base.clock import Clock
     from sot_tui.engine.rows.child import Child, Ended
     from sot_tui.engine.rows.emulation import Emulation
     from sot_tui.engine.rows.voyage import Record, Recording, Voyage

@@ -11,7 +11,8 @@ import json
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.comm import config, names, paths
+from sot_tui.base import config, paths
+from sot_tui.comm import names
 from sot_tui.engine.rows import agents
 from sot_tui.engine.rows.row import Row
 

@@ -17,15 +17,17 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import identity, names, paths, registry
-from sot_tui.comm.clock import age_text
-from sot_tui.comm.errors import SotError, Unreadable
+from sot_tui.base import paths
+from sot_tui.base.clock import age_text
+from sot_tui.base.errors import SotError, Unreadable
+from sot_tui.comm import names, registry
 from sot_tui.comm.registry_lock import Wait
 from sot_tui.comm.registry_text import Registry
 from sot_tui.engine.rows import agents, capsules, orphans, voyage, wishes
 from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone
 from sot_tui.engine.rows.row import BOOT_AT_ONCE, LATCHED, RUNS, Phase, Refused, Row, Wanted, run_id
 from sot_tui.engine.rows.store import Store, one_holder
+from sot_tui.session import identity
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping

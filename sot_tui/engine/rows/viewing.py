@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import names, paths
-from sot_tui.comm.errors import SotError
+from sot_tui.base import paths
+from sot_tui.base.errors import SotError
+from sot_tui.comm import names
 from sot_tui.engine.client import NotLive
 from sot_tui.engine.rows import capsules, last_screen, voyage
 from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone
@@ -17,7 +18,7 @@ from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.disk import Disk
+    from sot_tui.base.disk import Disk
     from sot_tui.engine.executors import InThread
 
 

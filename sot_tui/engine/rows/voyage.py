@@ -17,15 +17,15 @@ import stat
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.comm import jsonline
-from sot_tui.comm.errors import Unreadable
-from sot_tui.comm.paths import make_folder
-from sot_tui.comm.proof import UNREAD
+from sot_tui.base import jsonline
+from sot_tui.base.errors import Unreadable
+from sot_tui.base.paths import make_folder
+from sot_tui.base.proof import UNREAD
 from sot_tui.engine.rows import last_screen
 
 if TYPE_CHECKING:
-    from sot_tui.comm.clock import Clock
-    from sot_tui.comm.disk import Disk
+    from sot_tui.base.clock import Clock
+    from sot_tui.base.disk import Disk
     from sot_tui.wake.terminal import Screen
 
 RUN_LIMIT_BYTES = 16 << 20

@@ -9,7 +9,8 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import names, paths
+from sot_tui.base import paths
+from sot_tui.comm import names
 from sot_tui.engine.rows import agents, store
 from sot_tui.engine.rows.row import Phase, Refused, Row, Wanted
 

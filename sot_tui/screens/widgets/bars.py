@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
-from sot_tui.comm.clock import age_text
+from sot_tui.base.clock import age_text
 from sot_tui.screens import actions, show
 
 if TYPE_CHECKING:

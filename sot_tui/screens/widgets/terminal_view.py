@@ -16,7 +16,7 @@ from textual.geometry import Offset, Region
 from textual.message import Message
 from textual.widget import Widget
 
-from sot_tui.comm.errors import SotError
+from sot_tui.base.errors import SotError
 from sot_tui.engine.client import Key, Mouse
 from sot_tui.screens import actions, typed
 from sot_tui.screens.terminal import TerminalDriver

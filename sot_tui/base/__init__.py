@@ -1,0 +1,1 @@
+"""What everybody stands on: clock, disk, text, JSON, paths, settings, errors."""

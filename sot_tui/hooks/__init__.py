@@ -1,0 +1,1 @@
+"""What runs because an agent's hook fired, and how the hooks get into the agent's settings."""

@@ -1,0 +1,1 @@
+"""Who this process is, and how it joins, sends and starts others."""

@@ -1,0 +1,1 @@
+"""What checks and mends a set-up: the doctor, services, script names."""

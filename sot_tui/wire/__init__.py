@@ -1,0 +1,1 @@
+"""One question to a daemon, one answer; and the machines that can be asked."""

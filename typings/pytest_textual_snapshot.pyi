@@ -1,3 +1,0 @@
-from syrupy.extensions.single_file import SingleFileSnapshotExtension
-
-class SVGImageExtension(SingleFileSnapshotExtension): ...
