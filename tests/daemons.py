@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sot_tui.engine.client import NotLive
 from sot_tui.engine.server import Server, Site
-from sot_tui.fleet.state import Fleet
+from sot_tui.fleet.values import Fleet
 from sot_tui.session import ancestry
 from tests.caller import DEADLINE_S
 from tests.rowbook import RowBook

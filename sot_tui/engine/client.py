@@ -17,7 +17,7 @@ from sot_tui.engine.rows.values import (
     Mouse as Mouse,
     Snapshot as Snapshot,
 )
-from sot_tui.fleet.state import LockState
+from sot_tui.fleet.values import LockState
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.registry_lock import Markers
     from sot_tui.engine.rows.lane import LaneStatus as RowStatus
     from sot_tui.fleet.proc_locks import InboxLocks
-    from sot_tui.fleet.state import Fleet
+    from sot_tui.fleet.values import Fleet
     from sot_tui.wake.cells import Cell as Cell
     from sot_tui.wake.terminal import Screen
 

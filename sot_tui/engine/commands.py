@@ -50,7 +50,7 @@ from sot_tui.engine.elsewhere import Elsewhere
 from sot_tui.engine.fold import AsideIs, Happened, LockLooked
 from sot_tui.engine.hosting import refusal
 from sot_tui.fleet import set_aside, state as rules
-from sot_tui.fleet.state import Fleet, MailCount, Stance
+from sot_tui.fleet.values import Fleet, MailCount, Stance
 
 if TYPE_CHECKING:
     from collections.abc import Callable

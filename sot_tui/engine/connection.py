@@ -14,7 +14,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.engine.admission import Hello, Role
-from sot_tui.fleet.state import Fleet
+from sot_tui.fleet.values import Fleet
 from sot_tui.wire import client as wire
 
 if TYPE_CHECKING:

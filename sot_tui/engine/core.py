@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from sot_tui.base.proof import Record
     from sot_tui.comm.home import Home
-    from sot_tui.fleet.state import Fleet
+    from sot_tui.fleet.values import Fleet
 
 T = TypeVar("T")
 

@@ -24,7 +24,7 @@ from sot_tui.engine.executors import Executor
 from sot_tui.engine.hosting import Hosting
 from sot_tui.engine.leaving import running_rows
 from sot_tui.engine.service import Engine
-from sot_tui.fleet.state import Stance
+from sot_tui.fleet.values import Stance
 
 if TYPE_CHECKING:
     from collections.abc import MutableMapping

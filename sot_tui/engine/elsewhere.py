@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING
 from sot_tui.base.text import visible
 from sot_tui.engine.client import FarScreen, Outcome
 from sot_tui.engine.executors import Pool
-from sot_tui.fleet.state import OTHER_BOX, Stance
+from sot_tui.fleet.state import OTHER_BOX
+from sot_tui.fleet.values import Stance
 from sot_tui.wire import client as wire, endpoints
 from sot_tui.wire.topology import Unlisted
 
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.comm.home import Home
-    from sot_tui.fleet.state import Agent, Fleet
+    from sot_tui.fleet.values import Agent, Fleet
 
 ASK_SECS = 5.0
 """Seconds in which another box has to answer: a way over ssh is opened in one or two."""

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from types import MappingProxyType
 from typing import TYPE_CHECKING, TypeAlias, assert_never
 
-from sot_tui.fleet.state import (
+from sot_tui.fleet.values import (
     Agent,
     Aside,
     Fault,

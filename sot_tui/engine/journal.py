@@ -45,13 +45,13 @@ from sot_tui.engine.fold import (
     RegistryUnread,
     StanceIs,
 )
-from sot_tui.fleet.state import LockPhase, Reading
+from sot_tui.fleet.values import LockPhase, Reading
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from sot_tui.comm.home import Home
-    from sot_tui.fleet.state import Fleet
+    from sot_tui.fleet.values import Fleet
 
 MEMORY_LINES = 2000
 """Lines that are kept in memory, and at most so many that wait for a disk that fails."""

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import Home
     from sot_tui.engine.executors import InThread
-    from sot_tui.fleet.state import Fleet
+    from sot_tui.fleet.values import Fleet
 
 COME_SECS = 3.0
 """Seconds in which the daemon has to have the duties; it takes one."""

@@ -14,7 +14,7 @@ from sot_tui.engine import operator
 from sot_tui.engine.client import BODY_CHARS, Body, BroadcastDone, OpenMail, Outcome, Page, Sheet
 from sot_tui.engine.letters import for_an_editor, letter_of, text_of
 from sot_tui.fleet import look, waiting
-from sot_tui.fleet.state import Mail, MailCount
+from sot_tui.fleet.values import Mail, MailCount
 from sot_tui.session import identity, routes
 
 if TYPE_CHECKING:

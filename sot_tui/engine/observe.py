@@ -14,7 +14,7 @@ from sot_tui.comm.registry_lock import LockIs
 from sot_tui.engine.client import ANOTHER_WRITER, Locks, Recovered, Recovery
 from sot_tui.engine.fold import LockLooked, RegistryRead, RegistryUnread
 from sot_tui.fleet import look as looks, proc_locks
-from sot_tui.fleet.state import RowSeen
+from sot_tui.fleet.values import RowSeen
 from sot_tui.session import rows
 from sot_tui.wire import client as wire, endpoints
 

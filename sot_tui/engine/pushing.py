@@ -17,14 +17,14 @@ from sot_tui.base import jsonline, paths
 from sot_tui.base.errors import Unreadable
 from sot_tui.comm import cursor, inbox, peeks
 from sot_tui.engine.executors import Executor
-from sot_tui.fleet.state import MailCount
+from sot_tui.fleet.values import MailCount
 from sot_tui.notify import decision_log, delivery, held, own, sender, server, settings
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from sot_tui.comm.home import Home
-    from sot_tui.fleet.state import Fleet
+    from sot_tui.fleet.values import Fleet
     from sot_tui.notify.own import Book, Found
     from sot_tui.notify.server import Listening
 

@@ -34,7 +34,7 @@ from sot_tui.engine.hosting import refusal
 from sot_tui.engine.mailroom import ALL
 from sot_tui.engine.ops import deltas, values
 from sot_tui.engine.rows.viewing import viewer_of
-from sot_tui.fleet.state import Fleet, Stance
+from sot_tui.fleet.values import Fleet, Stance
 from sot_tui.wire import client as wire
 
 if TYPE_CHECKING:

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
     from sot_tui.engine.executors import InThread
     from sot_tui.engine.rows.supervisor import Rows
-    from sot_tui.fleet.state import Fleet
+    from sot_tui.fleet.values import Fleet
 
 
 class RowCommands:

@@ -17,7 +17,7 @@ from sot_tui.engine import remote
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.hosting import Hosting, why_only_look
 from sot_tui.engine.leaving import Leaving
-from sot_tui.fleet.state import Fleet, Stance
+from sot_tui.fleet.values import Fleet, Stance
 from sot_tui.session import ancestry
 
 if TYPE_CHECKING:

@@ -45,7 +45,7 @@ from sot_tui.engine.rows import agents
 from sot_tui.engine.rows.row import BOOT_AT_ONCE
 from sot_tui.engine.watch import watch
 from sot_tui.fleet import look, set_aside
-from sot_tui.fleet.state import Fleet, LockPhase, Reading, RowSeen, Stance
+from sot_tui.fleet.values import Fleet, LockPhase, Reading, RowSeen, Stance
 from sot_tui.session import ancestry
 from sot_tui.wire import topology
 from sot_tui.wire.links import LinkStanding

@@ -22,7 +22,7 @@ from sot_tui.engine.client import Kind, Known
 from sot_tui.engine.rows import agents
 from sot_tui.engine.rows.row import LATCHED, Phase, Refused
 from sot_tui.fleet import wakes
-from sot_tui.fleet.state import Unwoken
+from sot_tui.fleet.values import Unwoken
 from sot_tui.wake import policy, prompt
 from sot_tui.wake.policy import UNSEEN, Due, RowFacts, Rung, Sight
 from sot_tui.wake.prompt import WAKE_LINE

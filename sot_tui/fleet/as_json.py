@@ -9,12 +9,13 @@ from __future__ import annotations
 from sot_tui.base.clock import stamp
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import LockPhase, MailCount
+from sot_tui.fleet.values import LockPhase, MailCount
 
 if TYPE_CHECKING:
     from typing import Any
 
-    from sot_tui.fleet.state import Agent, Fleet, LockState, Mail, Need, RowSeen
+    from sot_tui.fleet.state import Need
+    from sot_tui.fleet.values import Agent, Fleet, LockState, Mail, RowSeen
 
 _VERSION_LIMIT = 1 << 53
 """What is above it, no reader of JSON need hold exactly; no protocol has such a version."""

@@ -15,8 +15,19 @@ from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import inbox, names, registry, registry_lock
 from sot_tui.comm.registry import Registry, Unread
 from sot_tui.comm.registry_lock import LockIs
-from sot_tui.fleet import set_aside, state as rules, waiting, wakes
-from sot_tui.fleet.state import WEDGED_SECS, Agent, Fleet, LockPhase, LockState, Mail, MailCount, Reading, RegistryState
+from sot_tui.fleet import entries, set_aside, waiting, wakes
+from sot_tui.fleet.values import (
+    WEDGED_SECS,
+    Agent,
+    Fleet,
+    LockPhase,
+    LockState,
+    Mail,
+    MailCount,
+    Reading,
+    RegistryState,
+    looked,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -55,7 +66,7 @@ def agents_in(book: Registry, before: Named = _NOBODY) -> Named:
     agents = {
         handle: before.agents[handle]
         if handle in texts and known.get(handle) == texts[handle]
-        else rules.agent(handle, book.agents[handle])
+        else entries.agent(handle, book.agents[handle])
         for handle in sorted(book.agents)
     }
     return Named(MappingProxyType(agents), texts)
@@ -137,8 +148,8 @@ def operator(host: str, settings: Config) -> str:
 
 def _lock_seen_twice(home: Home) -> LockState:
     """Look at the lock, and once more when it seems to be wedged: one look alone may meet a write of a moment."""
-    seen = rules.looked(LockState(), lock(home), home.clock.monotonic())
+    seen = looked(LockState(), lock(home), home.clock.monotonic())
     if seen.phase is LockPhase.FREE or seen.age_s < WEDGED_SECS:
         return seen
     home.clock.sleep(SECOND_LOOK_SECS)
-    return rules.looked(seen, lock(home), home.clock.monotonic())
+    return looked(seen, lock(home), home.clock.monotonic())

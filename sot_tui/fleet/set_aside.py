@@ -12,7 +12,7 @@ from types import MappingProxyType
 
 from sot_tui.base import jsonline, paths
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.state import Aside
+from sot_tui.fleet.values import Aside
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -9,14 +9,14 @@ from __future__ import annotations
 
 from sot_tui.base import jsonline, paths
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.state import MailCount
+from sot_tui.fleet.values import MailCount
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from typing import Any
 
     from sot_tui.comm.home import Home
-    from sot_tui.fleet.state import Mail
+    from sot_tui.fleet.values import Mail
 
 FILE = "waiting.json"
 """Its name in the folder of what the dashboard keeps (`paths.own_state`)."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from sot_tui.base import jsonline, paths
 from sot_tui.base.light import TYPE_CHECKING
-from sot_tui.fleet.state import Unwoken
+from sot_tui.fleet.values import Unwoken
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

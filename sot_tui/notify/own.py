@@ -12,7 +12,7 @@ from sot_tui.base import jsonline
 from sot_tui.base.clock import age_text
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import frames
-from sot_tui.fleet.state import LockPhase
+from sot_tui.fleet.values import LockPhase
 from sot_tui.notify import event as events, text
 from sot_tui.notify.decide import INFO, Notice
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
     from typing import Any
 
-    from sot_tui.fleet.state import LockState
+    from sot_tui.fleet.values import LockState
     from sot_tui.notify.event import Event
 
 WEDGED_SECS = 90.0

@@ -13,13 +13,15 @@ from typing import TYPE_CHECKING
 from sot_tui.base.text import visible
 from sot_tui.engine.client import What
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import Reading, Why
+from sot_tui.fleet.state import Why
+from sot_tui.fleet.values import Reading
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from sot_tui.engine.client import Happening
-    from sot_tui.fleet.state import Fleet, Need
+    from sot_tui.fleet.state import Need
+    from sot_tui.fleet.values import Fleet
 
 TOASTS_AT_ONCE = 3
 """More pushes than these at one look are one toast: a storm hides the fleet."""

@@ -29,7 +29,7 @@ from sot_tui.base.text import speaks_utf8, visible
 from sot_tui.comm.home import home_here
 from sot_tui.engine.client import Outcome
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import Fleet
+from sot_tui.fleet.values import Fleet
 from sot_tui.screens import alerts, themes
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.coming import ComingClient
@@ -51,7 +51,7 @@ if TYPE_CHECKING:
     from sot_tui.base.config import Config
     from sot_tui.comm.home import Home
     from sot_tui.engine.client import Client
-    from sot_tui.fleet.state import Stance
+    from sot_tui.fleet.values import Stance
 
 _SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 """What ends the dashboard; Ctrl+C is a key like any other while it runs."""

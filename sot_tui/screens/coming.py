@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from sot_tui.base.clock import Clock
     from sot_tui.engine.client import Client, Command, NotLive, Viewer
-    from sot_tui.fleet.state import Fleet
+    from sot_tui.fleet.values import Fleet
 
 T = TypeVar("T")
 

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from textual.timer import Timer
 
     from sot_tui.engine.client import Letter
-    from sot_tui.fleet.state import Fleet
+    from sot_tui.fleet.values import Fleet
     from sot_tui.screens.desk import Desk
 
 PASTE_LIMIT = 100_000

@@ -10,14 +10,14 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import Outcome
-from sot_tui.fleet.state import State
+from sot_tui.fleet.values import State
 from sot_tui.screens.drafts import DraftBox
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.client import Client
-    from sot_tui.fleet.state import Agent, Fleet
+    from sot_tui.fleet.values import Agent, Fleet
     from sot_tui.screens.spawn import Form
 
 SAID_FOR_SECS = 8.0

@@ -13,7 +13,7 @@ from textual import on, work
 from textual.content import Content
 
 from sot_tui.engine.client import Outcome
-from sot_tui.fleet import state as rules
+from sot_tui.fleet import filters
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.eventlog import EventLog
@@ -92,13 +92,13 @@ class EventsScreen(Place[None]):
 
     def _show(self) -> None:
         lines, at_end = self.piece("events", Lines), self._is_at_end()
-        wanted = rules.terms(self._filter.text, _FIELDS)
+        wanted = filters.terms(self._filter.text, _FIELDS)
         shown = tuple(key for key, line in self._all.items() if all(_fits(line, term) for term in wanted))
         lines.show(shown)
         if at_end and shown:
             lines.select(shown[-1])
             lines.repaint()
-        wrong = rules.no_fields(self._filter.text, _FIELDS)
+        wrong = filters.no_fields(self._filter.text, _FIELDS)
         count = Content.styled(f"{len(shown)} of {len(self._all)} · esc: all", "$foreground 70%")
         self._filter.say(show.words(wrong, "b $state-blocked") if wrong else count)
         where = f"also in {self._file}" if self._file else "kept in memory only: this dashboard writes nothing"
@@ -197,7 +197,7 @@ LINES_LIMIT = 2000
 """Lines that are shown at most; the engine keeps as many (product, Events)."""
 
 
-def _fits(line: Happening, term: rules.Term) -> bool:
+def _fits(line: Happening, term: filters.Term) -> bool:
     if term.field == "kind":
         found = line.what.value.startswith(term.text)
     else:

@@ -13,7 +13,7 @@ from textual import work
 
 from sot_tui.base.clock import age_text
 from sot_tui.engine.client import FarScreen, LookElsewhere
-from sot_tui.fleet.state import Stance
+from sot_tui.fleet.values import Stance
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.mail import MailScreen

@@ -13,13 +13,14 @@ from textual.content import Content
 
 from sot_tui.base.clock import age_text
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import LockPhase, MailCount, Reading, State
+from sot_tui.fleet.values import LockPhase, Mail, MailCount, Reading, State
 from sot_tui.screens import show
 from sot_tui.screens.place import MEDIUM_FROM, WIDE_FROM
 from sot_tui.screens.widgets.lines import Piece
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.state import Fleet, Shown
+    from sot_tui.fleet.state import Shown
+    from sot_tui.fleet.values import Fleet
 
 _STATE_CELLS = 11
 _MAIL_CELLS = 4
@@ -171,7 +172,7 @@ class _Said(NamedTuple):
     shown: Shown
     """Without the moment its age counts from: what is drawn is the age."""
     age: str
-    mail: rules.Mail
+    mail: Mail
     program: str
     host: str
     needed: bool
@@ -222,7 +223,7 @@ def _number(count: int, cells: int) -> str:
     return str(count) if count < 10**cells else f"{count // 1000}k"
 
 
-def _mail_part(mail: rules.Mail, old: bool) -> str:
+def _mail_part(mail: Mail, old: bool) -> str:
     if old:
         return "dim"
     if mail.trust is MailCount.FAULT:

@@ -8,7 +8,7 @@ from textual.containers import VerticalScroll
 from textual.content import Content
 from textual.geometry import Spacing
 
-from sot_tui.fleet.state import State
+from sot_tui.fleet.values import State
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.place import Dialog

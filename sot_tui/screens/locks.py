@@ -16,7 +16,7 @@ from textual.content import Content
 from sot_tui.base.clock import age_text
 from sot_tui.engine.client import LookAtLocks
 from sot_tui.fleet import proc_locks
-from sot_tui.fleet.state import LockPhase
+from sot_tui.fleet.values import LockPhase
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.place import MEDIUM_FROM, WIDE_FROM, Place
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.registry_lock import Marker
     from sot_tui.engine.client import Locks
     from sot_tui.fleet.proc_locks import Hold, Process
-    from sot_tui.fleet.state import LockState
+    from sot_tui.fleet.values import LockState
     from sot_tui.screens.desk import Desk
 
 _REGISTRY, _MARKER, _INBOX = "registry", "marker", "inbox"

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from textual import events, on, work
 
 from sot_tui.engine.client import Kind, Listed, OpenMail, Page
-from sot_tui.fleet.state import Stance
+from sot_tui.fleet.values import Stance
 from sot_tui.screens import show
 from sot_tui.screens.beside import Beside
 from sot_tui.screens.letters import LettersScreen

@@ -30,8 +30,9 @@ from sot_tui.engine.client import (
     RowDialog,
     SetAside,
 )
-from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import UNLISTED, Agent, Reading, Stance, State
+from sot_tui.fleet import explanation, filters, state as rules
+from sot_tui.fleet.state import UNLISTED
+from sot_tui.fleet.values import Agent, Reading, Stance, State
 from sot_tui.screens import handles, nav_words, show
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.place import MEDIUM_FROM, WIDE_FROM, Place
@@ -47,7 +48,7 @@ if TYPE_CHECKING:
     from textual.widget import AwaitMount
 
     from sot_tui.engine.client import Letter
-    from sot_tui.fleet.state import Fleet, RowSeen
+    from sot_tui.fleet.values import Fleet, RowSeen
     from sot_tui.screens.desk import Desk
 
 _ASKING_PART = 0.55
@@ -213,7 +214,7 @@ class NavScreen(Place[None]):
         empty = self.piece("empty", show.Words)
         nobody = not [one for one in rules.lines(fleet) if one.handle != fleet.operator]
         everyone = rules.order(fleet, now)
-        order = rules.filtered(fleet, everyone, self._filter.text, now)
+        order = filters.filtered(fleet, everyone, self._filter.text, now)
         self._go_along(fleet, lines, order)
         self._say_filter(fleet, everyone, order, now)
         if not self._settled and order:
@@ -266,7 +267,7 @@ class NavScreen(Place[None]):
         title.say(Content.assemble(("── ", "$foreground 30%"), (handle, "b"), (f" {rule}", "$foreground 30%")))
         width = self.size.width
         said = rules.derive(fleet, one, now).summary
-        reasons = [*([("says", said)] if said else []), *rules.explain(fleet, one, now)]
+        reasons = [*([("says", said)] if said else []), *explanation.explain(fleet, one, now)]
         dialog = self._dialog_of(fleet, one)
         if dialog.lines:
             room = int(self.size.height * _ASKING_PART) - 2
@@ -298,7 +299,7 @@ class NavScreen(Place[None]):
                 told = f"{len(order)}/{len(everyone)}" + (
                     f" {show.SHAPES[State.BLOCKED]} {hidden} hidden" if hidden else ""
                 )
-            wrong = rules.no_fields(self._filter.text)
+            wrong = filters.no_fields(self._filter.text)
             if wrong:
                 told, hidden = wrong if self.size.width >= MEDIUM_FROM else wrong.partition(";")[0], 1
             self._filter.say(Content.styled(told, "b $state-blocked" if hidden else "$foreground 70%"))

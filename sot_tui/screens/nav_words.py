@@ -11,7 +11,8 @@ from sot_tui.base.clock import seconds_of
 from sot_tui.base.program import own_command
 from sot_tui.engine.client import Kind
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import BY_HAND, MADE_ANEW, Reading
+from sot_tui.fleet.state import BY_HAND, MADE_ANEW
+from sot_tui.fleet.values import Reading
 from sot_tui.screens import actions, handles, show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.place import MEDIUM_FROM
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.engine.client import Letter, RowDialog
-    from sot_tui.fleet.state import Agent, Fleet, RowSeen
+    from sot_tui.fleet.values import Agent, Fleet, RowSeen
 
 _LABEL_CELLS = 13
 _LINES_OF = {"says": 2, "why": 2}

@@ -16,7 +16,7 @@ from textual.widget import Widget
 from textual.widgets import Input
 from textual.worker import Worker, WorkerState
 
-from sot_tui.fleet.state import LockPhase, Stance
+from sot_tui.fleet.values import LockPhase, Stance
 from sot_tui.screens import actions
 from sot_tui.screens.actions import Where
 from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine

@@ -17,7 +17,7 @@ from textual.widgets import Button
 
 from sot_tui.base.clock import age_text
 from sot_tui.engine.client import ANOTHER_WRITER, LookAtLock, Outcome, Recover, Recovery, RestWrites
-from sot_tui.fleet.state import LockPhase, LockState, Stance
+from sot_tui.fleet.values import LockPhase, LockState, Stance
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.place import MEDIUM_FROM, Dialog

@@ -20,7 +20,7 @@ from textual.widgets import Input
 from sot_tui.base.clock import age_text
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import Line, NotLive, Outcome, ResumeLine
-from sot_tui.fleet import state as rules
+from sot_tui.fleet import explanation, state as rules
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.beside import Beside
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from textual.binding import BindingType
 
     from sot_tui.engine.client import Viewer
-    from sot_tui.fleet.state import Agent, RowSeen
+    from sot_tui.fleet.values import Agent, RowSeen
     from sot_tui.screens.desk import Desk
 
 LEAST_COLUMNS, LEAST_LINES = 20, 5
@@ -313,7 +313,7 @@ class RowScreen(Place[None]):
         if one is None:
             self.piece("row-why", show.Words).say(Content(""))
             return
-        told = [("why", rules.explain(fleet, one, now)[0].text)]
+        told = [("why", explanation.explain(fleet, one, now)[0].text)]
         gone = self._not_live
         if gone is not None:
             ago = f", {age_text(now - gone.ended)} ago" if gone.ended else ""

@@ -17,7 +17,7 @@ from textual.widgets import Static
 
 from sot_tui.base.clock import age_text
 from sot_tui.base.text import visible, visible_lines
-from sot_tui.fleet.state import State
+from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -23,7 +23,7 @@ from sot_tui.comm.home import ANOTHERS, PROTOCOL_VERSION
 from sot_tui.comm.mounts import NETWORK_KINDS, NFS_KINDS, NO_MANAGER, Mount
 from sot_tui.comm.registry import LIVE_SECS, Registry, Unread
 from sot_tui.comm.registry_lock import LockIs
-from sot_tui.fleet.state import WEDGED_SECS
+from sot_tui.fleet.values import WEDGED_SECS
 from sot_tui.setup.scripts import SCRIPTS, Stand, Standing
 from sot_tui.setup.services import Stand as Stands
 from sot_tui.wire import client as wire

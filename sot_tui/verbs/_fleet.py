@@ -13,7 +13,7 @@ from sot_tui.verbs._session import tell
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
-    from sot_tui.fleet.state import Fleet
+    from sot_tui.fleet.values import Fleet
 
 
 def read(home: Home) -> Fleet | None:

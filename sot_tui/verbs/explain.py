@@ -7,12 +7,12 @@ from sot_tui.base.errors import Exit
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.base.text import visible
 from sot_tui.comm.home import home_here
-from sot_tui.fleet import as_json, state as rules
+from sot_tui.fleet import as_json, explanation, state as rules
 from sot_tui.verbs import _fleet
 from sot_tui.verbs._session import ask, misused, say, say_json, tell
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.state import Agent, Fleet
+    from sot_tui.fleet.values import Agent, Fleet
 
 USAGE = """\
 Examples:
@@ -49,7 +49,7 @@ def main(argv: list[str]) -> int:
 
 
 def _reasons(fleet: Fleet, one: Agent, now: float) -> list[dict[str, str]]:
-    return [{"label": reason.label, "text": reason.text} for reason in rules.explain(fleet, one, now)]
+    return [{"label": reason.label, "text": reason.text} for reason in explanation.explain(fleet, one, now)]
 
 
 def _told(fleet: Fleet, one: Agent, now: float) -> str:
@@ -57,7 +57,7 @@ def _told(fleet: Fleet, one: Agent, now: float) -> str:
     shown = rules.derive(fleet, one, now)
     age = "" if shown.since is None else age_text(now - shown.since)
     lines = ["  ".join(part for part in (f"@{one.handle}", shown.word, shown.summary, age) if part)]
-    reasons = rules.explain(fleet, one, now)
+    reasons = explanation.explain(fleet, one, now)
     wide = max(len(reason.label) for reason in reasons)
     lines += [f"  {reason.label:<{wide}}  {reason.text}" for reason in reasons]
     return "".join(visible(line) + "\n" for line in lines)

@@ -21,7 +21,7 @@ from sot_tui.engine import pushing, service
 from sot_tui.engine.client import ReadEvents, What
 from sot_tui.engine.pushing import Pusher
 from sot_tui.engine.service import Engine
-from sot_tui.fleet.state import Fleet, LockPhase, LockState, Mail, MailCount, Stance
+from sot_tui.fleet.values import Fleet, LockPhase, LockState, Mail, MailCount, Stance
 from sot_tui.notify import decided as decisions, decision_log, event as events, held, own, server, settings
 from sot_tui.notify.decide import Notice
 from tests.e2e.box import COMMAND

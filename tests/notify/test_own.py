@@ -9,7 +9,7 @@ import pytest
 from sot_tui.base import jsonline
 from sot_tui.comm import frames
 from sot_tui.comm.cursor import line_hash
-from sot_tui.fleet.state import LockPhase, LockState
+from sot_tui.fleet.values import LockPhase, LockState
 from sot_tui.notify import own
 from sot_tui.notify.decide import INFO
 from sot_tui.notify.own import Book, Found, Mark

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.engine.ops import deltas, values
-from sot_tui.fleet.state import (
+from sot_tui.fleet.values import (
     Agent,
     Aside,
     Fault,

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.registry_text import Registry
     from sot_tui.engine.rows.supervisor import Rows
-    from sot_tui.fleet.state import Unwoken
+    from sot_tui.fleet.values import Unwoken
     from tests.rows.supervised import Supervised
 
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e]

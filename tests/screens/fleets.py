@@ -47,8 +47,9 @@ from sot_tui.engine.client import (
     Viewer,
     What,
 )
+from sot_tui.fleet.entries import agent
 from sot_tui.fleet.proc_locks import Hold, InboxLocks, Process
-from sot_tui.fleet.state import (
+from sot_tui.fleet.values import (
     Agent,
     Fleet,
     LockPhase,
@@ -59,7 +60,6 @@ from sot_tui.fleet.state import (
     RegistryState,
     RowSeen,
     State,
-    agent,
 )
 
 if TYPE_CHECKING:

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from syrupy.assertion import SnapshotAssertion
     from textual.screen import Screen
 
-    from sot_tui.fleet.state import Fleet
+    from sot_tui.fleet.values import Fleet
     from sot_tui.screens.glyphs import AsciiSigns
 
 MOST_ROUNDS = 10_000

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from textual.pilot import Pilot
 
-    from sot_tui.fleet.state import Fleet
+    from sot_tui.fleet.values import Fleet
 
 HOST = "box"
 DEADLINE_SECS = 20.0

@@ -20,7 +20,7 @@ from sot_tui.engine.client import (
     Outcome,
     Send,
 )
-from sot_tui.fleet.state import Stance
+from sot_tui.fleet.values import Stance
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.compose import ComposeScreen, completions, quoted
 from sot_tui.screens.confirm import Confirm

@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.engine.client import Broadcast, BroadcastDone, Outcome, Send
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import Fault, State
+from sot_tui.fleet.values import Fault, State
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.compose import ComposeScreen
 from sot_tui.screens.show import Words

@@ -11,7 +11,7 @@ from textual.widgets import Button, Input
 
 from sot_tui.comm import registry
 from sot_tui.fleet import set_aside
-from sot_tui.fleet.state import Mail, MailCount
+from sot_tui.fleet.values import Mail, MailCount
 from sot_tui.screens.confirm import Confirm
 from sot_tui.screens.handles import columns, line
 from tests.screens.fleets import NOW, fleet

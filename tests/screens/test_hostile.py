@@ -28,7 +28,7 @@ from sot_tui.engine.client import (
     Search,
     Send,
 )
-from sot_tui.fleet.state import Fault, Fleet, LockPhase, LockState, Mail, MailCount, Reading, RegistryState
+from sot_tui.fleet.values import Fault, Fleet, LockPhase, LockState, Mail, MailCount, Reading, RegistryState
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.found import SearchScreen
 from sot_tui.screens.nav import NavScreen

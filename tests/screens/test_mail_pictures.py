@@ -26,7 +26,7 @@ from sot_tui.engine.client import (
     Search,
     Send,
 )
-from sot_tui.fleet.state import Stance
+from sot_tui.fleet.values import Stance
 from sot_tui.screens.glyphs import AsciiSigns
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import DEAD, NOW, FakeClient, fleet, letter

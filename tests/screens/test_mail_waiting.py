@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import config
 from sot_tui.fleet import as_json, look, state as rules
+from sot_tui.fleet.values import Fleet
 from sot_tui.screens import letters
 from tests.screens.mailing import IDLE, ME, body, index, mail_to, open_mail
 from tests.screens.real import HOST, joined, put
@@ -62,7 +63,7 @@ async def test_own_mail_when_left_before_a_direct_message_was_opened_then_it_sta
         # What `sot-tui list --json` prints is made of this look.
         environ = {**os.environ, "SOT_SELF_HOST": HOST}
         seen = look.fleet(home, environ, config.read(environ))
-        assert isinstance(seen, rules.Fleet)
+        assert isinstance(seen, Fleet)
         said = as_json.fleet_object(seen, home.clock.now())
         assert said["counts"]["mail"] == 2
         mine = next(one for one in said["agents"] if one["handle"] == said["operator"])

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.engine.client import ClearDone
-from sot_tui.fleet.state import LockState
+from sot_tui.fleet.values import LockState
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.found import SearchScreen, SentScreen, ThreadsScreen

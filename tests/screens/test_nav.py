@@ -11,7 +11,7 @@ import pytest
 from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import Home, ensure_home
-from sot_tui.fleet.state import State
+from sot_tui.fleet.values import State
 from sot_tui.screens.mail import MailScreen
 from tests.screens.real import dashboard, entry, joined, put, put_row
 

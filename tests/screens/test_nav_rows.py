@@ -13,6 +13,7 @@ import pytest
 
 from sot_tui.engine.client import AnswerDialog, CreateRow, EndRow, Line, ReadDialog, ResumeLine, ResumeRow, RowDialog
 from sot_tui.fleet import state as rules
+from sot_tui.fleet.values import State
 from sot_tui.screens import nav as nav_module
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.confirm import Confirm
@@ -121,7 +122,7 @@ async def test_dialog_when_answered_from_the_nav_then_its_row_goes_on(comm_home:
             await opened.pilot.click("#detail-body", offset=(at + 1, line))
         said = "typed 2 for you into row 'Api': Allow Bash?"
         await opened.until(lambda: opened.says("#message") == said, "the answer")
-        await opened.until(lambda: opened.fleet.agents["Api-box"].state is not rules.State.BLOCKED, "it goes on")
+        await opened.until(lambda: opened.fleet.agents["Api-box"].state is not State.BLOCKED, "it goes on")
         await opened.until(lambda: "rm -r build" not in opened.says("#detail-body"))
         assert opened.engine.rows is not None
         shown = await opened.engine.rows.screen(row)

@@ -8,7 +8,7 @@ import pytest
 from textual.widgets import Input
 
 from sot_tui.engine.client import Drafts, KeptDraft, LoadDrafts
-from sot_tui.fleet.state import LockState, Stance
+from sot_tui.fleet.values import LockState, Stance
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.show import Words
 from sot_tui.screens.widgets.lines import Lines

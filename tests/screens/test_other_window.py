@@ -10,7 +10,7 @@ from sot_tui.engine.client import CreateRow, EndRow
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.seat import Seat
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import LockPhase, Stance
+from sot_tui.fleet.values import LockPhase, Stance
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.recover import RecoverDialog
 from tests.screens.real import Opened, entry, hold_lock, kill, put

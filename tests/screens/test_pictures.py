@@ -14,7 +14,8 @@ import pytest
 from sot_tui.comm.registry_lock import Markers
 from sot_tui.engine.client import Locks
 from sot_tui.fleet.proc_locks import InboxLocks
-from sot_tui.fleet.state import Fault, Reading, RegistryState, Stance, aside_of
+from sot_tui.fleet.state import aside_of
+from sot_tui.fleet.values import Fault, Reading, RegistryState, Stance
 from sot_tui.screens.glyphs import AsciiSigns
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import ALIEN, DEAD, FREE, NOW, FakeClient, agents, counted, entry, fleet

@@ -7,7 +7,7 @@ import gc
 import pytest
 from textual.strip import Strip
 
-from sot_tui.fleet.state import Reading, RegistryState
+from sot_tui.fleet.values import Reading, RegistryState
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.mail import MailScreen
 from sot_tui.screens.nav import NavScreen

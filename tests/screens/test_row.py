@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from textual import events
 
 from sot_tui.engine.client import Key, Mouse, NotLive
-from sot_tui.fleet.state import Stance
+from sot_tui.fleet.values import Stance
 from sot_tui.screens.nav import NavScreen
 from sot_tui.screens.row import RowScreen
 from sot_tui.screens.show import Words

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.fleet.state import Fleet, Reading, RegistryState
+from sot_tui.fleet.values import Fleet, Reading, RegistryState
 from tests.screens.fleets import ALIEN, DEAD, ENTRIES, NOW, agents, counted, fleet
 from tests.screens.pictures import SIZES, THEMES, Size, check, opened
 

@@ -13,7 +13,7 @@ from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import Home
 from sot_tui.engine.service import Engine
-from sot_tui.fleet.state import Stance
+from sot_tui.fleet.values import Stance
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.mail import MailScreen
 from sot_tui.screens.recover import RecoverDialog

@@ -11,7 +11,7 @@ import pytest
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.engine.client import ClearDone, Outcome
-from sot_tui.fleet.state import Fleet, Reading
+from sot_tui.fleet.values import Fleet, Reading
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.coming import ComingClient
 from tests.screens.fleets import FakeClient, fleet

@@ -11,7 +11,7 @@ from textual.command import CommandPalette
 from textual.widgets import Button, Input
 
 from sot_tui.comm import registry
-from sot_tui.fleet import set_aside, state as rules
+from sot_tui.fleet import explanation, set_aside
 from sot_tui.screens.compose import ComposeScreen
 from sot_tui.screens.confirm import Confirm
 from sot_tui.screens.events import EventsScreen
@@ -74,7 +74,7 @@ async def test_detail_when_a_handle_is_selected_then_says_why_as_explain_does(co
         for handle in opened.lines.keys:
             await opened.click_line(handle) if handle != "ready" else await choose(opened, handle)
             assert opened.lines.selected == handle
-            why = dict(rules.explain(opened.fleet, opened.fleet.agents[handle], opened.engine.now()))["why"]
+            why = dict(explanation.explain(opened.fleet, opened.fleet.agents[handle], opened.engine.now()))["why"]
             assert f"why {ageless(why)}" in ageless(opened.says("#detail-body")), handle
 
 

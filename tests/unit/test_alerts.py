@@ -9,14 +9,15 @@ from typing import TYPE_CHECKING, cast
 import pytest
 
 from sot_tui.engine.client import Events, Happening, What
-from sot_tui.fleet.state import Need, Reading, Why
+from sot_tui.fleet.state import Need, Why
+from sot_tui.fleet.values import Reading
 from sot_tui.screens import alerts
 from sot_tui.screens.eventlog import EventLog
 from tests.screens.fleets import NOW, agents, counted, entry, fleet
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import Client, ReadEvents
-    from sot_tui.fleet.state import Fleet
+    from sot_tui.fleet.values import Fleet
 
 
 def of(**states: str) -> Fleet:

@@ -43,7 +43,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.service import Engine
-from sot_tui.fleet.state import LockPhase, Reading, Stance
+from sot_tui.fleet.values import LockPhase, Reading, Stance
 from tests.daemons import daemon
 from tests.screens.real import DEADLINE_SECS, entry, hold_lock, kill, put
 

@@ -13,7 +13,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.comm import frames, inbox, peeks, registry
 from sot_tui.comm.inbox import Batch, Count, Failed, Filed
 from sot_tui.fleet import set_aside
-from sot_tui.fleet.state import Aside
+from sot_tui.fleet.values import Aside
 from sot_tui.hooks import settings as hook_settings, turn_report
 from sot_tui.session import identity, scratch
 from sot_tui.setup import scripts

@@ -7,35 +7,36 @@ from types import MappingProxyType
 import pytest
 
 from sot_tui.base.clock import stamp
+from sot_tui.fleet.entries import agent
+from sot_tui.fleet.explanation import explain
+from sot_tui.fleet.filters import filtered, no_fields
 from sot_tui.fleet.state import (
-    Agent,
     Counts,
-    Fleet,
-    LockPhase,
-    LockState,
-    Mail,
-    MailCount,
     Need,
-    Reading,
-    RegistryState,
-    RowSeen,
-    State,
-    Unwoken,
     Why,
-    agent,
     aside_of,
     counts,
     derive,
-    explain,
-    filtered,
     is_live,
     is_set_aside,
     kind_of,
     need,
     needs_you,
-    no_fields,
     order,
     title,
+)
+from sot_tui.fleet.values import (
+    Agent,
+    Fleet,
+    LockPhase,
+    LockState,
+    Mail,
+    MailCount,
+    Reading,
+    RegistryState,
+    RowSeen,
+    State,
+    Unwoken,
 )
 
 NOW = 1_780_000_000.0

@@ -9,21 +9,14 @@ import pytest
 
 from sot_tui.base.clock import stamp
 from sot_tui.fleet import as_json
+from sot_tui.fleet.entries import agent
+from sot_tui.fleet.explanation import explain
+from sot_tui.fleet.filters import filtered
 from sot_tui.fleet.state import (
-    Fleet,
-    LockPhase,
-    LockState,
-    Mail,
-    MailCount,
-    RowSeen,
-    State,
-    agent,
     called,
     counts,
     derive,
     end_of,
-    explain,
-    filtered,
     joined_as,
     line_of,
     lines,
@@ -33,6 +26,7 @@ from sot_tui.fleet.state import (
     row_key,
     row_of,
 )
+from sot_tui.fleet.values import Fleet, LockPhase, LockState, Mail, MailCount, RowSeen, State
 
 NOW = 1_780_000_000.0
 API = RowSeen("ws-api-1", "api", "Api", "/src/api", "none", "ready")

@@ -18,7 +18,7 @@ from sot_tui.engine.fold import (
     RowsAre,
     fold,
 )
-from sot_tui.fleet.state import (
+from sot_tui.fleet.values import (
     Agent,
     Fleet,
     LockPhase,

@@ -58,7 +58,7 @@ from sot_tui.engine.client import (
     What,
 )
 from sot_tui.engine.service import Engine
-from sot_tui.fleet.state import Aside, MailCount, Reading, Stance
+from sot_tui.fleet.values import Aside, MailCount, Reading, Stance
 from tests.peer import Peer
 from tests.screens.real import DEADLINE_SECS, hold_lock, kill, put
 from tests.seams import MountedDisk

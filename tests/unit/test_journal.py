@@ -29,7 +29,7 @@ from sot_tui.engine.fold import (
     fold,
 )
 from sot_tui.engine.journal import Journal, Said
-from sot_tui.fleet.state import Agent, Fleet, LockPhase, LockState, Mail, MailCount, Stance
+from sot_tui.fleet.values import Agent, Fleet, LockPhase, LockState, Mail, MailCount, Stance
 from tests.seams import MountedDisk
 
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ from hypothesis import given, strategies as st
 from sot_tui.base import config
 from sot_tui.comm import frames, registry
 from sot_tui.fleet import look
-from sot_tui.fleet.state import WEDGED_SECS, Fleet, LockPhase
+from sot_tui.fleet.values import WEDGED_SECS, Fleet, LockPhase
 from tests.mailbox import TS, mail_home
 from tests.seams import JumpingClock
 

@@ -22,7 +22,7 @@ from sot_tui.engine.daemon import until_needless
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.leaving import Leaving
 from sot_tui.engine.seat import Seat
-from sot_tui.fleet.state import Fleet, RowSeen, Stance
+from sot_tui.fleet.values import Fleet, RowSeen, Stance
 from sot_tui.session import ancestry
 from sot_tui.wire import daemon_lock
 from tests.screens.real import DEADLINE_SECS, entry, put

@@ -10,7 +10,7 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.comm.home import Home
 from sot_tui.fleet import set_aside
-from sot_tui.fleet.state import Aside
+from sot_tui.fleet.values import Aside
 from tests.seams import MountedDisk
 
 if TYPE_CHECKING:

@@ -40,7 +40,7 @@ from sot_tui.engine.client import (
 from sot_tui.engine.ops import values
 from sot_tui.engine.service import Engine
 from sot_tui.fleet import as_json
-from sot_tui.fleet.state import Agent, Stance
+from sot_tui.fleet.values import Agent, Stance
 from sot_tui.session import ancestry
 from tests.caller import DEADLINE_S, Caller, burst, hello, request
 from tests.daemons import Daemon, daemon

@@ -11,7 +11,7 @@ import pytest
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import Home
 from sot_tui.fleet import waiting
-from sot_tui.fleet.state import Mail, MailCount
+from sot_tui.fleet.values import Mail, MailCount
 from sot_tui.fleet.waiting import Waits
 
 ONE, TWO = Waits(3, "1-10", "2026-01-02T03:04:05Z"), Waits(7, "2-10", "2026-01-02T03:04:06Z")

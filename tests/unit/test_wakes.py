@@ -12,7 +12,7 @@ from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import Home
 from sot_tui.fleet import wakes
-from sot_tui.fleet.state import Unwoken
+from sot_tui.fleet.values import Unwoken
 from tests.seams import EPOCH, JumpingClock
 
 if TYPE_CHECKING:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.filer import Filer
     from sot_tui.engine.rows.row import Refused, Row, Wanted
     from sot_tui.engine.rows.values import Snapshot
-    from sot_tui.fleet.state import Fleet
+    from sot_tui.fleet.values import Fleet
     from sot_tui.wire.links import LinkStanding
 
 

@@ -13,7 +13,7 @@ from typing import Any
 
 from sot_tui.engine.ops import values
 from sot_tui.engine.ops.values import BadValue
-from sot_tui.fleet.state import Fleet
+from sot_tui.fleet.values import Fleet
 
 
 def changes(was: Fleet, newer: Fleet) -> dict[str, Any]:

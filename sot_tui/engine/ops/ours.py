@@ -20,7 +20,7 @@ from sot_tui.fleet import as_json
 
 if TYPE_CHECKING:
     from sot_tui.engine.ops.asked import Peer
-    from sot_tui.fleet.state import Fleet
+    from sot_tui.fleet.values import Fleet
 
 PART_CHARS = 1 << 18
 """Characters of a text that go into one answer; each takes two bytes there at most, and a frame holds a mebibyte."""

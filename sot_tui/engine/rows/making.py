@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from sot_tui.comm.home import Home
-    from sot_tui.fleet.state import Fleet
+    from sot_tui.fleet.values import Fleet
 
 SCANNED = 5000
 """Names of a folder that are looked at for a completion."""

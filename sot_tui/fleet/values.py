@@ -1,0 +1,291 @@
+"""The fleet: one frozen value of what the registry, the inboxes, the lock, the rows and the agents themselves say."""
+
+from __future__ import annotations
+
+from enum import Enum
+from types import MappingProxyType
+
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.comm.registry import LIVE_SECS
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+DOUBT_SECS = 300
+"""Seconds after which a `working` is doubted when the settings name no others; a running turn's heartbeat stamps about
+once a minute."""
+
+WEDGED_SECS = 2.0
+"""Seconds past which a held registry lock is worth a person's glance (product, Locks)."""
+
+
+class State(Enum):
+    """What a line of the nav says; the value is the word shown."""
+
+    BLOCKED = "blocked"
+    """A dialog or a question waits on a person."""
+    DONE = "done"
+    """A turn that a user started has ended, and nobody has viewed it."""
+    WORKING = "working"
+    """A turn runs."""
+    WAITING = "waiting"
+    """The session waits on something that is no person."""
+    IDLE = "idle"
+    """The session said, or its facts say, that nothing is going on."""
+    SILENT = "no signal"
+    """The entry holds no evidence of any state."""
+    YOU = "you"
+    """The person's own handle: no session, no work state."""
+    ENDED = "ended"
+    """The run of a row that no session has joined from is over; the row stays."""
+    STALE = "stale"
+    """No stamp within the ten minutes: whoever sends to it is refused."""
+
+
+class Agent(NamedTuple):
+    """One entry of the registry, as far as a person is shown it. Every text in it is foreign."""
+
+    handle: str
+    host: str = ""
+    """The declared host of the box it runs on; empty when the entry names none."""
+    workspace_id: str = ""
+    """The row that holds it; empty outside any row."""
+    repo: str = ""
+    root: str = ""
+    expertise: tuple[str, ...] = ()
+    """What it says it can be asked about."""
+    status: str = ""
+    """The lifecycle word, `idle` or `spawning`."""
+    state: State | None = None
+    """The recorded work state, else what the facts derive to; None when the entry holds neither."""
+    summary: str = ""
+    fact: str = ""
+    """Which fact made the state: `dialog`, `question`, `floor`, `waiting`, `done`, or empty."""
+    by: str = ""
+    """Who started the running turn, `user` or `machine`; empty when none runs."""
+    done: bool = False
+    """Whether the fact `done` is set, whatever the state says."""
+    joined: str = ""
+    last_seen: str = ""
+    status_at: str = ""
+    malformed: bool = False
+    """The registry holds something under this handle that is no object."""
+    label: str = ""
+    """The label of a row that no entry stands for; empty for a handle."""
+
+
+class RowSeen(NamedTuple):
+    """One row that the daemon of this box runs, as far as a person is shown it."""
+
+    id: str
+    slug: str
+    label: str
+    root: str
+    agent: str
+    """`claude`, `codex`, `none`, or the name of the command it runs."""
+    phase: str
+    """The wire's word for where its run stands (daemon wire 4.3)."""
+    handle: str = ""
+    """The handle it has; empty when it has none."""
+    ended: str = ""
+    """How its last run ended; empty while it runs."""
+    error: str = ""
+    """Why its last start failed."""
+
+
+class MailCount(Enum):
+    """How far a count of unread mail can be trusted."""
+
+    UNKNOWN = "not counted yet"
+    COUNTED = "counted"
+    BUSY = "the inbox is being written"
+    FAULT = "could not be counted"
+
+
+class Mail(NamedTuple):
+    """What one inbox holds for its handle."""
+
+    trust: MailCount = MailCount.UNKNOWN
+    unread: int = 0
+    """Lines past the cursor that are addressed to the handle by someone else; the last good number when not COUNTED."""
+    oldest: str = ""
+    """The stamp of the oldest unread line, as its sender wrote it; empty when none or unknown."""
+    words: str = ""
+    """Why it could not be counted; empty otherwise."""
+    total: int = 0
+    """Whole lines in the inbox, whomever they are to; the last good number when not COUNTED."""
+    waiting: int = 0
+    """Messages to the person that a poll has listed and nobody has opened; 0 for every other handle."""
+    waiting_since: str = ""
+    """The stamp of the oldest of them."""
+
+    @property
+    def for_person(self) -> int:
+        """Return how many messages its owner has not seen: a listed one counts until it is opened."""
+        return self.unread + self.waiting
+
+    @property
+    def first(self) -> str:
+        """Return the stamp of the oldest of them: what was listed lies before what was not."""
+        return self.waiting_since or self.oldest
+
+
+class Reading(Enum):
+    """What came of the last look at the registry."""
+
+    NOT_YET = "not read yet"
+    PRESENT = "read"
+    UNREADABLE = "unreadable"
+
+
+class RegistryState(NamedTuple):
+    """How the registry itself is."""
+
+    reading: Reading = Reading.NOT_YET
+    read_at: float | None = None
+    """When it was last read well; the agents of the fleet are of that moment."""
+    missing: bool = False
+    why: str = ""
+    """What was wrong with it; empty while it is read."""
+    version: object = None
+    """The protocol_version it names; None when it names none."""
+    no_home: bool = False
+    """Whether there is no comm home at all."""
+
+
+class LockPhase(Enum):
+    """What stands at the registry lock's path."""
+
+    UNKNOWN = "not looked at yet"
+    FREE = "free"
+    HELD = "held"
+    """A record that names a holder."""
+    OLDER_VERSION = "held by an older version"
+    UNPARSABLE = "a record that names no holder"
+    UNREADABLE = "could not be read"
+
+
+class LockState(NamedTuple):
+    """The registry lock as the last look found it; a look takes nothing and writes nothing."""
+
+    phase: LockPhase = LockPhase.UNKNOWN
+    record: str = ""
+    """The record as it stands in the file, one line."""
+    holder: str = ""
+    """`<host> pid <pid> start <tick>`; empty when no record names one."""
+    age_s: float = 0.0
+    """Seconds it had been held at `looked_at`, by its file or by our own looks, whichever says more."""
+    dead: bool = False
+    """Whether this box proves the holder dead: the only lock that Recover is offered for."""
+    verdict: str = ""
+    """The proof in words."""
+    recovery: str = ""
+    """The next step, word for word as the FAILED line gives it; empty when the lock is free."""
+    looks: int = 0
+    """In how many looks, one after the other, this very record was found."""
+    first_mono: float = 0.0
+    """The monotonic moment of the first of them."""
+    looked_at: float = 0.0
+
+    def held_s(self, now: float) -> float:
+        """Return for how many seconds it is held at `now`."""
+        return max(self.age_s, self.age_s + now - self.looked_at)
+
+    @property
+    def grip(self) -> str:
+        """Say in a word how it stands: what could not be looked at is not known to be held."""
+        return "unreadable" if self.phase is LockPhase.UNREADABLE else "held"
+
+    @property
+    def wedged(self) -> bool:
+        """Tell whether it is held past two seconds, seen by two looks: one alone may meet a write of a moment."""
+        return self.phase not in {LockPhase.UNKNOWN, LockPhase.FREE} and self.looks > 1 and self.age_s >= WEDGED_SECS
+
+
+def looked(was: LockState, seen: LockState, mono: float) -> LockState:
+    """Return the lock after one more look, at the monotonic moment `mono`, that found `seen`."""
+    if seen.phase is LockPhase.FREE:
+        return seen
+    if (seen.phase, seen.record) != (was.phase, was.record):
+        return seen._replace(looks=1, first_mono=mono)
+    # A file's age is by the file server's clock; that we have seen it for so long is by our own.
+    age = max(seen.age_s, mono - was.first_mono)
+    return seen._replace(looks=was.looks + 1, first_mono=was.first_mono, age_s=age)
+
+
+class Fault(NamedTuple):
+    """A duty of the engine that does not do its work now."""
+
+    duty: str
+    sentence: str
+    since: float
+
+
+class Aside(NamedTuple):
+    """What a need was when the person set it aside; while all of it is still so, it needs nobody."""
+
+    state: str = ""
+    """The recorded work state; empty when the entry names none."""
+    status_at: str = ""
+    unread: int = 0
+    oldest: str = ""
+    """The stamp of the oldest unread message: as many new ones are not the same need."""
+
+
+class Unwoken(NamedTuple):
+    """Why a handle's row is not woken, and since when."""
+
+    reason: str
+    since: float
+    """Seconds since the epoch."""
+
+
+class Stance(Enum):
+    """Whether the engine behind a fleet writes."""
+
+    HOST = "host"
+    """It runs the duties: it stamps the operator, polls, files, clears."""
+    VIEWER = "viewer"
+    """Another dashboard runs the duties; this one only looks, and takes them over when that one ends."""
+    READ_ONLY = "read-only"
+    """It only looks, and goes on doing so."""
+
+
+class Fleet(NamedTuple):
+    """Everything the screens show, at one revision. Nobody changes one: `engine.fold` makes the next."""
+
+    home: str = ""
+    """Path of the comm home."""
+    host: str = ""
+    """The declared host of this box."""
+    operator: str = ""
+    """The person's own handle; empty when they have none."""
+    revision: int = 0
+    agents: Mapping[str, Agent] = MappingProxyType({})
+    """Every entry of the last registry that was read well, in the order of their handles."""
+    mail: Mapping[str, Mail] = MappingProxyType({})
+    registry: RegistryState = RegistryState()
+    lock: LockState = LockState()
+    faults: tuple[Fault, ...] = ()
+    live_secs: float = LIVE_SECS
+    doubt_secs: float = DOUBT_SECS
+    aside: Mapping[str, Aside] = MappingProxyType({})
+    """What the person set aside, by handle; a mark counts only while the handle's facts are still the same."""
+    stance: Stance = Stance.HOST
+    stance_why: str = ""
+    """Why nothing is written from here, in one sentence; empty for the host."""
+    events: int = 0
+    """How many lines the event log has had."""
+    rows: Mapping[str, RowSeen] = MappingProxyType({})
+    """The rows that the daemon of this box runs, by their ids, in the order of their slugs."""
+    unwoken: Mapping[str, Unwoken] = MappingProxyType({})
+    """Why the rows with unread mail are not woken, by handle."""
+    evidence: Mapping[str, str] = MappingProxyType({})
+    """What the screens say of rows whose entries say nothing, by handle; no fact is made of it."""
+
+    def mail_of(self, handle: str) -> Mail:
+        """Return what is known of a handle's mail."""
+        return self.mail.get(handle, _NO_MAIL)
+
+
+_NO_MAIL = Mail()
