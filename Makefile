@@ -61,8 +61,8 @@ torture: $(STAMP) ## run the long forms of the stress tests (hours), or all of P
 	-@$(BIN)/python -m pip install --quiet --disable-pip-version-check --only-binary :all: --group fuzz
 	$(BIN)/python -m pytest -rP -m "$(or $(PART),torture)"
 
-live: $(STAMP) ## drive Claude Code and Codex, where they are installed, against a stand-in for their API
-	$(BIN)/python -m pytest -m live -rs tests/live
+live: $(STAMP) ## install the newest agents, drive them against a stand-in for their API (ARGS=--pinned: as CI does)
+	$(BIN)/python tools/live.py $(ARGS)
 
 snapshots: $(STAMP) ## write the screens' snapshots anew; look at each before it is committed
 	$(BIN)/python -m pytest tests/screens --snapshot-update

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
 AGENT = r"""#!{python} -IS
-import os, sys, time
+import binascii, os, sys, time
 program = {programs!r}.get(os.environ["SOT_WORKSPACE"])
 if program:
     os.execv({python!r}, [{python!r}, "-I", program])
@@ -35,6 +35,9 @@ while pause and not os.path.exists({quiet!r}):
     star, rule, row, put = '·✢✳✶✻✽'[step % 6], '─' * 80, 5 + step % 12, sys.stdout.write
     put(f"\x1b[?2026h\x1b[20;1H\x1b[2K\x1b[38;5;174m{{star}} Working\x1b[0m \x1b[2m({{step}}s · esc)\x1b[0m")
     put(f"\x1b[22;1H\x1b[2m{{rule}}\x1b[0m\x1b[{{row}};1Hline {{step}} of what it does\x1b[23;3H\x1b[?2026l")
+    if not step or (step + os.getpid()) % 30 == 0:
+        words = binascii.b2a_base64(b"Step %d" % step, newline=False).decode()
+        put(f"\x1b]7501;state=working:app=claude-code:msg={{words}}\a")
     sys.stdout.flush()
     step += 1
     time.sleep(pause)
@@ -66,10 +69,14 @@ class Box:
         named = {"HOME": "home", "XDG_CONFIG_HOME": "config", "XDG_STATE_HOME": "state", "XDG_RUNTIME_DIR": "run"}
         for below in named.values():
             (folder / below).mkdir(mode=0o700)
+        (folder / "home/.claude/local").mkdir(parents=True)
+        if not path:
+            path = str(folder / "home/.claude/local")
+            Path(path, "claude").symlink_to(agent)
         environ = {name: value for name, value in os.environ.items() if not name.startswith(("SOT_", "COMM_"))}
         environ |= {name: str(folder / below) for name, below in named.items()}
         environ |= {"SOT_COMM_HOME": str(folder / "comm"), "SOT_SELF_HOST": "box", "SHELL": str(agent)}
-        environ["PATH"] = f"{path}:{environ['PATH']}" if path else environ["PATH"]
+        environ["PATH"] = f"{path}:{environ['PATH']}"
         self.environ = environ
         self.daemon = subprocess.Popen(
             [str(Path(sys.executable).with_name("sotd")), "run"],
@@ -95,11 +102,11 @@ class Box:
                 answer: dict[str, Any] = said["payload"]
                 return answer
 
-    def make(self, label: str) -> str:
+    def make(self, label: str, agent: str = "none") -> str:
         """Make a row, and return its id."""
         root = self.folder / "src" / label
         root.mkdir(parents=True)
-        said = self.ask("workspace.create", {"label": label, "project_root": str(root), "agent": "none"})
+        said = self.ask("workspace.create", {"label": label, "project_root": str(root), "agent": agent})
         return str(said["workspace_id"])
 
     def until_ready(self) -> None:

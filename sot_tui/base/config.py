@@ -92,6 +92,12 @@ KEYS = (
     ),
     Key("mouse", Kind.SWITCH, True, "Take clicks and the wheel; when false, the terminal keeps the mouse to itself."),
     Key("doubt_secs", Kind.SECONDS, 300, "After how long without a heartbeat `working` becomes `working?`."),
+    Key(
+        "agent_folders",
+        Kind.TEXT,
+        "",
+        "More folders in which sessions of Claude Code, Codex and Copilot CLI are looked for, with `:` between them.",
+    ),
     Key("editor", Kind.TEXT, "vi", "The command that a message is written or opened with.", ("VISUAL", "EDITOR")),
     Key(
         "on_leave",

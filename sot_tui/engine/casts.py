@@ -125,6 +125,7 @@ def _for_a_person(moment: Moment) -> str:
     dialog = f"{told['dialog']}: {told['dialog_line']}" if told["dialog"] else "none"
     rows = {
         "at": f"{moment.at:g} s",
+        "state": f"{told['state']} ({told['evidence']}) {moment.verdict.summary}".rstrip(),
         "prompt": told["prompt"],
         "reason": told["reason"] or "nothing is against it",
         "dialog": dialog,

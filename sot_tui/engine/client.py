@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import TYPE_CHECKING, Generic, Protocol, TypeVar
 
+from sot_tui.agents import catalog
 from sot_tui.engine.rows.values import (
     History as History,
     Key as Key,
@@ -369,8 +370,8 @@ class CreateRow(Command[RowDone]):
     label: str
     """Empty: the repository's name."""
     root: str
-    agent: str = "claude"
-    """`claude`, `codex` or `none`: a shell, or `command`."""
+    agent: str = catalog.DEFAULT.key
+    """The key of an agent, or `none`: a shell, or `command`."""
     agent_name: str = ""
     """A handle to give it; empty: the derived one for an agent, none for what is no agent."""
     task: str = ""
@@ -421,6 +422,8 @@ class Folders:
     """The logins of this box that a row may have, `default` first."""
     fault: str = ""
     """Why there is no folder; empty when there is."""
+    agents: tuple[tuple[str, str], ...] = ()
+    """Key and name of the agents that are installed here, or described by the person."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -444,6 +447,17 @@ class RowDialog:
     """The number keys of its options."""
     fault: str = ""
     """Why none is known; empty when there is one."""
+    labels: tuple[str, ...] = ()
+    """What each key answers, where the dialog has no numbers of its own."""
+    cut: bool = False
+    """The row's own terminal has no room for all of it."""
+
+
+@dataclass(frozen=True, slots=True)
+class ReadWholeDialog(Command[RowDialog]):
+    """Bring all of a dialog that is cut: the row's terminal is made taller for a moment."""
+
+    row: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -455,7 +469,7 @@ class ReadDialog(Command[RowDialog]):
 
 @dataclass(frozen=True, slots=True)
 class AnswerDialog(Command[Outcome]):
-    """Press a number key in a row, if its screen still shows the very dialog that a person has seen."""
+    """Give an answer in a row, if its screen still shows the very dialog that a person has seen."""
 
     row: str
     key: str

@@ -36,6 +36,7 @@ from sot_tui.engine.client import (
     ReadDialog,
     ReadEvents,
     ReadLetter,
+    ReadWholeDialog,
     Recover,
     RestWrites,
     ResumeLine,
@@ -64,10 +65,11 @@ if TYPE_CHECKING:
     from sot_tui.engine.row_commands import RowCommands
     from sot_tui.engine.rows.supervisor import Rows
     from sot_tui.engine.ticks import Wakes
+    from sot_tui.fleet.values import RowSeen
 
 T = TypeVar("T")
 
-_ABOUT_ROWS = (AnswerDialog, CreateRow, EndRow, ListFolders, ReadDialog, ResumeLine, ResumeRow)
+_ABOUT_ROWS = (AnswerDialog, CreateRow, EndRow, ListFolders, ReadDialog, ReadWholeDialog, ResumeLine, ResumeRow)
 """Commands that concern the rows of this box."""
 _CHANGES_NOTHING = (
     DropDraft,
@@ -131,10 +133,22 @@ class Commands:
                 return await self._far.look(self._core.fleet, handle, viewed=viewed)
             case ClearDone(handle) if rules.clears_elsewhere(self._core.fleet, handle):
                 return await self._far.clear_done(self._core.fleet, handle)
+            case ClearDone(key) if (rows := self._running.rows()) and (row := self._reported_done(key)):
+                await rows.viewed(row.id)
+                return Outcome(good=True, sentence=f"cleared the done of row '{row.label}'")
             case _ if isinstance(command, _ABOUT_ROWS):
                 return await self._rowed(command)
             case _:
                 return await self._done(command)
+
+    def _reported_done(self, key: str) -> RowSeen | None:
+        """Return the row of a line that is done by its agent's report alone."""
+        fleet, one = self._core.fleet, rules.line_of(self._core.fleet, key)
+        return (
+            rules.row_of(fleet, one)
+            if one and not one.done and rules.has_done(fleet, one, self._home.clock.now())
+            else None
+        )
 
     async def _done(self, command: object) -> object:
         match command:
@@ -221,7 +235,7 @@ class Commands:
 
     async def _set_aside(self, handle: str, *, aside: bool) -> Outcome:
         fleet = self._core.fleet
-        one = fleet.agents.get(handle)
+        one = rules.line_of(fleet, handle)
         if one is None or (aside and rules.need(fleet, one, self._home.clock.now()) is None):
             return Outcome(good=False, sentence=f"@{handle} does not need you")
         # Marks that something has changed since are of no use to anybody.
@@ -232,9 +246,11 @@ class Commands:
             kept.pop(handle, None)
         fault = await self._core.run("desk", lambda: set_aside.write(self._home, self._environ, kept))
         if fault:
-            return Outcome(good=False, sentence=f"@{handle} was not set aside: {fault}")
+            return Outcome(good=False, sentence=f"{rules.named(one)} was not set aside: {fault}")
         self._core.tell(AsideIs(kept))
-        words = f"set @{handle} aside until something changes" if aside else f"@{handle} needs you again"
+        words = (
+            f"set {rules.named(one)} aside until something changes" if aside else f"{rules.named(one)} needs you again"
+        )
         return Outcome(good=True, sentence=words)
 
     def _clear_done(self, handle: str) -> Outcome:
@@ -253,10 +269,10 @@ class Commands:
 
 def _still_counts(fleet: Fleet, handle: str) -> bool:
     """Tell whether a handle's mark is still of what it says; while its mail is not counted, that is not known."""
-    one = fleet.agents.get(handle)
+    one = rules.line_of(fleet, handle)
     if one is None:
         return False
-    return rules.is_set_aside(fleet, one) or fleet.mail_of(handle).trust is not MailCount.COUNTED
+    return rules.is_set_aside(fleet, one) or (not one.label and fleet.mail_of(handle).trust is not MailCount.COUNTED)
 
 
 def _told(fault: str) -> Outcome:

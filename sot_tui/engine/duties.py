@@ -68,3 +68,12 @@ def _words(fault: Exception) -> str:
     """Return what went wrong, as the system says it where it was the system."""
     said_by_system = isinstance(fault, OSError) and fault.strerror
     return told_by(fault) if said_by_system else f"{type(fault).__name__}: {fault}"
+
+
+async def until(event: asyncio.Event, seconds: float) -> bool:
+    """Wait for an event, at most so long; tell whether it came."""
+    try:
+        async with asyncio.timeout(seconds):
+            return await event.wait()
+    except TimeoutError:
+        return False

@@ -32,6 +32,8 @@ from sot_tui.fleet.values import (
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from sot_tui.agents.sessions.links import Link
+    from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.client import What
 
 
@@ -132,10 +134,11 @@ class WakesAre:
 
 
 @dataclass(frozen=True, slots=True)
-class ScreensSay:
-    """What the screens say of rows whose entries say nothing, or another is than before."""
+class SessionsAre:
+    """What the agents write down of their sessions, and the links of the handles, are others than before."""
 
-    evidence: Mapping[str, str]
+    sessions: Mapping[str, Session]
+    links: Mapping[str, Link]
 
 
 @dataclass(frozen=True, slots=True)
@@ -159,7 +162,7 @@ Event: TypeAlias = (
     | AsideIs
     | RowsAre
     | WakesAre
-    | ScreensSay
+    | SessionsAre
 )
 
 
@@ -181,7 +184,7 @@ def fold(fleet: Fleet, event: Event) -> Fleet:
             after = fleet._replace(faults=tuple(fault for fault in fleet.faults if fault.duty != duty))
         case Happened():
             after = fleet
-        case OperatorStands() | Logged() | StanceIs() | AsideIs() | RowsAre() | WakesAre() | ScreensSay():
+        case OperatorStands() | Logged() | StanceIs() | AsideIs() | RowsAre() | WakesAre() | SessionsAre():
             after = _taken_over(fleet, event)
         case _:
             assert_never(event)
@@ -198,7 +201,7 @@ def _read(fleet: Fleet, event: RegistryRead) -> Fleet:
 
 
 def _taken_over(
-    fleet: Fleet, event: OperatorStands | Logged | StanceIs | AsideIs | RowsAre | WakesAre | ScreensSay
+    fleet: Fleet, event: OperatorStands | Logged | StanceIs | AsideIs | RowsAre | WakesAre | SessionsAre
 ) -> Fleet:
     """Return the fleet with what an event brings in the place of what was there."""
     match event:
@@ -214,8 +217,8 @@ def _taken_over(
             return fleet._replace(rows=MappingProxyType({row.id: row for row in rows}))
         case WakesAre(unwoken):
             return fleet._replace(unwoken=MappingProxyType(dict(unwoken)))
-        case ScreensSay(evidence):
-            return fleet._replace(evidence=MappingProxyType(dict(evidence)))
+        case SessionsAre(sessions, links):
+            return fleet._replace(sessions=MappingProxyType(dict(sessions)), links=MappingProxyType(dict(links)))
 
 
 def _counted(fleet: Fleet, counted: Mapping[str, Mail]) -> Fleet:
@@ -251,7 +254,7 @@ def _seen(fleet: Fleet) -> tuple[object, ...]:
         fleet.mail,
         fleet.aside,
         fleet.rows,
-        (fleet.unwoken, fleet.evidence),
+        (fleet.unwoken, fleet.sessions, fleet.links),
         (fleet.stance, fleet.stance_why, fleet.events),
     )
 

@@ -30,6 +30,7 @@ from sot_tui.engine.client import (
     MarkOpened,
     Outcome,
     ReadDialog,
+    ReadWholeDialog,
     Recover,
     Recovered,
     Recovery,
@@ -207,7 +208,7 @@ def row_refusal(command: object, why: str) -> Outcome | RowDone | Line | RowDial
             return RowDone(good=False, sentence=f"{why}; nothing was started")
         case ResumeLine():
             return Line("", why)
-        case ReadDialog():
+        case ReadDialog() | ReadWholeDialog():
             return RowDialog(fault=why)
         case _:
             return Outcome(good=False, sentence=f"{why}; the row was left as it is")

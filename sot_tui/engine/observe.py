@@ -14,18 +14,9 @@ from sot_tui.comm.registry_lock import LockIs
 from sot_tui.engine.client import ANOTHER_WRITER, Locks, Recovered, Recovery
 from sot_tui.engine.fold import LockLooked, RegistryRead, RegistryUnread
 from sot_tui.fleet import look as looks, proc_locks
-from sot_tui.fleet.values import RowSeen
-from sot_tui.session import rows
-from sot_tui.wire import client as wire, endpoints
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-
     from sot_tui.comm.home import Home
-
-
-ROWS_SECS = 2.0
-"""Seconds in which this box's daemon lists its rows; one that is alive takes milliseconds."""
 
 
 class Observer:
@@ -63,17 +54,6 @@ class Observer:
         except OSError:
             return ""  # the registry's own reason says it
         return "" if stat.S_ISDIR(mode) else f"{self._home.path} is no folder, and has to be moved aside first"
-
-    def rows(self, environ: Mapping[str, str], host: str) -> tuple[RowSeen, ...] | None:
-        """Ask this box's daemon for its rows; None when it did not say them, which is not that it has none."""
-        found = endpoints.of_this_box(self._home, environ)
-        if not found.endpoint:
-            return ()
-        asker = wire.caller(environ, host, "", self._home.path)
-        listed = rows.listed(rows.Daemon(self._home, found.endpoint, asker, ROWS_SECS))
-        if isinstance(listed, rows.NotDone):
-            return None
-        return tuple(RowSeen(row.id, row.slug, row.label, row.root, row.agent, row.phase, row.handle) for row in listed)
 
     def locks(self) -> Locks:
         """Look at every lock: the registry's with its markers, and the inboxes'."""

@@ -18,7 +18,7 @@ from sot_tui.base.errors import Unreadable
 from sot_tui.comm import cursor, inbox, peeks
 from sot_tui.engine.executors import Executor
 from sot_tui.fleet.values import MailCount
-from sot_tui.notify import decision_log, delivery, held, own, sender, server, settings
+from sot_tui.notify import decision_log, delivery, held, own, sender, server, settings, unhooked
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -198,6 +198,7 @@ class Pusher:
             new, marks = self._new_lines(book, handle, mail.total)
             book = own.with_mail(book, handle, new, marks, self._host, now)
         book = own.with_lock(book, fleet.lock, self._host, now, self._wedged_s)
+        book = own.with_needs(book, unhooked.pushes(fleet, self._host, now))
         if book != self._book:
             self._keep(book)
         if counted:

@@ -18,6 +18,7 @@ from sot_tui.engine.client import (
     ListFolders,
     Outcome,
     ReadDialog,
+    ReadWholeDialog,
     ResumeLine,
     ResumeRow,
     RowDone,
@@ -64,10 +65,10 @@ class RowCommands:
                     return Outcome(good=False, sentence=resumed.sentence)
                 return Outcome(good=True, sentence=f"row '{resumed.label}' runs again")
             case ResumeLine(row):
-                said = rows.resume_line(row)
+                said = await self._in_thread(lambda: rows.resume_line(row))
                 return Line(said.text, said.fault)
-            case ReadDialog(row):
-                return await self._dialogs.read(rows, row)
+            case ReadDialog() | ReadWholeDialog():
+                return await self._dialogs.read(rows, command.row, whole=isinstance(command, ReadWholeDialog))
             case AnswerDialog():
                 return await self._dialogs.answer(rows, command)
             case _:

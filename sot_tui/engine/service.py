@@ -26,7 +26,7 @@ from sot_tui.engine.client import (
 from sot_tui.engine.commands import Commands, Running
 from sot_tui.engine.core import LEAVE_SECS, Core
 from sot_tui.engine.desk_store import DeskStore
-from sot_tui.engine.duties import Duties
+from sot_tui.engine.duties import Duties, until
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.fold import (
     AsideIs,
@@ -35,17 +35,17 @@ from sot_tui.engine.fold import (
     MailCounted,
     OperatorStands,
     RowsAre,
-    ScreensSay,
     WakesAre,
 )
 from sot_tui.engine.hosting import HOST_TRY_SECS, Hosting
 from sot_tui.engine.mailroom import Mailroom
 from sot_tui.engine.observe import Observer
-from sot_tui.engine.rows import agents
+from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.row import BOOT_AT_ONCE
+from sot_tui.engine.session_watch import SessionWatch
 from sot_tui.engine.watch import watch
 from sot_tui.fleet import look, set_aside
-from sot_tui.fleet.values import Fleet, LockPhase, Reading, RowSeen, Stance
+from sot_tui.fleet.values import Fleet, LockPhase, Reading, Stance
 from sot_tui.session import ancestry
 from sot_tui.wire import topology
 from sot_tui.wire.links import LinkStanding
@@ -58,7 +58,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import NotLive, Viewer
     from sot_tui.engine.links import Link
     from sot_tui.engine.pushing import Pusher
-    from sot_tui.engine.rows.row import Row
     from sot_tui.engine.rows.supervisor import Rows
     from sot_tui.engine.server import Server
     from sot_tui.engine.ticks import Wakes
@@ -78,7 +77,7 @@ SENDER_SECS = 30.0
 """Seconds between two looks at whether pushes can be sent, while they cannot: a secret's file may come later."""
 ROW_THREADS = 8
 """Threads for what the rows do on the disk: a wait for the registry lock in one of them delays no other row."""
-_LISTED = ("revision", "operator", "agents", "mail", "registry", "rows", "aside")
+_LISTED = ("revision", "operator", "agents", "mail", "registry", "rows", "aside", "sessions", "links")
 """What an engine takes from the one before it."""
 WAKE_THREADS = 4
 """Threads in which mail is counted for the wake: a busy inbox delays no other row."""
@@ -166,6 +165,7 @@ class Engine:
         self._duties.start("look", self._look)
         self._duties.start("mail", self._count_mail)
         self._duties.start("watch", self._watch)
+        self._duties.start("sessions", self._see_sessions)
         self._duties.start("decisions", self._follow)
         return self
 
@@ -231,7 +231,7 @@ class Engine:
             self._duties.start("log", self._log)
             self._duties.start("rows", self._keep_rows)
             self._duties.start("wake", self._wake)
-            self._duties.start("dialogs", self._read_dialogs)
+            self._duties.start("dialogs", self._stamp_dialogs)
             self._duties.start("socket", self._serve)
             self._duties.start("link", self._hold_link)
             self._duties.start("notify", self._notify)
@@ -262,7 +262,7 @@ class Engine:
     async def _see_rows(self, well: Callable[[], None]) -> None:
         """Show the rows that this box's daemon runs, where this engine only looks."""
         while not self._hosts():
-            found = await self._row_work.run(lambda: self._observer.rows(self._environ, self.fleet.host))
+            found = await self._row_work.run(lambda: look.rows(self._home, self._environ, self.fleet.host))
             if found is not None and not self._hosts() and found != tuple(self.fleet.rows.values()):
                 self.core.tell(RowsAre(found))
             well()
@@ -358,7 +358,7 @@ class Engine:
             self._mail_hint.set()
             well()
             free = self.fleet.lock.phase is LockPhase.FREE
-            await _until(self.core.look_hint, self._tick_s if free else HELD_TICK_SECS)
+            await until(self.core.look_hint, self._tick_s if free else HELD_TICK_SECS)
 
     def _notice_registry(self) -> None:
         if self.fleet.registry.reading is not Reading.PRESENT:
@@ -414,7 +414,7 @@ class Engine:
             self.core.tell(Happened(What.OPERATOR, f"joined as @{handle}"))
             self.core.look_hint.set()
             well()
-            while not await _until(self._unlisted, self._stamp_s):
+            while not await until(self._unlisted, self._stamp_s):
                 if not self._attended.is_set():
                     self._mailroom.person = None
                     self._nobody_is_here()
@@ -431,25 +431,27 @@ class Engine:
         if not self.fleet.host:
             raise Unreadable("this machine has no host name, so no rows; set SOT_SELF_HOST")
         await self._made.wait()
-        await _until(self._looked, self._tick_s)  # the rows wait for the first picture, but not for a look that fails
+        await until(self._looked, self._tick_s)  # the rows wait for the first picture, but not for a look that fails
+        from sot_tui.engine.row_evidence import RowEvidence  # noqa: PLC0415  (as below)
         from sot_tui.engine.rows.supervisor import Rows  # noqa: PLC0415  (behind the first handles on the screen)
 
         rows = Rows(
             self._home,
             self._environ,
-            agents.place(self._home.path, self.fleet.host, self._hosting.path),
+            launch.place(self._home.path, self.fleet.host, self._hosting.path),
             blocking=self._row_work.run,
             starting=self._starts.run,
             told=lambda words, good: self.core.tell(Happened(What.ROW, words, good)),
         )
         taken_over = bool(self.fleet.rows)
 
-        def changed(_action: str, _row: Row) -> None:
+        def changed(*_: object) -> None:
             # Until each was looked at once, "stopped" may only mean that it was not: the last engine knew better.
             if rows.began or not taken_over:
-                self.core.tell(self._rows_seen(rows))
+                self.core.tell(RowsAre(evidence.seen()))
 
         rows.listen(changed)
+        evidence = RowEvidence(self._home, self._environ, rows, self._row_work.run, changed)
         try:
             await rows.load()
             self.rows = rows
@@ -457,11 +459,12 @@ class Engine:
             if self.server is not None:
                 self.server.use(rows)
             await rows.begin()
-            self.core.tell(self._rows_seen(rows))
+            self.core.tell(RowsAre(evidence.seen()))
             await self._stamp_rows(rows, well)
         finally:
             self.rows = None
             await rows.close()
+            await evidence.close()
 
     async def _wake(self, well: Callable[[], None]) -> None:
         """Wake the rows with unread mail; say why the others are not (contract, Waking)."""
@@ -483,22 +486,17 @@ class Engine:
         finally:
             self._wakes = None
 
-    async def _read_dialogs(self, well: Callable[[], None]) -> None:
-        """Stamp the dialogs of the rows whose agents do not (contract, registry.json)."""
+    async def _stamp_dialogs(self, well: Callable[[], None]) -> None:
+        """Stamp the dialogs, and their ends, that no hook tells of."""
         await self._rows_are.wait()
-        from sot_tui.engine.dialogs import DialogDuty  # noqa: PLC0415  (as above)
+        from sot_tui.engine import dialog_stamps  # noqa: PLC0415  (as above)
 
-        if self.rows is None:
-            raise Unreadable("the rows are not known yet")
-        duty = DialogDuty(
-            self._home,
-            self.rows,
-            blocking=self._wake_work.run,
-            may_write=self.core.may_write.wait,
-            seen=lambda evidence: self.core.tell(ScreensSay(evidence)),
-            told=lambda words, good: self.core.tell(Happened(What.WAKE, words, good)),
-        )
-        await duty.run(well)
+        await dialog_stamps.keep(self.core, well)
+
+    async def _see_sessions(self, well: Callable[[], None]) -> None:
+        """Show the sessions of this machine, in whatever terminal they run."""
+        await until(self._looked, self._tick_s)
+        await SessionWatch(self.core, self.config.of("agent_folders"), self._tick_s).run(well)
 
     async def _serve(self, well: Callable[[], None]) -> None:
         """Let this daemon be asked, once it knows its rows: from then on it rules on handles."""
@@ -536,7 +534,7 @@ class Engine:
     async def _hold_link(self, well: Callable[[], None]) -> None:
         """Hold this box's link to its hub, where it has to have one, and file what is offered over it."""
         await self._made.wait()
-        await _until(self._looked, self._tick_s)
+        await until(self._looked, self._tick_s)
         from sot_tui.engine.links import Link  # noqa: PLC0415  (behind the first handles on the screen)
 
         if self._link is None:
@@ -618,22 +616,12 @@ class Engine:
             well()
             await asyncio.sleep(liveness.TICK_SECS)
 
-    def _rows_seen(self, rows: Rows) -> RowsAre:
-        return RowsAre(tuple(_row_seen(row, rows.handle_of(row)) for row in rows.listed()))
-
     async def _wait_for_registry(self) -> None:
         """Wait until the registry is read well: nothing is written to, or in the place of, one that cannot be read."""
-        if not await _until(self._readable, TICK_SECS):
+        if not await until(self._readable, TICK_SECS):
             words = "you are not joined while the registry cannot be read"
             self.core.tell(Faulted("operator", words, self._home.clock.now()))
             await self._readable.wait()
-
-
-def _row_seen(row: Row, handle: str) -> RowSeen:
-    agent = os.path.basename(row.command[0]) if row.command else row.agent
-    return RowSeen(
-        row.id, row.slug, row.label, row.root, agent, row.phase.value, handle, row.ended, row.activation_error
-    )
 
 
 def _host(home: Home, environ: Mapping[str, str]) -> str:
@@ -648,12 +636,3 @@ async def _awaited(event: asyncio.Event, well: Callable[[], None]) -> None:
     if not event.is_set():
         well()
     await event.wait()
-
-
-async def _until(event: asyncio.Event, seconds: float) -> bool:
-    """Wait for an event, at most so long; tell whether it came."""
-    try:
-        async with asyncio.timeout(seconds):
-            return await event.wait()
-    except TimeoutError:
-        return False

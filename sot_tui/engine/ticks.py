@@ -15,11 +15,12 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.agents import catalog, signs
 from sot_tui.base.clock import seconds_of
 from sot_tui.comm import inbox, registry
 from sot_tui.comm.registry_text import Registry
 from sot_tui.engine.client import Kind, Known
-from sot_tui.engine.rows import agents
+from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.row import LATCHED, Phase, Refused
 from sot_tui.fleet import wakes
 from sot_tui.fleet.values import Unwoken
@@ -173,7 +174,7 @@ class Wakes:
         if not counted.unread:
             self._empty[handle] = mark
         refused = self._refused(claimants) if counted.unread else ""
-        if refused or row.phase is not Phase.READY or len(claimants) > 1 or row.agent != "claude":
+        if refused or row.phase is not Phase.READY or len(claimants) > 1 or not catalog.table_of(row.agent).woken:
             self._say(handle, refused)
             return
         due = policy.due(counted.unread, counted.newest, self._rung.get(handle), self._mono())
@@ -195,7 +196,7 @@ class Wakes:
         if len(claimants) > 1:
             return SEVERAL
         row = claimants[0]
-        if row.agent != "claude":
+        if not catalog.table_of(row.agent).woken:
             return policy.row_refused(RowFacts("shell" if row.agent == "none" else row.agent))
         return "" if row.phase is Phase.READY else f"{NOT_READY} ({row.phase.value})"
 
@@ -295,7 +296,7 @@ class Wakes:
     def _is_set_to_vim(self, row: Row) -> bool:
         """Tell whether vim mode stands in any settings that the row's agent reads."""
         home = self._environ.get("HOME", "")
-        said = agents.account_folder(self._environ, row.account) if row.account else ""
+        said = launch.account_folder(self._environ, row.account) if row.account else ""
         said = said or self._environ.get("CLAUDE_CONFIG_DIR", "")
         own = said or f"{home}/.claude"
         of_all = f"{said or home}/.claude.json"
@@ -357,4 +358,4 @@ class Wakes:
 
 
 def _sight(seen: Snapshot) -> Sight:
-    return Sight(seen.screen, seen.lag, seen.synchronizing, seen.queued, seen.person_s)
+    return Sight(seen.screen, seen.lag, seen.synchronizing, seen.queued, seen.person_s, signs.meaning(seen.signs))

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 from sot_tui.base.clock import stamp
 from sot_tui.base.light import TYPE_CHECKING
-from sot_tui.fleet import state as rules
+from sot_tui.fleet import explanation, state as rules
 from sot_tui.fleet.values import LockPhase, MailCount
 
 if TYPE_CHECKING:
     from typing import Any
 
+    from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.state import Need
     from sot_tui.fleet.values import Agent, Fleet, LockState, Mail, RowSeen
 
@@ -24,6 +25,7 @@ _VERSION_LIMIT = 1 << 53
 def fleet_object(fleet: Fleet, now: float) -> dict[str, Any]:
     """Return a fleet as JSON has it: who needs the person first, every line in the nav's order."""
     counted = rules.counts(fleet, now)
+    lines = [one for key in rules.order(fleet, now) if (one := rules.line_of(fleet, key))]
     version = fleet.registry.version
     known = isinstance(version, int) and not isinstance(version, bool) and abs(version) < _VERSION_LIMIT
     return {
@@ -38,10 +40,13 @@ def fleet_object(fleet: Fleet, now: float) -> dict[str, Any]:
             **{state.value: number for state, number in counted.by_state.items()},
             "working?": counted.doubted,
         },
-        "needs_you": [need_object(wanted) for wanted in rules.needs_you(fleet, now)],
+        "needs_you": [need_object(fleet, wanted) for wanted in rules.needs_you(fleet, now)],
         "registry_lock": _lock_object(fleet.lock, now),
-        "agents": [
-            agent_object(fleet, one, now) for key in rules.order(fleet, now) if (one := rules.line_of(fleet, key))
+        "agents": [agent_object(fleet, one, now) for one in lines if not rules.is_session(one)],
+        "sessions": [
+            {**agent_object(fleet, one, now), **_session_object(fleet.sessions[one.handle])}
+            for one in lines
+            if rules.is_session(one)
         ],
     }
 
@@ -49,7 +54,7 @@ def fleet_object(fleet: Fleet, now: float) -> dict[str, Any]:
 def agent_object(fleet: Fleet, one: Agent, now: float) -> dict[str, Any]:
     """Return one line of the nav as JSON has it; a row without an entry has no handle."""
     row = rules.row_of(fleet, one)
-    shown = rules.derive(fleet, one, now)
+    shown, found, session = rules.derive(fleet, one, now), rules.verdict(fleet, one, now), rules.session_of(fleet, one)
     wanted = rules.need(fleet, one, now)
     return {
         "handle": None if one.label else one.handle,
@@ -58,6 +63,7 @@ def agent_object(fleet: Fleet, one: Agent, now: float) -> dict[str, Any]:
         "state": shown.state.value,
         "word": shown.word,
         "summary": shown.summary,
+        "evidence": found.source,
         "doubtful": shown.doubtful,
         "since": _moment(shown.since),
         "age_s": _age(shown.since, now),
@@ -66,11 +72,12 @@ def agent_object(fleet: Fleet, one: Agent, now: float) -> dict[str, Any]:
         "live": rules.is_live(fleet, one, now),
         "last_seen": one.last_seen or None,
         "done": one.done,
-        "fact": one.fact or None,
+        "fact": found.fact or (one.fact if one.state is found.state else "") or None,
         "turn_by": one.by or None,
         "mail": _mail_object(fleet.mail_of(one.handle)),
         "row": one.workspace_id or (row.id if row else None),
         "run": _run_object(row),
+        "session": session and _session_object(session),
         "repo": one.repo or None,
         "root": one.root or None,
         "expertise": list(one.expertise),
@@ -89,11 +96,28 @@ def _run_object(row: RowSeen | None) -> dict[str, Any] | None:
     }
 
 
-def need_object(wanted: Need) -> dict[str, Any]:
+def _session_object(session: Session) -> dict[str, Any]:
+    return {
+        "agent": session.agent,
+        "session_id": session.id,
+        "name": session.name or None,
+        "cwd": session.folder or None,
+        "pid": session.pid or None,
+        "terminal": session.terminal or None,
+        "tmux_pane": session.pane or None,
+        "where": explanation.where(session),
+    }
+
+
+def need_object(fleet: Fleet, wanted: Need) -> dict[str, Any]:
     """Return one thing that needs the person as JSON has it."""
+    one = rules.line_of(fleet, wanted.handle)
+    session = one and rules.session_of(fleet, one)
     return {
         "kind": wanted.why.name.lower(),
-        "handle": wanted.handle or None,
+        "handle": one.handle if one and not one.label else None,
+        "row": (one and one.workspace_id) or None,
+        "session_id": session.id if session else None,
         "words": wanted.why.value,
         "since": _moment(wanted.since),
     }

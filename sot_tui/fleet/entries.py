@@ -19,7 +19,7 @@ def agent(handle: str, entry: object) -> Agent:
     recorded = _RECORDED.get(_text(entry, "state"))
     told = [name for name in facts.FACTS if name != "note" and entry.get(name) is not None and entry[name] is not False]
     summary = _text(entry, "summary")
-    if recorded is None and told:
+    if recorded is None and (told or entry.get("status_at") == ""):  # the reference lists the latter as idle
         derived = facts.derive(entry)
         recorded, summary = _RECORDED[derived.state], derived.summary
     return Agent(
@@ -38,6 +38,9 @@ def agent(handle: str, entry: object) -> Agent:
         joined=_text(entry, "joined"),
         last_seen=_text(entry, "last_seen"),
         status_at=_text(entry, "status_at"),
+        question=_text(entry, "question") if "question" in told else None,
+        waiting=_text(entry, "waiting") if "waiting" in told else None,
+        note=_text(entry, "note"),
     )
 
 

@@ -4,23 +4,51 @@ from __future__ import annotations
 
 import time
 
+from sot_tui.agents import catalog, report
 from sot_tui.base.clock import CLOCK_SLACK_SECS, age_text, seconds_of
-from sot_tui.base.light import NamedTuple
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts
+from sot_tui.fleet.evidence import NONE, PROCESS, REGISTRY, Verdict
 from sot_tui.fleet.state import (
     OTHER_BOX,
-    _is_doubted,
-    _unless_aside,
     end_of,
+    is_doubted,
     is_here,
     is_live,
     is_set_aside,
+    need_or_aside,
     program_of,
     row_of,
+    session_of,
+    state_of,
+    verdict,
 )
 from sot_tui.fleet.values import Agent, Fleet, Mail, MailCount, State, Unwoken
 
+if TYPE_CHECKING:
+    from sot_tui.agents.sessions.session import Session
+
 _TIMES = "%H:%M:%S"
+
+
+READER_ENDED = "unread, its reader has ended"
+
+_SPEAKS = {
+    report.REPORT: "its agent reports",
+    report.TITLE: "its window title says",
+    report.PROGRESS: "its progress report says",
+    report.SCREEN: "its screen shows",
+    report.FILE: "its session file says",
+    report.SERVER: "its agent's server says",
+}
+_THAT = {
+    State.BLOCKED: "that it waits for you",
+    State.ERROR: "that its turn failed",
+    State.WORKING: "that it is at work",
+    State.DONE: "that its turn is over",
+    State.IDLE: "that no turn runs",
+    State.ELSEWHERE: "that it is not of this machine; it may have ended",
+}
 
 
 class Reason(NamedTuple):
@@ -33,20 +61,39 @@ class Reason(NamedTuple):
 def explain(fleet: Fleet, one: Agent, now: float) -> tuple[Reason, ...]:
     """Return why a line says what it says: which fact, from where, since when, and what else is known."""
     reasons = [Reason("why", _why(fleet, one, now))]
-    wanted = _unless_aside(fleet, one, now)
+    wanted = need_or_aside(fleet, one, now)
     if wanted is not None and is_set_aside(fleet, one):
         reasons.append(Reason("set aside", f"by you, until something changes: {wanted.why.value}"))
     elif wanted is not None:
         reasons.append(Reason("needs you", wanted.why.value))
     if not one.label:
         reasons.append(Reason("live", _live(fleet, one, now)))
-        reasons.append(Reason("mail", _mail(fleet.mail_of(one.handle))))
+        reasons.append(Reason("mail", _mail(fleet.mail_of(one.handle), ended=has_ended(fleet, one.handle, now))))
     if one.handle in fleet.unwoken:
         reasons.append(Reason("wake", _wake(fleet.unwoken[one.handle], now)))
     if one.workspace_id or row_of(fleet, one) is not None:
         reasons.append(Reason("row", _row(fleet, one)))
+    elif (session := session_of(fleet, one)) is not None:
+        reasons.append(Reason("runs", where(session)))
     reasons.append(Reason("root", one.root or "not said"))
     return tuple(reasons)
+
+
+def has_ended(fleet: Fleet, handle: str, now: float) -> bool:
+    """Tell whether the session that reads a handle's mail is known to have ended."""
+    return handle in fleet.agents and verdict(fleet, fleet.agents[handle], now).state is State.ENDED
+
+
+def where(session: Session) -> str:
+    """Return where a session runs, so that a person finds it."""
+    name = catalog.SHIPPED[session.agent].name if session.agent in catalog.SHIPPED else session.agent
+    if session.elsewhere:
+        return f"{name}, in a container or on another machine"
+    if not session.pid:
+        return f"{name}, on its shared server; which terminal shows it is not known"
+    pane = f"tmux pane {session.pane}, " if session.pane and session.terminal else ""
+    place = f"in {pane}terminal {session.terminal}" if session.terminal else "in no known terminal"
+    return f"{name} {place} (pid {session.pid})"
 
 
 def _wake(why: Unwoken, now: float) -> str:
@@ -58,29 +105,40 @@ def _why(fleet: Fleet, one: Agent, now: float) -> str:
         return "the registry holds something under this handle that is no object"
     if one.handle == fleet.operator:
         return "this is you: a handle without a session"
-    if one.label:
-        over = bool(end_of(row_of(fleet, one)))  # how it came to its end is what it says
-        return "no session has joined in it" + ("" if over else ": what it does is not known")
-    if one.state is None:
-        shown = f"; its screen shows {fleet.evidence[one.handle]}" if one.handle in fleet.evidence else ""
-        return f"no signal: its hooks are not installed, or no turn has run since it joined{shown}"
-    said = {
+    found = verdict(fleet, one, now)
+    if found.source == NONE:
+        return "nothing has said what it does: no report to its terminal, no session file, no hook"
+    said, at = _spoke(one, found), found.since
+    if state_of(fleet, one, now) is State.STALE:
+        return f"it was not seen for ten minutes or more; before that: {said}"
+    source = f"{found.source} and {REGISTRY}" if found.fact and found.source != REGISTRY else found.source
+    when = f"{age_text(now - at)} ago ({source}, {_clock(at)})" if at is not None else "at a time it does not name"
+    if at is None and found.source == PROCESS:
+        return said
+    tail = ""
+    if is_doubted(fleet, found, now):
+        tail = (
+            "; it does not log requests for permission"
+            if found.unsure
+            else "; no heartbeat since, so it may have stopped"
+        )
+    if found.state is State.DONE and not is_here(fleet, one):
+        tail = f"; {OTHER_BOX}"
+    return f"{said}, {when}{tail}"
+
+
+def _spoke(one: Agent, found: Verdict) -> str:
+    if found.source == PROCESS:
+        return "its process is gone" if found.state is State.ENDED else "no agent runs in its terminal"
+    if found.source in _SPEAKS and not found.fact:
+        return f"{_SPEAKS[found.source]} {_THAT[found.state]}"
+    return {
         "dialog": "its agent shows a dialog",
         "question": "it asked a question",
         "floor": "a person started this turn" if one.by == facts.USER else "a machine started this turn",
         "waiting": "it said what it waits for",
         "done": "its turn ended with nothing pending",
-    }.get(one.fact, f"its entry says {one.state.value}")
-    at = seconds_of(one.status_at)
-    when = f"{age_text(now - at)} ago (registry, {_clock(at)})" if at is not None else "at a time it does not name"
-    if not is_live(fleet, one, now):
-        return f"it was not seen for ten minutes or more; before that: {said}"
-    tail = ""
-    if one.state is State.WORKING and _is_doubted(fleet, one, now):
-        tail = "; no heartbeat since, so it may have stopped"
-    if one.state is State.DONE and not is_here(fleet, one):
-        tail = f"; {OTHER_BOX}"
-    return f"{said}, {when}{tail}"
+    }.get(found.fact, f"its entry says {found.state.value}")
 
 
 def _row(fleet: Fleet, one: Agent) -> str:
@@ -110,9 +168,9 @@ def _live(fleet: Fleet, one: Agent, now: float) -> str:
     return f"no: last seen {ago}, so a send to it fails"
 
 
-def _mail(mail: Mail) -> str:
+def _mail(mail: Mail, *, ended: bool) -> str:
     if mail.trust is MailCount.COUNTED:
-        told = f"{mail.unread} unread" if mail.unread else "nothing unread"
+        told = f"{mail.unread} {READER_ENDED if ended else 'unread'}" if mail.unread else "nothing unread"
         return f"{told} · {mail.waiting} listed, not opened yet" if mail.waiting else told
     if mail.trust is MailCount.FAULT:
         return f"could not be counted: {mail.words}"

@@ -7,18 +7,23 @@ count shares the inbox lock of a mailbox for as long as it reads (contract, Deli
 
 from __future__ import annotations
 
+from contextlib import suppress
 from types import MappingProxyType
 
+from sot_tui.agents import report
+from sot_tui.agents.sessions import links
+from sot_tui.agents.sessions.machine import Machine
 from sot_tui.base import paths
 from sot_tui.base.errors import Refused
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import inbox, names, registry, registry_lock
 from sot_tui.comm.registry import Registry, Unread
 from sot_tui.comm.registry_lock import LockIs
-from sot_tui.fleet import entries, set_aside, waiting, wakes
+from sot_tui.fleet import entries, matching, set_aside, waiting, wakes
 from sot_tui.fleet.values import (
     WEDGED_SECS,
     Agent,
+    Fault,
     Fleet,
     LockPhase,
     LockState,
@@ -26,11 +31,14 @@ from sot_tui.fleet.values import (
     MailCount,
     Reading,
     RegistryState,
+    RowSeen,
     looked,
 )
+from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
+    from typing import Any
 
     from sot_tui.base.config import Config
     from sot_tui.comm.home import Home
@@ -39,6 +47,9 @@ COUNT_WAIT_SECS = 0.2
 """Seconds that a count waits for an inbox that is being written; who looks again soon counts it then."""
 SECOND_LOOK_SECS = 0.1
 """Seconds between the two looks that show whether a held lock is more than a write of a moment."""
+
+ROWS_SECS = 2.0
+"""Seconds in which this box's daemon lists its rows; one that is alive takes milliseconds."""
 
 _PHASES = {
     LockIs.FREE: LockPhase.FREE,
@@ -110,32 +121,70 @@ def fleet(home: Home, environ: Mapping[str, str], settings: Config) -> Fleet | U
 
     Raises Misuse when a variable makes no sense, Refused when the machine has no name.
     """
-    host = names.declared_host(environ, home.procs)
-    live_secs = registry.live_secs()
     book = registry.read(home)
     if isinstance(book, Unread):
         return book
-    agents = agents_in(book).agents
-    kept = waiting.read(home, paths.own_state(environ))
-    return Fleet(
-        home=home.path,
-        host=host,
-        operator=operator(host, settings),
-        agents=agents,
-        mail=MappingProxyType(
-            {
-                handle: waiting.counted(mail(home, handle), kept.get(handle, ()))
-                for handle in agents
-                if names.is_file_safe(handle)
-            }
-        ),
-        registry=RegistryState(Reading.PRESENT, home.clock.now(), version=book.version),
+    seen, kept = states(home, environ, settings, book), waiting.read(home, paths.own_state(environ))
+    handles = filter(names.is_file_safe, seen.agents)
+    return seen._replace(
+        mail=MappingProxyType({name: waiting.counted(mail(home, name), kept.get(name, ())) for name in handles}),
         lock=_lock_seen_twice(home),
-        live_secs=live_secs,
-        doubt_secs=settings.seconds("doubt_secs"),
         aside=set_aside.read(home, environ).by_handle,
         unwoken=MappingProxyType(wakes.read(home, environ)),
     )
+
+
+def states(home: Home, environ: Mapping[str, str], settings: Config, book: Registry) -> Fleet:
+    """Read as much of the fleet as says what each line does: entries, rows and sessions. Raises as `fleet` does."""
+    host = names.declared_host(environ, home.procs)
+    seen = Fleet(
+        home=home.path,
+        host=host,
+        operator=operator(host, settings),
+        agents=agents_in(book).agents,
+        registry=RegistryState(Reading.PRESENT, home.clock.now(), version=book.version),
+        live_secs=registry.live_secs(),
+        doubt_secs=settings.seconds("doubt_secs"),
+    )
+    found, machine = rows(home, environ, host), Machine(home, environ, settings.of("agent_folders"))
+    try:
+        sessions, linked = machine.look(), links.read(home, environ, seen.agents)
+    finally:
+        machine.close()
+    unseen = {
+        "rows": "the daemon did not list its rows, so they are missing here" if found is None else "",
+        "sessions": machine.fault,
+    }
+    faults = tuple(Fault(duty, words, home.clock.now()) for duty, words in unseen.items() if words)
+    seen = seen._replace(rows={row.id: row for row in found or ()}, links=linked, faults=faults)
+    return seen._replace(sessions=matching.by_line(seen, sessions, linked, home.clock.now()))
+
+
+def rows(home: Home, environ: Mapping[str, str], host: str) -> tuple[RowSeen, ...] | None:
+    """Ask this box's daemon for its rows; None when it did not say them, which is not that it has none."""
+    endpoint = endpoints.of_this_box(home, {**environ, "SOT_SPAWN_ENDPOINT": ""}).endpoint
+    if not endpoint:
+        return ()
+    from sot_tui.wire import client as wire  # noqa: PLC0415  (only where a daemon listens)
+
+    asker = wire.caller(environ, host, "", home.path)
+    for op, key, row_in in (("tui.rows", "rows", _row), ("workspace.list", "workspaces", _row_of_older_daemon)):
+        answer = wire.ask(home.clock, endpoint, asker, op, {}, ROWS_SECS)
+        if isinstance(answer, wire.NoAnswer):
+            break
+        with suppress(LookupError, TypeError, AttributeError):
+            return tuple(map(row_in, answer.payload[key]))
+    return None
+
+
+def _row(said: Any) -> RowSeen:
+    row = RowSeen(*said[: len(RowSeen._fields)])
+    return row._replace(report=report.from_json(row.report), screen=report.from_json(row.screen))
+
+
+def _row_of_older_daemon(said: Any) -> RowSeen:
+    keys = ("workspace_id", "slug", "label", "project_root", "agent", "phase", "agent_name")
+    return RowSeen._make(str(said[key]) for key in keys)
 
 
 def operator(host: str, settings: Config) -> str:

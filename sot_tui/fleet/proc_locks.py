@@ -12,6 +12,7 @@ import os
 import sys
 
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.lock_table import Listed, parse
 from sot_tui.base.proof import UNREAD
 from sot_tui.comm.mounts import FRESH_KINDS, NETWORK_KINDS, mount_under
 
@@ -25,25 +26,6 @@ FIRST_PID_NAMESPACE = "4026531836"
 """The inode of the pid namespace that the kernel starts with; a process in it sees every holder of this machine."""
 
 _ENDING = ".lock"
-_FIELDS = 7
-"""After its number and the mark of a waiter: kind, mode, access, pid, file, and the two ends of what is locked."""
-_WAITS = "->"
-
-
-class Listed(NamedTuple):
-    """One line of /proc/locks."""
-
-    kind: str
-    """`FLOCK` for flock(2); others are `POSIX`, `OFDLCK`, `LEASE`."""
-    writes: bool
-    """Whether it keeps everybody else out."""
-    pid: int
-    """Who took it; -1 for a kind that belongs to no process."""
-    device: tuple[int, int]
-    """Major and minor number of the device the file lies on."""
-    inode: int
-    waits: bool
-    """Whether it is not held but waited for."""
 
 
 class Process(NamedTuple):
@@ -86,34 +68,6 @@ class InboxLocks(NamedTuple):
     def seen_s(self, hold: Hold) -> float:
         """Return for how many seconds a lock has been seen held so."""
         return max(0.0, self.mono - hold.first_mono)
-
-
-def parse(text: bytes) -> tuple[Listed, ...]:
-    """Return the locks that /proc/locks lists, in its order; a line of another shape is left out."""
-    found = []
-    for line in text.decode("ascii", "replace").split("\n"):
-        fields = line.split()[1:]
-        waits = fields[:1] == [_WAITS]
-        if waits:
-            fields = fields[1:]
-        if len(fields) < _FIELDS:
-            continue
-        kind, _, access, pid, file = fields[:5]
-        place = _place(file)
-        if place is not None and access in {"READ", "WRITE"} and pid.removeprefix("-").isdecimal():
-            found.append(Listed(kind, access == "WRITE", int(pid), (place[0], place[1]), place[2], waits))
-    return tuple(found)
-
-
-def _place(file: str) -> tuple[int, int, int] | None:
-    """Return the device and inode of `fe:00:1234`; the device is hexadecimal, the inode is not."""
-    parts = file.split(":")
-    if len(parts) != 3:
-        return None  # the kernel says `<none>:0` of a file that it cannot name
-    try:
-        return int(parts[0], 16), int(parts[1], 16), int(parts[2])
-    except ValueError:
-        return None
 
 
 def look(home: Home) -> InboxLocks:

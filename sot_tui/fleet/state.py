@@ -1,24 +1,28 @@
-"""The fleet: one frozen value of everything the registry, the inboxes and the registry lock say, and what follows.
+"""The lines of the list: which there are, what each says, who needs the person, in which order, and how many.
 
-`derive`, `needs_you` and `explain` are the only answers to "what state is it in, does it need me, and why": nav,
-header, jump key, detail, title and every `--json` call them; `filtered` is the one answer to a person's filter. All of
-it is pure: the moment is an argument. Contract, registry.json: work state comes from an entry's facts, liveness from
-`last_seen` alone. Nothing here ever falls through to idle: an entry that says nothing is `no signal`, and a handle that
-is not live is `stale` whatever it last said.
+List, header, title, pushes and every `--json` ask here, and the state itself is `evidence.weigh`'s. Liveness comes from
+`last_seen` alone: a handle that is not live is `stale`, unless its agent or its row speaks for it. Nothing falls
+through to idle. All of it is pure: the moment is an argument.
 """
 
 from __future__ import annotations
 
+import os
 from enum import Enum
 from types import MappingProxyType
 
+from sot_tui.agents import catalog
+from sot_tui.agents.report import FILE, NOTHING
 from sot_tui.base.clock import age_text, seconds_of
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import is_live_stamp
+from sot_tui.fleet.evidence import NO_LINK, NONE, REGISTRY, Evidence, Verdict, weigh
 from sot_tui.fleet.values import Agent, Aside, Fleet, LockPhase, Reading, RowSeen, State
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
+
+    from sot_tui.agents.sessions.session import Session
 
 
 UNLISTED = "FAILED: the registry could not be read; nothing was listed"
@@ -31,20 +35,12 @@ OTHER_BOX = "done, its box clears it"
 """What a finished handle of another box says here (product, The nav)."""
 
 
-_RANK = {
-    State.BLOCKED: 1,
-    State.WORKING: 2,
-    State.WAITING: 3,
-    State.DONE: 4,
-    State.IDLE: 5,
-    State.SILENT: 6,
-    State.YOU: 7,
-    State.ENDED: 8,
-    State.STALE: 9,
-}
+_ORDER = "BLOCKED ERROR WORKING WAITING DONE IDLE SHELL SILENT YOU ELSEWHERE ENDED STALE"
+_RANK = {State[name]: rank for rank, name in enumerate(_ORDER.split())}
+
 _OVER = {"stopped": "it is not running", "ended_no_respawn": "its run has ended", "terminal": "it was given up"}
 """The phases of a row that does not run, and the words for them."""
-_ROW_KEY = "row:"
+_ROW_KEY, _SESSION_KEY = "row:", "session:"
 """What the key of a line begins with that is no handle's: no handle holds a colon."""
 
 
@@ -68,6 +64,8 @@ class Why(Enum):
     """What makes a line, or the fleet, need a person."""
 
     BLOCKED = "it waits on a person"
+    ERROR = "its turn failed"
+    CRASHED = "it crashed"
     DONE = "it is done and nobody has viewed it"
     MAIL = "there is mail for you"
     DEAF = "it is stale and has unread mail"
@@ -79,7 +77,7 @@ class Need(NamedTuple):
     """One thing that needs the person."""
 
     handle: str
-    """Empty for the registry lock."""
+    """The key of its line; empty for the registry lock."""
     why: Why
     since: float | None
 
@@ -100,6 +98,11 @@ def called(one: Agent) -> str:
     return one.label or one.handle
 
 
+def named(one: Agent) -> str:
+    """Return what a line is called in a sentence."""
+    return f"{'session' if is_session(one) else 'row'} '{one.label}'" if one.label else f"@{one.handle}"
+
+
 def row_of(fleet: Fleet, one: Agent) -> RowSeen | None:
     """Return the row of this box that a line stands for; None when it has none here.
 
@@ -118,6 +121,8 @@ def line_of(fleet: Fleet, key: str) -> Agent | None:
     The key of a row means the row whatever its line is by now: that of the handle as which a session has joined in it.
     """
     one = fleet.agents.get(key)
+    if one is None and key.startswith(_SESSION_KEY) and key in fleet.sessions:
+        return _session_line(fleet, key)
     if one is not None or not key.startswith(_ROW_KEY):
         return one
     row = fleet.rows.get(key.removeprefix(_ROW_KEY))
@@ -127,15 +132,41 @@ def line_of(fleet: Fleet, key: str) -> Agent | None:
 
 
 def lines(fleet: Fleet) -> tuple[Agent, ...]:
-    """Return everything that has a line in the nav: each handle of the registry, each row of this box without one."""
+    """Return everything that has a line in the nav: each handle, and each row and session here that has none."""
     bound = _bound_rows(fleet) if fleet.rows else set()
     rows = (row for row in fleet.rows.values() if not _has_entry(fleet, row, bound))
-    return (*fleet.agents.values(), *(_row_line(fleet, row) for row in rows))
+    sessions = (_session_line(fleet, key) for key in fleet.sessions if key.startswith(_SESSION_KEY))
+    return (*fleet.agents.values(), *(_row_line(fleet, row) for row in rows), *sessions)
 
 
 def row_key(row: str) -> str:
     """Return the key of the line of a row that has no entry."""
     return f"{_ROW_KEY}{row}"
+
+
+def session_key(session: Session) -> str:
+    """Return the key of the line of a session that has neither a row nor an entry."""
+    return f"{_SESSION_KEY}{session.agent}:{session.id}"
+
+
+def is_session(one: Agent) -> bool:
+    """Tell whether a line stands for such a session."""
+    return bool(one.label) and one.handle.startswith(_SESSION_KEY)
+
+
+def session_of(fleet: Fleet, one: Agent) -> Session | None:
+    """Return what its agent writes down of the session behind a line."""
+    if not fleet.sessions or not is_here(fleet, one):
+        return None
+    return fleet.sessions.get(row_key(one.workspace_id) if one.workspace_id else one.handle)
+
+
+def _session_line(fleet: Fleet, key: str) -> Agent:
+    session = fleet.sessions[key]
+    project = os.path.basename(session.folder)
+    named = session.name.casefold().startswith(project.casefold())
+    label = session.name if named else "/".join(filter(None, (project, session.name)))
+    return Agent(key, fleet.host, repo=project, root=session.folder, label=label or session.agent)
 
 
 def joined_as(fleet: Fleet, row: str, now: float) -> str:
@@ -165,14 +196,14 @@ def _row_line(fleet: Fleet, row: RowSeen) -> Agent:
 
 
 def program_of(row: RowSeen | None) -> str:
-    """Return what runs in a row, for a person: `claude`, `codex`, `shell`, or the name of its command."""
-    return "" if row is None else "shell" if row.agent == "none" else row.agent
+    """Return what runs in a row, for a person: its agent's key, `shell`, or the name of its command."""
+    return "" if row is None else catalog.SHELL.name if row.agent == catalog.SHELL.key else row.agent
 
 
 def kind_of(row: RowSeen | None) -> str:
     """Return what kind of thing runs in a row: an agent, a shell, or a command of the person's."""
     program = program_of(row)
-    return "shell" if program == "shell" else "agent" if program in {"", "claude", "codex"} else "command"
+    return "shell" if program == "shell" else "agent" if program in {"", *catalog.SHIPPED} else "command"
 
 
 def end_of(row: RowSeen | None) -> str:
@@ -180,6 +211,8 @@ def end_of(row: RowSeen | None) -> str:
     if row is None or row.phase not in _OVER:
         return ""
     why = row.error or row.ended
+    if row.crashed and not row.error:
+        return f"crashed: {why}"
     return f"{_OVER[row.phase]}: {why}" if why else _OVER[row.phase]
 
 
@@ -204,64 +237,68 @@ def clears_elsewhere(fleet: Fleet, handle: str) -> bool:
     return one is not None and one.done and not is_here(fleet, one)
 
 
+def evidence_of(fleet: Fleet, one: Agent) -> Evidence:
+    """Return all that is known of a line."""
+    row, session = row_of(fleet, one), session_of(fleet, one)
+    link = fleet.links.get(one.handle, NO_LINK) if is_here(fleet, one) else NO_LINK
+    written = NOTHING if session is None else session.report
+    if row is None:
+        return Evidence(one, link, written, NOTHING, NOTHING, "", None, 0.0, False)
+    return Evidence(one, link, written, row.report, row.screen, end_of(row), row.running, row.since, True)
+
+
+def verdict(fleet: Fleet, one: Agent, now: float) -> Verdict:
+    """Return what the evidence of a line comes to, whether its handle is live or not."""
+    if is_session(one) and (session := session_of(fleet, one)) is not None and session.elsewhere:
+        words = f"last {session.report.state or 'seen'}, in a container or on another machine"
+        return Verdict(State.ELSEWHERE, words, FILE, session.report.since or None)
+    return weigh(evidence_of(fleet, one), now)
+
+
 def state_of(fleet: Fleet, one: Agent, now: float) -> State:
     """Return the state of an agent at `now`, which its line, the counts and the order go by."""
+    return _state(fleet, one, verdict(fleet, one, now), now)
+
+
+def _state(fleet: Fleet, one: Agent, found: Verdict, now: float) -> State:
     if one.handle == fleet.operator:
         return State.YOU
     if one.malformed:
         return State.SILENT
-    if one.label:
-        return State.ENDED if end_of(row_of(fleet, one)) else State.SILENT
-    if not is_live(fleet, one, now):
-        return State.STALE
-    return one.state or State.SILENT
+    remembered = found.source in {REGISTRY, NONE} or (found.state is State.ENDED and row_of(fleet, one) is None)
+    return State.STALE if remembered and not one.label and not is_live(fleet, one, now) else found.state
 
 
 def derive(fleet: Fleet, one: Agent, now: float) -> Shown:
-    """Return what the line of an agent says at `now`; that its row's run is over stands before all it said."""
-    shown = _derived(fleet, one, now)
-    end = end_of(row_of(fleet, one))
-    if not end or one.label:
-        return shown
-    return shown._replace(summary=f"{end} · {shown.summary}" if shown.summary else end, doubtful=True)
-
-
-def _derived(fleet: Fleet, one: Agent, now: float) -> Shown:
-    state = state_of(fleet, one, now)
+    """Return what the line of an agent says at `now`."""
+    found = verdict(fleet, one, now)
+    state, words = _state(fleet, one, found, now), found.summary
     if state is State.YOU:
         return _your_line(fleet, one)
     if one.malformed:
         return Shown(State.SILENT, State.SILENT.value, "its registry entry is no object", None, doubtful=True)
-    if one.label:
-        return _unjoined(row_of(fleet, one), state)
     if state is State.STALE:
         return _stale(fleet, one, now)
-    since = seconds_of(one.status_at)
-    if one.state is None:
-        said = "spawning" if one.status == "spawning" else "no hook has spoken since it joined"
-        return Shown(State.SILENT, State.SILENT.value, said, seconds_of(one.joined), doubtful=True)
-    if one.state is State.WORKING and _is_doubted(fleet, one, now):
-        return Shown(one.state, "working?", one.summary, since, doubtful=True)
-    if one.state is State.DONE and not is_here(fleet, one):
-        said = f"{OTHER_BOX} · {one.summary}" if one.summary else OTHER_BOX
-        return Shown(one.state, one.state.value, said, since, doubtful=True)
-    return Shown(one.state, one.state.value, one.summary, since)
+    if is_doubted(fleet, found, now):
+        return Shown(state, "working?", words, found.since, doubtful=True)
+    if state is State.DONE and not is_here(fleet, one):
+        return Shown(state, state.value, f"{OTHER_BOX} · {words}" if words else OTHER_BOX, found.since, doubtful=True)
+    row = row_of(fleet, one)
+    if row is not None and state is not State.ENDED and row.phase not in {"starting", "ready"}:
+        words = " · ".join(filter(None, (row.phase, row.error, words)))
+    dim = state in {State.SILENT, State.ELSEWHERE} or (state is State.ENDED and not (row and row.crashed))
+    return Shown(state, state.value, words, found.since, dim)
 
 
-def _is_doubted(fleet: Fleet, one: Agent, now: float) -> bool:
-    """Tell whether what a working one said is too old to be trusted."""
-    at = seconds_of(one.status_at)
-    return at is None or now - at >= fleet.doubt_secs
+def is_doubted(fleet: Fleet, found: Verdict, now: float) -> bool:
+    """Tell whether `working` may not be so: its source cannot tell, or it is an old word in the registry."""
+    old = found.source == REGISTRY and (found.since is None or now - found.since >= fleet.doubt_secs)
+    return found.state is State.WORKING and (old or found.unsure)
 
 
-def _unjoined(row: RowSeen | None, state: State) -> Shown:
-    """Return the line of a row without an entry: what it does is not known, so it is not shown as idle."""
-    if state is State.ENDED:
-        return Shown(state, state.value, end_of(row), None, doubtful=True)
-    said = ["no session has joined"]
-    if row is not None and row.phase != "ready":
-        said = [row.phase, *([row.error] if row.error else []), *said]
-    return Shown(state, state.value, " · ".join(said), None, doubtful=True)
+def has_done(fleet: Fleet, one: Agent, now: float) -> bool:
+    """Tell whether a view would clear something: the fact `done`, or the report of a row that has no facts."""
+    return one.done or (one.state is None and verdict(fleet, one, now).state is State.DONE)
 
 
 def _your_line(fleet: Fleet, one: Agent) -> Shown:
@@ -289,29 +326,36 @@ def _state_word(one: Agent) -> str:
 
 def need(fleet: Fleet, one: Agent, now: float) -> Need | None:
     """Return what makes one agent need the person at `now`, or None; what the person set aside is no need."""
-    wanted = _unless_aside(fleet, one, now)
+    wanted = need_or_aside(fleet, one, now)
     return None if wanted is None or is_set_aside(fleet, one) else wanted
 
 
 def aside_of(fleet: Fleet, one: Agent) -> Aside:
     """Return what setting this agent's need aside now would go by."""
     mail = fleet.mail_of(one.handle)
+    found = verdict(fleet, one, float("inf"))  # a mark outlasts the work in the background
+    if found.source not in {REGISTRY, NONE} and not found.fact:
+        return Aside(found.state.value, f"{found.since}", mail.for_person, mail.first)
     return Aside(one.state.value if one.state else "", one.status_at, mail.for_person, mail.first)
 
 
 def is_set_aside(fleet: Fleet, one: Agent) -> bool:
     """Tell whether the person set aside what this agent says now; any change of it ends that."""
-    return fleet.aside.get(one.handle) == aside_of(fleet, one)
+    return one.handle in fleet.aside and fleet.aside[one.handle] == aside_of(fleet, one)
 
 
-def _unless_aside(fleet: Fleet, one: Agent, now: float) -> Need | None:
+def need_or_aside(fleet: Fleet, one: Agent, now: float) -> Need | None:
+    """Return what makes one agent need the person at `now`, even if they have set it aside."""
     mail = fleet.mail_of(one.handle)
     if one.handle == fleet.operator:
         return Need(one.handle, Why.MAIL, seconds_of(mail.first)) if mail.for_person else None
-    if one.state is State.BLOCKED and not end_of(row_of(fleet, one)):  # whoever asked is no more
-        return Need(one.handle, Why.BLOCKED, seconds_of(one.status_at))
-    if one.state is State.DONE and one.done and is_here(fleet, one):
-        return Need(one.handle, Why.DONE, seconds_of(one.status_at))
+    found = verdict(fleet, one, now)
+    if found.state is State.BLOCKED or found.state is State.ERROR:
+        return Need(one.handle, Why[found.state.name], found.since)
+    if found.state is State.ENDED and (row := row_of(fleet, one)) is not None and row.crashed:
+        return Need(one.handle, Why.CRASHED, found.since)
+    if found.state is State.DONE and has_done(fleet, one, now) and is_here(fleet, one):
+        return Need(one.handle, Why.DONE, found.since)
     if mail.unread and not is_live(fleet, one, now):
         return Need(one.handle, Why.DEAF, seconds_of(one.last_seen))
     return None
@@ -319,7 +363,7 @@ def _unless_aside(fleet: Fleet, one: Agent, now: float) -> Need | None:
 
 def needs_you(fleet: Fleet, now: float) -> tuple[Need, ...]:
     """Return everything that needs the person at `now`, the registry lock first, then the oldest first."""
-    found = [wanted for one in fleet.agents.values() if (wanted := need(fleet, one, now))]
+    found = [wanted for one in lines(fleet) if (wanted := need(fleet, one, now))]
     found.sort(key=_oldest_first)
     if fleet.lock.wedged:
         why = Why.UNREADABLE if fleet.lock.phase is LockPhase.UNREADABLE else Why.WEDGED
@@ -346,9 +390,10 @@ def counts(fleet: Fleet, now: float) -> Counts:
     by_state = dict.fromkeys(State, 0)
     doubted = 0
     for one in lines(fleet):
-        state = state_of(fleet, one, now)
+        found = verdict(fleet, one, now)
+        state = _state(fleet, one, found, now)
         by_state[state] += 1
-        doubted += state is State.WORKING and _is_doubted(fleet, one, now)
+        doubted += state is State.WORKING and is_doubted(fleet, found, now)
     mail = fleet.mail_of(fleet.operator).for_person
     return Counts(len(needs_you(fleet, now)), MappingProxyType(by_state), mail, doubted)
 

@@ -5,6 +5,9 @@ from __future__ import annotations
 from enum import Enum
 from types import MappingProxyType
 
+from sot_tui.agents.report import NOTHING, Report
+from sot_tui.agents.sessions.links import Link  # noqa: TC001  (as below)
+from sot_tui.agents.sessions.session import Session  # noqa: TC001  (a window reads a fleet by its types)
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
 
@@ -24,6 +27,8 @@ class State(Enum):
 
     BLOCKED = "blocked"
     """A dialog or a question waits on a person."""
+    ERROR = "error"
+    """Its turn failed."""
     DONE = "done"
     """A turn that a user started has ended, and nobody has viewed it."""
     WORKING = "working"
@@ -32,12 +37,16 @@ class State(Enum):
     """The session waits on something that is no person."""
     IDLE = "idle"
     """The session said, or its facts say, that nothing is going on."""
+    SHELL = "shell"
+    """No agent: a shell at its prompt, or a program that reports nothing."""
+    ELSEWHERE = "elsewhere"
+    """A session of a container or another machine, known only by a file."""
     SILENT = "no signal"
-    """The entry holds no evidence of any state."""
+    """There is no evidence of any state."""
     YOU = "you"
     """The person's own handle: no session, no work state."""
     ENDED = "ended"
-    """The run of a row that no session has joined from is over; the row stays."""
+    """Its process is gone; a row stays."""
     STALE = "stale"
     """No stamp within the ten minutes: whoever sends to it is refused."""
 
@@ -71,7 +80,11 @@ class Agent(NamedTuple):
     malformed: bool = False
     """The registry holds something under this handle that is no object."""
     label: str = ""
-    """The label of a row that no entry stands for; empty for a handle."""
+    """The name of a row or a session that no entry stands for; empty for a handle."""
+    question: str | None = None
+    """The facts that outlast a turn, whatever the state says; None where one is not set."""
+    waiting: str | None = None
+    note: str = ""
 
 
 class RowSeen(NamedTuple):
@@ -82,7 +95,7 @@ class RowSeen(NamedTuple):
     label: str
     root: str
     agent: str
-    """`claude`, `codex`, `none`, or the name of the command it runs."""
+    """The key of its agent, `none` for a shell, or the name of the command it runs."""
     phase: str
     """The wire's word for where its run stands (daemon wire 4.3)."""
     handle: str = ""
@@ -91,6 +104,16 @@ class RowSeen(NamedTuple):
     """How its last run ended; empty while it runs."""
     error: str = ""
     """Why its last start failed."""
+    crashed: bool = False
+    """Its run ended badly, and nobody had asked it to end."""
+    since: float = 0.0
+    """When its run ended, or what is `running` began; 0 when that is not known."""
+    running: str | None = None
+    """What has its terminal where that is no agent: a program's name, empty for a shell at its prompt."""
+    report: Report = NOTHING
+    """What its program has told the terminal."""
+    screen: Report = NOTHING
+    """What the screen shows: a dialog, or the hints of an agent that reports nothing. No source: it was not read."""
 
 
 class MailCount(Enum):
@@ -280,8 +303,10 @@ class Fleet(NamedTuple):
     """The rows that the daemon of this box runs, by their ids, in the order of their slugs."""
     unwoken: Mapping[str, Unwoken] = MappingProxyType({})
     """Why the rows with unread mail are not woken, by handle."""
-    evidence: Mapping[str, str] = MappingProxyType({})
-    """What the screens say of rows whose entries say nothing, by handle; no fact is made of it."""
+    sessions: Mapping[str, Session] = MappingProxyType({})
+    """What the agents of this machine write down of their sessions, by the key of the line that each belongs to."""
+    links: Mapping[str, Link] = MappingProxyType({})
+    """What is known of the process behind a handle."""
 
     def mail_of(self, handle: str) -> Mail:
         """Return what is known of a handle's mail."""

@@ -28,5 +28,11 @@ def looked(home: Home, session: str) -> None:
         scratch.write(home, _tick(session))
 
 
+def look_next_time(home: Home, session: str) -> None:
+    """Have the next heartbeat of `session` look, however soon it comes: it has a dialog to close."""
+    if session:
+        scratch.remove(home, _tick(session))
+
+
 def _tick(session: str) -> str:
     return f"hb-{session}.tick"

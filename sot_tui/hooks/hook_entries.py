@@ -1,4 +1,4 @@
-"""The one table of hook entries, and how they are merged into an agent's settings: pure, values in and values out.
+"""How the hook entries of an agent's table are merged into its settings: pure, values in and values out.
 
 Contract, registry.json: which hook each agent runs at which event. An entry is ours when its command is the program
 `sot-tui` with exactly the words of a hook; every other entry, and everything else in the settings, is left as it is, in
@@ -12,8 +12,10 @@ from __future__ import annotations
 
 import re
 
+from sot_tui.agents.catalog import DEFAULT, HOOKED
+from sot_tui.agents.table import HOOK, NOTIFY, Entry
 from sot_tui.base.errors import Refused
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.base.program import NAME
 
 if TYPE_CHECKING:
@@ -21,59 +23,6 @@ if TYPE_CHECKING:
 
     Settings = dict[str, Any]
 
-
-HOOK, NOTIFY = "hook", "notify"
-"""The two verbs that an agent runs: what keeps the session's state, and what tells a person who is away."""
-
-
-class Entry(NamedTuple):
-    """One hook that an agent is to run."""
-
-    event: str
-    """The agent's name of the event."""
-    words: str
-    """What follows the verb."""
-    matcher: str = ""
-    """The tools at which it runs; empty for all of them, or for an event that has none."""
-    timeout_s: int = 15
-    """Seconds after which the agent ends it: the longest of its waits, and some."""
-    verb: str = HOOK
-    """What follows `sot-tui`."""
-
-
-ENTRIES: dict[str, tuple[Entry, ...]] = {
-    "claude": (
-        Entry("SessionStart", "session-start", timeout_s=30),
-        Entry("UserPromptSubmit", "prompt"),
-        Entry("PreToolUse", "blocked", "AskUserQuestion"),
-        Entry("PreToolUse", "subagent", "Bash", timeout_s=5),
-        Entry("PostToolUse", "heartbeat"),
-        Entry("Stop", "stop", timeout_s=30),
-    ),
-    "codex": (
-        Entry("UserPromptSubmit", "prompt --agent codex"),
-        Entry("PermissionRequest", "permission --agent codex"),
-        Entry("PostToolUse", "heartbeat --agent codex"),
-        Entry("Stop", "stop --agent codex", timeout_s=30),
-    ),
-}
-"""Every entry, by agent, in the order in which they are added."""
-
-NOTIFIER: dict[str, tuple[Entry, ...]] = {
-    "claude": (
-        Entry("Stop", "stop --notify", timeout_s=90),
-        Entry(
-            "Notification",
-            "--harness claude-code",
-            "permission_prompt|agent_needs_input|elicitation_dialog|elicitation_url_dialog",
-            timeout_s=90,
-            verb=NOTIFY,
-        ),
-        Entry("SessionEnd", "--harness claude-code", verb=NOTIFY),
-    ),
-    "codex": (),
-}
-"""Those of the notifier, by agent; its protocol knows no Codex. None is at SubagentStop: a sub-agent pushes nothing."""
 
 _THEN_NOTIFY = " --notify"
 """What an entry ends in that stands in the place of the same one without, and pushes what that lets pass."""
@@ -90,10 +39,10 @@ def wanted(settings: Settings, agent: str, *, notify: bool) -> tuple[Entry, ...]
     """
     told = _notified(settings)
     if not (notify or NAME in told.values()):
-        return ENTRIES[agent]
-    more = tuple(entry for entry in NOTIFIER[agent] if told.get(entry.event) != _ANOTHER)
+        return HOOKED[agent].hooks
+    more = tuple(entry for entry in HOOKED[agent].push_hooks if told.get(entry.event) != _ANOTHER)
     replaced = {entry.words.removesuffix(_THEN_NOTIFY) for entry in more if entry.verb == HOOK}
-    return tuple(entry for entry in ENTRIES[agent] if entry.words not in replaced) + more
+    return tuple(entry for entry in HOOKED[agent].hooks if entry.words not in replaced) + more
 
 
 def installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> Settings:
@@ -173,14 +122,11 @@ def _handler(entry: Entry, program: str) -> Settings:
 
 def _silent(handler: Settings) -> Settings:
     """Return a handler of ours as it is without the push."""
-    for entries in NOTIFIER.values():
-        for entry in entries:
-            command = str(handler["command"])
-            if entry.verb == HOOK and command.endswith(f" {HOOK} {entry.words}"):
-                words = entry.words.removesuffix(_THEN_NOTIFY)
-                (plain,) = (one for one in (*ENTRIES["claude"], *ENTRIES["codex"]) if one.words == words)
-                return {**handler, "command": command.removesuffix(_THEN_NOTIFY), "timeout": plain.timeout_s}
-    return handler
+    command = str(handler["command"])
+    if not command.endswith(_THEN_NOTIFY):
+        return handler
+    (plain,) = (entry for entry in DEFAULT.hooks if entry.event == "Stop")
+    return {**handler, "command": command.removesuffix(_THEN_NOTIFY), "timeout": plain.timeout_s}
 
 
 def _filtered(settings: Settings, keep: Any, is_ours: Any = None) -> dict[str, list[Any]]:

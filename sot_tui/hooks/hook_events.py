@@ -1,8 +1,8 @@
 """What the hooks do that stamp before a turn ends: a prompt, a question, a dialog, a tool that ran.
 
 Contract, registry.json: UserPromptSubmit sends `prompt`, PreToolUse on AskUserQuestion asks, a PostToolUse heartbeat
-re-stamps `status_at` under the lock with one try and stays silent, a Codex session's PermissionRequest sends `dialog`
-and its heartbeat `resumed`. Nothing here prints; a stamp that cannot be made is returned as a line for stderr, and the
+re-stamps `status_at` under the lock with one try and stays silent, a PermissionRequest sends `dialog`
+and the heartbeat `resumed`. Nothing here prints; a stamp that cannot be made is returned as a line for stderr, and the
 agent's turn goes on.
 """
 
@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from sot_tui.base.clock import is_stamp_shape, stamp
 from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.text import LINE_LIMIT
 from sot_tui.comm import facts
 from sot_tui.comm.facts import MACHINE, USER, Verb
 from sot_tui.comm.registry import NotWritten
@@ -60,16 +61,20 @@ def begin_turn(home: Home, here: Context, prompt: str, session: str) -> str:
 # -- a question to the user -----------------------------------------------------------------------------------------
 
 
+def question_in(event: Input) -> str:
+    """Return what a dialog of questions asks, in one line."""
+    asked = [text for item in event.below("tool_input").objects("questions") if (text := item.text("question"))]
+    more = f" (and {len(asked) - 1} more)" if len(asked) > 1 else ""
+    return asked[0] + more if asked else "a question is open"
+
+
 def ask(home: Home, here: Context, event: Input) -> str:
     """Stamp that a question to the user is open, and that the turn rests until it is answered."""
     if stamping.entry_of(here) is None:
         return ""
-    asked = [text for item in event.below("tool_input").objects("questions") if (text := item.text("question"))]
-    more = f" (and {len(asked) - 1} more)" if len(asked) > 1 else ""
-    question = asked[0] + more if asked else "a question is open"
     if asking := event.text("tool_use_id"):
         scratch.write(home, scratch.asking(asking))  # before the stamp: a mark without a question does no harm
-    return _say(home, here, Said(Verb.BLOCKED, question), Said(Verb.STOP))
+    return _say(home, here, Said(Verb.BLOCKED, question_in(event)), Said(Verb.STOP))
 
 
 def answer(home: Home, here: Context, event: Input) -> str:
@@ -86,10 +91,35 @@ def answer(home: Home, here: Context, event: Input) -> str:
 # -- a dialog of the agent's own --------------------------------------------------------------------------------------
 
 
-def show_dialog(home: Home, here: Context, event: Input) -> str:
+def show_dialog(home: Home, here: Context, event: Input, session: str) -> str:
     """Stamp that the agent shows a dialog that waits on a person."""
     tool = event.text("tool_name")
+    heartbeat.look_next_time(home, session)
     return _say(home, here, Said(Verb.DIALOG, f"Allow {tool}?" if tool else "a permission is asked for"))
+
+
+# -- a turn that ends without its Stop hook ----------------------------------------------------------------------------
+
+
+def interrupt(home: Home, here: Context) -> str:
+    """Stamp a turn that the person stopped: it has ended, and there is nothing new to look at."""
+
+    def edit(entry: dict[str, Any], now: Stamp) -> dict[str, Any]:
+        after = facts.apply(entry, Verb.STOP, None, "", now)
+        return facts.apply(after, Verb.IDLE, None, "", now) if after.get("done") and not entry.get("done") else after
+
+    turns.end(home, here.self_file)
+    if stamping.entry_of(here) is None:
+        return ""
+    stamped = stamping.write(home, here.name, here.row, edit, Wait.TOUCH)  # Codex gives this hook three seconds
+    return stamped.sentence if isinstance(stamped, NotWritten) else ""
+
+
+def fail(home: Home, here: Context, event: Input) -> str:
+    """Stamp a turn that an error ended; the error comes first, so that the stop sets no `done`."""
+    turns.end(home, here.self_file)
+    error = event.text("last_assistant_message") or event.text("error") or "its turn failed"
+    return _say(home, here, Said(Verb.BLOCKED, " ".join(error[:LINE_LIMIT].split())), Said(Verb.STOP))
 
 
 # -- a tool that ran --------------------------------------------------------------------------------------------------
@@ -109,7 +139,8 @@ def beat(home: Home, here: Context, session: str, *, resumes: bool) -> None:
     entry = stamping.entry_of(here)
     if entry is None:
         return
-    heartbeat.looked(home, session)
+    if entry.get("dialog") is None:
+        heartbeat.looked(home, session)
     if closes(entry) or _is_old(entry, home.clock.now()):
         stamping.write(home, here.name, here.row, edit, Wait.HEARTBEAT)
 

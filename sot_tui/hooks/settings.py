@@ -12,11 +12,11 @@ import os
 import stat
 from contextlib import suppress
 
+from sot_tui.agents.catalog import HOOKED
 from sot_tui.base.clock import stamp
 from sot_tui.base.errors import Refused, Unreadable
 from sot_tui.base.jsonline import NotStrict, decode_object
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
-from sot_tui.base.paths import home_folder
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -51,10 +51,7 @@ class Unchanged(NamedTuple):
 
 def place(environ: Mapping[str, str], agent: str) -> str:
     """Return the path of an agent's settings of the person, for every project."""
-    home = home_folder(environ)
-    if agent == "codex":
-        return f"{environ.get('CODEX_HOME') or f'{home}/.codex'}/hooks.json"
-    return f"{environ.get('CLAUDE_CONFIG_DIR') or f'{home}/.claude'}/settings.json"
+    return f"{HOOKED[agent].folder_in(environ)}/{HOOKED[agent].hooks_file}"
 
 
 def read(home: Home, path: str) -> Read:

@@ -59,6 +59,8 @@ class Payload(NamedTuple):
     last_assistant_message: str
     agent_id: str
     agent_type: str
+    background: tuple[tuple[str, str], ...] = ()
+    """Id and type of each task that goes on in the background."""
 
 
 def known_harness(name: str) -> str:
@@ -76,7 +78,7 @@ def parse(data: bytes, harness: str = "") -> Payload:
     speaks = _canonical_harness(said, harness) if is_canonical else events.CLAUDE
     if not is_canonical and harness == events.PI:
         raise Unusable("Pi payload must be canonical")
-    payload = Payload(speaks, *(_string(said, name, invalid) for name in _STRINGS))
+    payload = Payload._make((speaks, *(_string(said, name, invalid) for name in _STRINGS), _background(said)))
     if is_canonical and payload.hook_event_name not in _CANONICAL_EVENTS[speaks]:
         raise Unusable("invalid canonical event")
     if not is_canonical and not (payload.hook_event_name or payload.session_id):
@@ -100,6 +102,13 @@ def prepare(home: Home, payload: Payload) -> Event:
     from sot_tui.notify import claude  # noqa: PLC0415
 
     return events.check(claude.prepare(home, payload))
+
+
+def _background(said: dict[str, Any]) -> tuple[tuple[str, str], ...]:
+    tasks = said.get("background_tasks")
+    found = [task for task in tasks if isinstance(task, dict)] if isinstance(tasks, list) else []
+    running = (task for task in found if task.get("status", "running") in ("running", "pending"))
+    return tuple((text.clean(str(task.get("id"))), str(task.get("type"))) for task in running)
 
 
 def _first_object(data: bytes) -> dict[str, Any]:

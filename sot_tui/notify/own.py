@@ -1,6 +1,6 @@
-"""The engine's own pushes: mail to the person, and a registry lock that nobody clears. None of them is ever a frame.
+"""The engine's own pushes: mail to the person, a registry lock that nobody clears, and the needs of `unhooked`.
 
-The contract's frames come from hooks alone, and so do `blocked` and `done`: one need, one push. What is decided here is
+None of them is ever a frame: those come from hooks alone. What is decided here is
 which line of the inbox is new, and in which words it is told; each has a key, and the book of what was told is kept, so
 that a restart or a hand-over tells nothing twice. Mail that was there before the first start is nobody's news. All of
 it is pure.
@@ -14,7 +14,7 @@ from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import frames
 from sot_tui.fleet.values import LockPhase
 from sot_tui.notify import event as events, text
-from sot_tui.notify.decide import INFO, Notice
+from sot_tui.notify.decide import BLOCKED, DONE, INFO, Notice
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -27,6 +27,9 @@ WEDGED_SECS = 90.0
 """Seconds after which a held lock is worth a push: every engine writes each minute, and that clears a dead holder's."""
 MARKS = 32
 """Lines of an inbox whose marks are remembered, the newest: they show where an inbox that was cut back went on."""
+NEEDS = 1000
+"""Needs that are remembered as told."""
+
 APART = 3
 """Messages of one look that are a push each; more of them are one push together."""
 WAITING = 100
@@ -36,15 +39,17 @@ FIRST_PAUSE, LONGEST_PAUSE = 30.0, 900.0
 LIFE_SECS = 86400.0
 """A push that could not be sent for a day is no news any more."""
 
-MAIL, LOCK, DIGEST, TEST = "Mail", "WedgedLock", "Digest", "Test"
+MAIL, LOCK, DIGEST, TEST, NEED, FINISHED = "Mail", "WedgedLock", "Digest", "Test", "Need", "Finished"
 """What a push is about, as the decision log names it."""
 REASONS = {
     MAIL: "mail to the operator",
     LOCK: "wedged registry lock",
     DIGEST: "quiet hours are over",
+    NEED: "a need that no hook tells of",
+    FINISHED: "finished but for a background command",
     TEST: "asked for as a test",
 }
-TRIED_AGAIN = frozenset({MAIL, LOCK, DIGEST})
+TRIED_AGAIN = frozenset({MAIL, LOCK, DIGEST, NEED, FINISHED})
 """What is sent again when the topic did not take it; a person who asks for a test is told, and asks again."""
 HARNESS = "sot-tui"
 """Whose events these are, as the decision log names it."""
@@ -86,8 +91,8 @@ class Push(NamedTuple):
 
     @property
     def notice(self) -> Notice:
-        """The words, as a sender takes them. None is `blocked` or `done`: those are the hooks' alone."""
-        return Notice(self.title, self.body, INFO)
+        """The words, as a sender takes them."""
+        return Notice(self.title, self.body, {NEED: BLOCKED, FINISHED: DONE}.get(self.about, INFO))
 
 
 class Book(NamedTuple):
@@ -98,6 +103,8 @@ class Book(NamedTuple):
     lock: str = ""
     """The wedged lock that was told of, while it stands."""
     waiting: tuple[Push, ...] = ()
+    needs: tuple[str, ...] = ()
+    """The keys of the newest needs that were told."""
 
 
 def unseen(seen: Sequence[Mark], found: Sequence[Found]) -> list[Found] | None:
@@ -134,6 +141,13 @@ def with_lock(book: Book, lock: LockState, host: str, now: float, wedged_s: floa
         f"{LOCK}:{key}", LOCK, f"registry lock wedged · {host}", text.head(text.plain(body), text.COMPOSED_BYTES), now
     )
     return book._replace(lock=key, waiting=_bounded((*book.waiting, push)))
+
+
+def with_needs(book: Book, pushes: Iterable[Push]) -> Book:
+    """Return the book with those of these pushes that it does not know."""
+    new = [push for push in pushes if push.key not in book.needs]
+    needs = (*book.needs, *(push.key for push in new))[-NEEDS:]
+    return book._replace(needs=needs, waiting=_bounded((*book.waiting, *new)))
 
 
 def due(book: Book, now: float) -> Push | None:
@@ -181,14 +195,16 @@ def as_event(about: str, key: str) -> Event:
 def encode(book: Book) -> dict[str, Any]:
     """Return a book as it is kept."""
     mail = {handle: [list(mark) for mark in marks] for handle, marks in book.mail.items()}
-    return {"mail": mail, "lock": book.lock, "waiting": [push._asdict() for push in book.waiting]}
+    return {"mail": mail, "lock": book.lock, "waiting": [push._asdict() for push in book.waiting], "needs": book.needs}
 
 
 def decode(said: Any) -> Book:
     """Return a book as it was kept; raise NotStrict for what is none: whether something was told is then not known."""
     try:
         mail = {str(handle): tuple(Mark(*mark) for mark in marks) for handle, marks in said["mail"].items()}
-        book = Book(mail, said["lock"], tuple(Push(**push) for push in said["waiting"]))
+        book = Book(
+            mail, said["lock"], tuple(Push(**push) for push in said["waiting"]), tuple(map(str, said.get("needs", ())))
+        )
     except (KeyError, TypeError, AttributeError) as error:
         raise jsonline.NotStrict("it is no book of pushes") from error
     marks = (mark for marks in mail.values() for mark in marks)

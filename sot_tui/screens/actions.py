@@ -29,6 +29,7 @@ class Where(Enum):
     LOCKS = "among the locks"
     EVENTS = "in the event log"
     FAR = "at a row of another box"
+    WHOLE = "at a long dialog"
     HELP = "in the help"
     FILTER = "while a filter is typed"
     HITS = "while a row's terminal is searched"
@@ -63,7 +64,7 @@ TABLE = (
         "open",
         ("enter",),
         "type",
-        "Open the terminal of the selected row and type there; the mail of a handle without one.",
+        "Open the terminal of the selected row and type there; without one, open its mail and say where it runs.",
     ),
     Action(Where.NAV, "open_mail", ("m",), "mail", "Read the mail of the selected handle."),
     Action(Where.NAV, "reply", ("r",), "write", "Write to the selected handle.", writes=True, types=True),
@@ -126,7 +127,7 @@ TABLE = (
         "answer",
         tuple("123456789"),
         "",
-        "Give that answer to the dialog of the selected row; its screen is read again before the key is typed.",
+        "Give that answer to the dialog of the selected row; if a part of it is out of sight, show all of it first.",
         writes=True,
         each=True,
     ),
@@ -149,6 +150,20 @@ TABLE = (
     Action(Where.LOCKS, "recover", ("ctrl+r", "enter"), "recover", "Recover the registry lock from a dead holder."),
     Action(Where.LOCKS, "reload", ("R",), "look again", "Look at every lock again."),
     Action(Where.LOCKS, "back", ("escape",), "back", "Go back."),
+    Action(
+        Where.WHOLE,
+        "answer",
+        tuple("123456789"),
+        "",
+        "Show the next page; once all was shown, give that answer.",
+        writes=True,
+        each=True,
+    ),
+    Action(Where.WHOLE, "page_down", ("pagedown",), "next page", "Show the next page."),
+    Action(Where.WHOLE, "page_up", ("pageup",), "previous page", "Show the page before."),
+    Action(Where.WHOLE, "down", ("down", "j"), "", "One line down."),
+    Action(Where.WHOLE, "up", ("up", "k"), "", "One line up."),
+    Action(Where.WHOLE, "back", ("escape",), "back", "Go back without an answer."),
     Action(Where.FAR, "open_mail", ("m",), "mail", "Read the mail of this handle."),
     Action(Where.FAR, "back", ("escape",), "back", "Go back."),
     Action(

@@ -76,9 +76,9 @@ class Pushes:
 
 def notice(fleet: Fleet, need: Need, now: float) -> str:
     """Return what a terminal is told of a need: who, why, and what it says."""
-    one = fleet.agents.get(need.handle)
-    says = rules.derive(fleet, one, now).summary if one is not None and need.why in {Why.BLOCKED, Why.DONE} else ""
-    who = f"@{need.handle}: " if need.handle else ""
+    one = rules.line_of(fleet, need.handle)
+    says = rules.derive(fleet, one, now).summary if one is not None and need.why not in {Why.MAIL, Why.DEAF} else ""
+    who = f"{rules.named(one)}: " if one else ""
     return visible(f"{who}{need.why.value}{f' · {says}' if says else ''}", NOTICE_CHARS)
 
 

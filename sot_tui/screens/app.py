@@ -59,7 +59,7 @@ _GONE_SECS = 1.0
 """Seconds between two looks at whether there still is a terminal."""
 _FIRST_SHEETS = ("app", "nav")
 _FURTHER_SHEETS = ("mail", "compose", "row", "confirm", "spawn", "recover", "help", "locks", "events", "far")
-_FURTHER_SCREENS = (*_FURTHER_SHEETS, "found", "unsent")
+_FURTHER_SCREENS = (*_FURTHER_SHEETS, "found", "unsent", "whole_dialog")
 """What is loaded behind the first frame, and not when it is opened: what a dashboard shows is of one version."""
 _FURTHER_AFTER_SECS = 0.5
 """Seconds after the engine has come; by then the handles are drawn."""
@@ -135,7 +135,7 @@ class SotApp(App[None]):
 
     def get_theme_variable_defaults(self) -> dict[str, str]:
         """Return the colours of the states for themes that know none."""
-        return dict(themes.STATE_DEFAULTS)
+        return themes.state_colours(self.current_theme)
 
     def get_default_screen(self) -> Screen[None]:
         """Return the nav: the first screen, and the one that is always there."""

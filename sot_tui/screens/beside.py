@@ -77,8 +77,8 @@ class Beside(Vertical):
         """Show the newest fleet as the nav shows it, and the chosen handle whatever the nav's filter says."""
         self.display = self.app.size.width >= WIDE_FROM
         fleet, now = self._desk.fleet, self._desk.now()
-        if self._columns_for[0] is not fleet.agents or self._columns_for[1] != self.app.size.width:
-            self._columns_for = (fleet.agents, self.app.size.width)
+        if self._columns_for[0] != (fleet.agents, fleet.sessions) or self._columns_for[1] != self.app.size.width:
+            self._columns_for = ((fleet.agents, fleet.sessions), self.app.size.width)
             self._cells = max(_LEAST_CELLS, handles.narrow_width(fleet, int(self.app.size.width * _MOST_PART)))
             self._columns = handles.columns(fleet, self._cells)
             self.styles.width = self._cells + 1  # and the line on its right

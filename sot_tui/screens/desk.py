@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import Outcome
+from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import State
 from sot_tui.screens.drafts import DraftBox
 
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.client import Client
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.values import Fleet
     from sot_tui.screens.spawn import Form
 
 SAID_FOR_SECS = 8.0
@@ -67,13 +68,17 @@ class Desk:
     def have_answered(self, handle: str) -> None:
         """Take note that a blocked handle was answered just now; one that is not blocked asked nothing."""
         one = self.fleet.agents.get(handle)
-        if one is not None and one.state is State.BLOCKED:
-            self.answered[handle] = (_asked(one), self.now())
+        if one is not None and rules.verdict(self.fleet, one, self.now()).state is State.BLOCKED:
+            self.answered[handle] = (rules.verdict(self.fleet, one, self.now()), self.now())
 
     def answered_at(self, handle: str) -> float | None:
         """Return when the person answered a handle, as long as it says what it said then; else None."""
         said, one = self.answered.get(handle), self.fleet.agents.get(handle)
-        return said[1] if said is not None and one is not None and said[0] == _asked(one) else None
+        return (
+            said[1]
+            if said is not None and one is not None and said[0] == rules.verdict(self.fleet, one, self.now())
+            else None
+        )
 
     def say(self, outcome: Outcome) -> None:
         """Tell an outcome on the message line of whatever screen is open."""
@@ -96,7 +101,3 @@ class Desk:
             step = _STEPS.get(fault.duty, "")
             return Outcome(good=False, sentence=f"{fault.duty}: {fault.sentence}{f' · {step}' if step else ''}{more}")
         return None
-
-
-def _asked(one: Agent) -> tuple[object, ...]:
-    return (one.state, one.status_at, one.summary, one.fact)

@@ -20,7 +20,7 @@ from sot_tui.screens.widgets.lines import Piece
 
 if TYPE_CHECKING:
     from sot_tui.fleet.state import Shown
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values import Agent, Fleet
 
 _STATE_CELLS = 11
 _MAIL_CELLS = 4
@@ -70,6 +70,8 @@ _COUNTED = (  # who is blocked needs the person, and stands in that number alrea
     (State.STALE, "stale"),
     (State.WAITING, "waiting"),
     (State.IDLE, "idle"),
+    (State.SHELL, "shell"),
+    (State.ELSEWHERE, "elsewhere"),
     (State.SILENT, "no signal"),
     (State.ENDED, "ended"),
 )
@@ -157,12 +159,17 @@ def line(
         shown=shown._replace(since=None),
         age=show.age(shown.since, now),
         mail=fleet.mail_of(one.handle),
-        program=rules.program_of(rules.row_of(fleet, one)) if cells.host else "",
+        program=_program(fleet, one) if cells.host else "",
         host=one.host,
         needed=rules.need(fleet, one, now) is not None,
         aside=rules.is_set_aside(fleet, one),
     )
     return _pieces(said, cells, chosen=chosen, old=fleet.registry.reading is Reading.UNREADABLE)
+
+
+def _program(fleet: Fleet, one: Agent) -> str:
+    session = rules.session_of(fleet, one)
+    return session.agent if session else rules.program_of(rules.row_of(fleet, one))
 
 
 class _Said(NamedTuple):
@@ -189,6 +196,8 @@ def _pieces(said: _Said, cells: Columns, *, chosen: bool, old: bool) -> tuple[Pi
     weak = "dim" if old or shown.doubtful else ""
     state_part = "dim" if old or (shown.doubtful and shown.state is State.WORKING) else show.PARTS[shown.state]
     handle_part = "dim" if old else "strong" if said.needed else weak
+    if said.needed and shown.state is State.ENDED and not weak:  # a crash
+        state_part = show.PARTS[State.ERROR]
     if said.aside:
         state_part = handle_part = weak = "dim"
     pieces = [

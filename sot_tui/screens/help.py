@@ -27,13 +27,16 @@ _MOST_LINES = 4
 _BORDER = Spacing.all(1)
 _MEANING = {
     State.BLOCKED: "it waits on you: a dialog or a question is open",
+    State.ERROR: "its turn failed",
     State.DONE: "its turn has ended and nobody has viewed it yet",
     State.WORKING: "a turn runs; working? when nothing was heard for minutes",
     State.WAITING: "it waits for something that is not you",
     State.IDLE: "nothing is going on",
-    State.SILENT: "no hook has spoken: its state is not known",
+    State.SHELL: "no agent: a prompt, or a program that reports nothing",
+    State.ELSEWHERE: "in a container or on another machine",
+    State.SILENT: "no status reported yet",
     State.YOU: "your own handle",
-    State.ENDED: "a row's run is over; the row stays, and can run again",
+    State.ENDED: "its process is gone; a row stays, and can run again",
     State.STALE: "not seen for ten minutes: a message to it is refused",
 }
 

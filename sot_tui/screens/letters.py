@@ -19,6 +19,7 @@ from sot_tui.base.clock import seconds_of
 from sot_tui.base.text import visible_lines
 from sot_tui.comm.names import is_handle
 from sot_tui.engine.client import Body, Kind, Known, LayOut, MarkOpened, Outcome, ReadLetter, TakeUp
+from sot_tui.fleet import explanation
 from sot_tui.screens import compose, editor, show
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.place import MEDIUM_FROM, Place
@@ -229,15 +230,19 @@ class LettersScreen(Place[None]):
         at = seconds_of(letter.at)
         sent = f"{letter.at or 'not said'}{f' · {show.age(at, now)} ago' if at is not None else ''}"
         receiver = "all (a broadcast, never counted)" if letter.kind is Kind.BROADCAST else letter.to or "not said"
+        ended = explanation.has_ended(self.desk.fleet, letter.inbox, self.desk.now())
         if self.size.width < MEDIUM_FROM:
-            told = [("", f"{letter.sender or '?'} → {letter.to or 'all'}"), ("", f"{sent} · {known(letter, me)}")]
+            told = [
+                ("", f"{letter.sender or '?'} → {letter.to or 'all'}"),
+                ("", f"{sent} · {known(letter, me, ended=ended)}"),
+            ]
         else:
             repo = f" ({letter.repo})" if letter.repo else ""
             told = [
                 ("from", f"{letter.sender or 'not said'}{repo}"),
                 ("to", receiver),
                 ("sent", sent),
-                ("known", known(letter, me)),
+                ("known", known(letter, me, ended=ended)),
             ]
         if letter.kind in _NOTES:
             told.append(("note" if told[0][0] else "", _NOTES[letter.kind]))
@@ -440,7 +445,7 @@ def _why_no_reply(letter: Letter, me: str) -> str:
     return "this message is your own" if letter.sender == me else ""
 
 
-def known(letter: Letter, me: str) -> str:
+def known(letter: Letter, me: str, *, ended: bool = False) -> str:
     """Return what is known of a message; what is not known is not said, least of all as a no."""
     if letter.kind is Kind.UNPARSED:
         return "it lies in the inbox"
@@ -448,7 +453,7 @@ def known(letter: Letter, me: str) -> str:
     if letter.rung is not Known.UNKNOWN:
         facts.append("rung" if letter.rung is Known.YES else "not rung")
     by = "" if letter.inbox == me or not letter.inbox else f" by @{letter.inbox}"
-    facts.append(f"read{by}" if letter.read else f"not read{by} yet")
+    facts.append(f"read{by}" if letter.read else explanation.READER_ENDED if ended else f"not read{by} yet")
     return " · ".join(facts)
 
 

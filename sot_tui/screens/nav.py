@@ -25,6 +25,7 @@ from sot_tui.engine.client import (
     OpenMail,
     Outcome,
     ReadDialog,
+    ReadWholeDialog,
     ResumeLine,
     ResumeRow,
     RowDialog,
@@ -53,8 +54,6 @@ if TYPE_CHECKING:
 
 _ASKING_PART = 0.55
 """The part of the screen that the detail takes at most while a dialog is shown in it, as its style sheet has it."""
-_REPLACED_SECS = 0.6
-"""Seconds in which no key answers a dialog that took the place of another: nobody reads one in less."""
 _HEADER_GAPS = 8
 _LAST_LETTERS = 2
 
@@ -70,11 +69,15 @@ class NavScreen(Place[None]):
     def __init__(self, desk: Desk) -> None:
         super().__init__(desk)
         self._columns = handles.columns(desk.fleet, 80)
-        self._columns_for: tuple[object, object, int] = (None, None, 0)
+        self._columns_for: tuple[object, ...] = ()
         self._last: tuple[str, tuple[Letter, ...]] = ("", ())
         self._looked_for: tuple[object, ...] = ()
         self._dialog: tuple[str, RowDialog] = ("", RowDialog())
         """A row, and the dialog that was read on its screen."""
+        self._fits = False
+        """Whether the detail has room for all of it."""
+        self._reading = ""
+        """The row whose screen is being read."""
         self._replaced = 0.0
         """When another dialog took the place of one, by the loop's clock: a key may be meant for the one before."""
         self._row = ("", "")
@@ -139,9 +142,9 @@ class NavScreen(Place[None]):
         if not self.is_open:
             return
         fleet, now = self.desk.fleet, self.desk.now()
-        agents, rows, width = self._columns_for
-        if agents is not fleet.agents or rows is not fleet.rows or width != self.size.width:
-            self._columns_for = (fleet.agents, fleet.rows, self.size.width)
+        columns_for = (fleet.agents, tuple(fleet.rows), fleet.sessions, self.size.width)
+        if columns_for != self._columns_for:
+            self._columns_for = columns_for
             self._columns = handles.columns(fleet, self.size.width)
         self._show_header(fleet, now)
         self._show_banners(fleet, now)
@@ -262,7 +265,7 @@ class NavScreen(Place[None]):
             title.say(Content(""))
             self.piece("detail-body", show.Words).say(Content(""))
             return
-        handle = show.plain(f"row {one.label}" if one.label else one.handle)
+        handle = show.plain(f"row {one.label}" if one.label and one.workspace_id else rules.called(one))
         rule = "─" * max(0, self.size.width - show.width(handle) - 4)
         title.say(Content.assemble(("── ", "$foreground 30%"), (handle, "b"), (f" {rule}", "$foreground 30%")))
         width = self.size.width
@@ -270,8 +273,9 @@ class NavScreen(Place[None]):
         reasons = [*([("says", said)] if said else []), *explanation.explain(fleet, one, now)]
         dialog = self._dialog_of(fleet, one)
         if dialog.lines:
-            room = int(self.size.height * _ASKING_PART) - 2
-            self.piece("detail-body", show.Words).say(nav_words.asking(reasons, dialog, width, room))
+            room = int(self.size.height * _ASKING_PART) - 1
+            asked, self._fits = nav_words.asking(reasons, dialog, width, room)
+            self.piece("detail-body", show.Words).say(asked)
             return
         if width < MEDIUM_FROM:
             self.piece("detail-body", show.Words).say(nav_words.narrow(reasons, width))
@@ -352,8 +356,10 @@ class NavScreen(Place[None]):
 
     def viewed(self, handle: str, *, asked: bool = True) -> None:
         """Clear the `done` of a handle that a person has viewed; one who asked for it is told why it cannot be."""
-        fleet, one = self.desk.fleet, self.desk.fleet.agents.get(handle)
-        if one is not None and one.done and (asked or (fleet.stance is Stance.HOST and rules.is_here(fleet, one))):
+        fleet, one = self.desk.fleet, rules.line_of(self.desk.fleet, handle)
+        if one is None or not rules.has_done(fleet, one, self.desk.now()):
+            return
+        if asked or (fleet.stance is Stance.HOST and rules.is_here(fleet, one)):
             self._clear(handle)
 
     # -- what a person does ------------------------------------------------------------------------------------------
@@ -383,16 +389,21 @@ class NavScreen(Place[None]):
 
     def _why_not_this(self, name: str, fleet: Fleet, one: Agent) -> str:
         you = one.handle == fleet.operator
+        outside = nav_words.outside(fleet, one)
+        if outside and (name in {"answer", "look"} or (one.label and name in _ABOUT_ROW)):
+            return outside
+        if outside and one.label and name in _ABOUT_MAIL:
+            return f"{rules.named(one)} has not joined, so it gets no mail; have it run sot-tui join"
         if name in _ABOUT_ROW:
             return self._why_not_this_row(name, fleet, one)
         if one.label and name in _ABOUT_MAIL:
             return f"no session has joined in row '{one.label}', so it has no handle and no mail"
         if name == "reply" and you:
             return "this is you: choose another handle, or press c to write to anybody"
-        if name == "clear_done" and not one.done:
-            return f"{nav_words.named(one)} has no done to clear"
+        if name == "clear_done" and not rules.has_done(fleet, one, self.desk.now()):
+            return f"{rules.named(one)} has no done to clear"
         if name == "aside" and not rules.is_set_aside(fleet, one) and rules.need(fleet, one, self.desk.now()) is None:
-            return f"{nav_words.named(one)} does not need you, so there is nothing to set aside"
+            return f"{rules.named(one)} does not need you, so there is nothing to set aside"
         if name == "copy" and not is_handle(one.handle):
             return "what stands there is no handle, so it is not copied"
         return ""
@@ -407,12 +418,12 @@ class NavScreen(Place[None]):
         if row is None:
             if name == "look" and rules.is_row_elsewhere(fleet, one):
                 return ""
-            return f"{nav_words.named(one)} has no row on this box"
+            return f"{rules.named(one)} has no row on this box"
         if name == "run_again" and not rules.end_of(row):
             return f"row '{row.label}' is not over (phase: {row.phase})"
-        if name == "answer" and one.state is not State.BLOCKED:
-            return f"{nav_words.named(one)} is not blocked, so there is nothing to answer"
-        if name == "answer" and get_running_loop().time() - self._replaced < _REPLACED_SECS:
+        if name == "answer" and not self._is_blocked(one):
+            return f"{rules.named(one)} is not blocked, so there is nothing to answer"
+        if name == "answer" and get_running_loop().time() - self._replaced < nav_words.READ_SECS:
             return f"row '{row.label}' asks something else now; read it first"
         if name == "answer" and not self._dialog_of(fleet, one).lines:
             return f"row '{row.label}': {self._dialog[1].fault or 'its screen is being read; press the key again'}"
@@ -466,7 +477,9 @@ class NavScreen(Place[None]):
             self.app.push_screen(FarPlace(self.desk, key))
             return
         if one is None or rules.row_of(fleet, one) is None:
-            self._open(key)
+            self.desk.say(Outcome(good=True, sentence=nav_words.outside(fleet, one) if one else ""))
+            if one is not None and not one.label:
+                self._open(key)
             return
         self.viewed(key, asked=False)  # who opens it has viewed it
         self.app.push_screen(RowScreen(self.desk, key, types=types))
@@ -484,8 +497,8 @@ class NavScreen(Place[None]):
         from sot_tui.screens import compose
 
         one = self._chosen()
-        if one.state is State.BLOCKED and one.summary:
-            return self.app.push_screen(compose.answer(self.desk, one.handle, one.summary))
+        if self._is_blocked(one) and (asked := rules.verdict(self.desk.fleet, one, self.desk.now()).summary):
+            return self.app.push_screen(compose.answer(self.desk, one.handle, asked))
         return self.app.push_screen(compose.write_to(self.desk, one.handle))
 
     def action_compose(self) -> AwaitMount:
@@ -605,36 +618,63 @@ class NavScreen(Place[None]):
     def action_answer(self, key: str) -> None:
         """Give an answer to the dialog of the selected row."""
         row, dialog = self._dialog
-        self._answer(row, key, dialog)
+        body = self.piece("detail-body", show.Words).region
+        if self._fits and all(
+            room.contains_region(body) for room in (self.piece("detail", Vertical).region, self.region)
+        ):
+            self._answer(row, key, dialog)
+        elif not any(worker.group == "whole" and not worker.is_finished for worker in self.workers):
+            self._show_whole(self._chosen(), row, dialog)
+
+    @work(group="whole", exit_on_error=False)
+    async def _show_whole(self, one: Agent, row: str, dialog: RowDialog) -> None:
+        from sot_tui.screens.whole_dialog import WholeDialog
+
+        if dialog.cut:
+            dialog = await self.desk.client.do(ReadWholeDialog(row))
+        if dialog.fault:
+            self.desk.refuse(f"{rules.named(one)}: {dialog.fault}")
+        elif self.is_active and (
+            key := await self.app.push_screen_wait(WholeDialog(self.desk, rules.called(one), dialog))
+        ):
+            self._answer(row, key, dialog)
+
+    def _is_blocked(self, one: Agent) -> bool:
+        return rules.verdict(self.desk.fleet, one, self.desk.now()).state is State.BLOCKED
 
     @work(group="answer", exit_on_error=False)
     async def _answer(self, row: str, key: str, dialog: RowDialog) -> None:
         outcome = await self.desk.client.do(AnswerDialog(row, key, dialog.lines))
         self.desk.say(outcome)
-        asked = next((one for one in rules.lines(self.desk.fleet) if self._row_id(self.desk.fleet, one) == row), None)
-        if outcome.good and asked is not None:
+        asked = rules.line_of(self.desk.fleet, rules.row_key(row))
+        # What an agent reports now is a new question; only the registry's word lags behind the answer.
+        if outcome.good and asked is not None and rules.verdict(self.desk.fleet, asked, self.desk.now()).fact:
             self.desk.have_answered(asked.handle)
         self._look_for_dialog()
 
     def _dialog_of(self, fleet: Fleet, one: Agent | None) -> RowDialog:
         """Return the dialog of a line whose handle is blocked, as it was read last; none for any other."""
         row, dialog = self._dialog
-        if one is None or one.state is not State.BLOCKED or not row or self._row_id(fleet, one) != row:
+        if one is None or not self._is_blocked(one) or not row or self._row_id(fleet, one) != row:
             return RowDialog()
         return dialog
 
     def _look_for_dialog(self) -> None:
         """Read the screen of the selected row while its handle is blocked."""
         one = self._one(self.desk.fleet)
-        row = self._row_id(self.desk.fleet, one) if one is not None and one.state is State.BLOCKED else ""
+        row = self._row_id(self.desk.fleet, one) if one is not None and self._is_blocked(one) else ""
         if not row:
             self._dialog = ("", RowDialog())
-        elif self.is_current:
+        elif self.is_current and row != self._reading:  # begun anew at each change, a read would never end
+            self._reading = row
             self._read_dialog(row)
 
     @work(group="dialog", exclusive=True, exit_on_error=False)
     async def _read_dialog(self, row: str) -> None:
-        was, found = self._dialog, (row, await self.desk.client.do(ReadDialog(row)))
+        try:
+            was, found = self._dialog, (row, await self.desk.client.do(ReadDialog(row)))
+        finally:
+            self._reading = "" if self._reading == row else self._reading
         if was[1].lines and found[1].lines and found != was:
             self._replaced = get_running_loop().time()
         self._dialog = found

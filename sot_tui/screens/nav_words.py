@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from typing import TYPE_CHECKING
 
 from textual.content import Content
@@ -10,7 +11,7 @@ from textual.content import Content
 from sot_tui.base.clock import seconds_of
 from sot_tui.base.program import own_command
 from sot_tui.engine.client import Kind
-from sot_tui.fleet import state as rules
+from sot_tui.fleet import explanation, state as rules
 from sot_tui.fleet.state import BY_HAND, MADE_ANEW
 from sot_tui.fleet.values import Reading
 from sot_tui.screens import actions, handles, show
@@ -23,6 +24,10 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import Letter, RowDialog
     from sot_tui.fleet.values import Agent, Fleet, RowSeen
 
+READ_SECS = 0.6
+"""Seconds in which no key answers what has just come into sight: nobody reads it in less."""
+
+_FRAME = " ─╌╭╮╰╯"
 _LABEL_CELLS = 13
 _LINES_OF = {"says": 2, "why": 2}
 """Lines that a label of the detail may take; any other one takes one."""
@@ -83,9 +88,10 @@ def nobody(fleet: Fleet, width: int) -> Content:
     return Content("\n").join(lines)
 
 
-def named(one: Agent) -> str:
-    """Return what a line is called in a sentence."""
-    return f"row '{one.label}'" if one.label else f"@{one.handle}"
+def outside(fleet: Fleet, one: Agent) -> str:
+    """Return where a session runs that is in no row; empty for any other line."""
+    session = None if one.workspace_id else rules.session_of(fleet, one)
+    return f"type to it where it runs: {explanation.where(session)}" if session else ""
 
 
 def ended(one: Agent, row: RowSeen, unread: int, shown: rules.Shown) -> tuple[tuple[str, str], ...]:
@@ -109,27 +115,42 @@ def ended(one: Agent, row: RowSeen, unread: int, shown: rules.Shown) -> tuple[tu
     )
 
 
-def asking(reasons: list[tuple[str, str]], dialog: RowDialog, width: int, room: int) -> Content:
-    """Return why a row is blocked, its dialog, and the keys that answer it, in so many lines."""
+def asking(reasons: list[tuple[str, str]], dialog: RowDialog, width: int, room: int) -> tuple[Content, bool]:
+    """Return why a row is blocked, its dialog and the keys that answer it in so many lines, and whether all fits."""
     wide = width >= MEDIUM_FROM
     told = [
         show.hang(f"  {label}" if wide else " ", text, width - 1, _LABEL_CELLS if wide else 1)
         for label, text in reasons
         if label == "why"
     ]
-    left = max(3, room - len(told) - 1)
-    lines = list(dialog.lines)
-    if len(lines) > left:  # a command that is to be allowed is worth more than the blank lines around it
-        lines = [line for line in lines if line.strip()]
-    if len(lines) > left:  # what is asked, and what can be answered
-        lines = [lines[0], show.ELLIPSIS, *lines[len(lines) - left + 2 :]]
-    # A line of a dialog keeps the blanks before it: they part what is asked from what it is about.
-    told += [Content(show.fit("  " + show.paragraph(line), width - 1).rstrip()) for line in lines]
+    left, lines = max(3, room - 1), dialog_lines(dialog, width)
+    if len(told) + len(lines) > left:  # a command that is to be allowed is worth more than what stands around it
+        lines = [line for line in lines if line.strip(_FRAME)]
+        told = told[: max(0, left - len(lines))]
+    whole = len(lines) <= left and not dialog.cut
+    if len(lines) > left:
+        lines = [*lines[: left - 1], f"  {show.ELLIPSIS} {len(lines) - left + 1} more lines"]
+    said = "type the number; the screen is read again before it is sent" if wide else "type the number"
+    keys = answer_keys(dialog, said if whole else "shows all of it first", width)
+    return Content("\n").join([*told, *map(Content, lines), keys]), whole
+
+
+def dialog_lines(dialog: RowDialog, width: int) -> list[str]:
+    """Return all of a dialog in lines that fit: only rules and padding get shorter, whatever else is long is folded."""
+    lines = [*dialog.lines, *(f"{key}  {label}" for key, label in zip(dialog.keys, dialog.labels, strict=False))]
+    found: list[str] = []
+    for line in map(show.paragraph, lines):
+        short = re.sub(r"(?<=\S) {8,}", "    ", line.removesuffix("│")).rstrip()
+        found += show.folded(short if short.strip(_FRAME) else short[: width - 3], width - 3)
+    return [f"  {line}".rstrip() for line in found]
+
+
+def answer_keys(dialog: RowDialog, words: str, width: int) -> Content:
+    """Return the line with the keys that answer a dialog, each of which can be clicked."""
     # Every word of this markup is ours, and a key is a digit.
     keys = [f"[@click=screen.{actions.call_with(_ANSWER, key)}][b $accent] {key} [/][/]" for key in dialog.keys]
-    said = "type the number; the screen is read again before it is sent" if wide else "type the number"
-    told.append(Content.from_markup(f"  [$foreground 50%]answer[/] {''.join(keys)} [$foreground 50%]{said}[/]"))
-    return Content("\n").join(told)
+    line = Content.from_markup(f"  [$foreground 50%]answer[/] {''.join(keys)} [$foreground 50%]{words}[/]")
+    return line.truncate(width, ellipsis=True)
 
 
 _ANSWER = actions.named(Where.NAV, "answer")

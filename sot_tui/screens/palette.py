@@ -73,7 +73,7 @@ class Everything(Provider):
                 one = rules.line_of(fleet, handle)
                 if one is None:
                     continue
-                name = f"row {one.label}" if one.label else f"@{handle}"
+                name = one.label if rules.is_session(one) else f"row {one.label}" if one.label else f"@{handle}"
                 said = handles.said(rules.derive(fleet, one, now))
                 yield show.plain(name), partial(_go_to, screen, handle), show.plain(said)
 

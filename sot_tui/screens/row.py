@@ -21,6 +21,7 @@ from sot_tui.base.clock import age_text
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import Line, NotLive, Outcome, ResumeLine
 from sot_tui.fleet import explanation, state as rules
+from sot_tui.fleet.values import State
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.beside import Beside
@@ -69,6 +70,7 @@ class RowScreen(Place[None]):
         """The row as it was known when its terminal was asked for last."""
         self._agent_size: tuple[int, int] = (0, 0)
         self._sized_by = ""
+        self._was_done = False
         self._asked_for: tuple[int, int] = (0, 0)
 
     def compose(self) -> ComposeResult:
@@ -124,6 +126,7 @@ class RowScreen(Place[None]):
         self._viewer, self._not_live, self._line = None, None, Line("")
         self._agent_size, self._sized_by, self._asked_for = (0, 0), "", (0, 0)
         row = self._tried_for = self._row
+        self._watched()
         self.view.show(None)
         self._show_frame()
         self._lay_out()
@@ -189,7 +192,16 @@ class RowScreen(Place[None]):
                 self._open()
             elif self._viewer is None and row.phase in _RUNS:
                 self._look_at(row.id, again=AGAIN_TIMES)
+        self._watched()
         self.time_passed()
+
+    def _watched(self) -> None:
+        """Count a turn as seen that ends in the terminal before a person's eyes; one that was done before is not."""
+        one = self._one
+        is_done = one is not None and rules.state_of(self.desk.fleet, one, self.desk.now()) is State.DONE
+        if is_done and not self._was_done and self._viewer is not None and self.is_active and self.app.app_focus:
+            self._nav.viewed(self.key, asked=False)
+        self._was_done = is_done
 
     def time_passed(self) -> None:
         """Show the facts of now."""
@@ -268,6 +280,8 @@ class RowScreen(Place[None]):
         if self._row is None:
             if not rules.is_here(fleet, one):
                 return f"@{one.handle} runs on {one.host}: its terminal is there"
+            if session := rules.session_of(fleet, one):
+                return f"it runs outside this dashboard: {explanation.where(session)}"
             return f"no row runs @{one.handle} here; its mail is at m"
         if self._not_live is not None and self._not_live.screen is None:
             return self._not_live.sentence
@@ -381,6 +395,8 @@ class RowScreen(Place[None]):
 
     def leave(self) -> None:
         """Go back to where the person came from."""
+        if self.view.typing:
+            self._nav.viewed(self.key, asked=False)
         self.view.typing = False
         self.app.pop_screen()
 

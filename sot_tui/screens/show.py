@@ -26,10 +26,13 @@ if TYPE_CHECKING:
 
 SHAPES = {
     State.BLOCKED: "◆",
+    State.ERROR: "✗",
     State.DONE: "✓",
     State.WORKING: "●",
     State.WAITING: "◌",
     State.IDLE: "○",
+    State.SHELL: "$",
+    State.ELSEWHERE: "^",
     State.SILENT: "?",
     State.YOU: "◇",
     State.ENDED: "□",
@@ -37,8 +40,9 @@ SHAPES = {
 }
 """The shape of each state: it can be told without its colour and without its word."""
 
-PARTS = {state: state.name.lower() for state in State}
-"""The name of each state in the style sheet."""
+_LOOKS_LIKE = {State.ERROR: State.BLOCKED, State.SHELL: State.IDLE, State.ELSEWHERE: State.STALE}
+PARTS = {state: _LOOKS_LIKE.get(state, state).name.lower() for state in State}
+"""The name of each state's colour in the style sheet."""
 
 NEW, UNREAD, READ, FAILED = "●", "○", "✓", "✗"
 """The signs before a message: not opened by the person, not read by its reader, read by it, refused."""

@@ -18,6 +18,7 @@ from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.widgets import Button, Input, TextArea
 
+from sot_tui.agents import catalog
 from sot_tui.engine.client import CreateRow, Folders, ListFolders, Outcome
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where, bindings
@@ -36,12 +37,10 @@ if TYPE_CHECKING:
     from sot_tui.screens.desk import Desk
 
 AGENTS = (
-    Option("claude", "Claude Code"),
-    Option("codex", "Codex"),
-    Option("none", "shell"),
+    *(Option(table.key, table.name) for table in (*catalog.HOOKED.values(), catalog.SHELL)),
     Option("command", "a command"),
 )
-"""What a row may run, as a person is asked for it."""
+"""What a row may run, as a person is asked for it; other agents follow where they are installed."""
 _KNOWN_LINES = 6
 _LOW_KNOWN_LINES = 3
 """Folders that are listed at once, and where the window is low."""
@@ -80,7 +79,7 @@ class Form:
     """What a person has filled in."""
 
     folder: str = ""
-    agent: str = "claude"
+    agent: str = catalog.DEFAULT.key
     label: str = ""
     account: str = ""
     command: str = ""
@@ -105,7 +104,7 @@ class Form:
             self.folder.strip().rstrip("/") or "/",
             "none" if self.agent == "command" else self.agent,
             task=self.task,
-            account=self.account.strip() if self.agent == "claude" else "",
+            account=self.account.strip() if catalog.table_of(self.agent).accounts else "",
             command=command,
         )
 
@@ -196,6 +195,7 @@ class SpawnScreen(Dialog[str]):
         self._folders = await self.desk.client.do(ListFolders(typed))
         self._listed = typed
         if self.is_open:
+            self.piece("spawn-agent", Pick).add(Option(*agent) for agent in self._folders.agents)
             self._show_fields()
             self._show_known()
             # Not of an older list: what is marked there is another folder than the one that was typed.
@@ -327,7 +327,9 @@ class SpawnScreen(Dialog[str]):
     def _show_fields(self) -> None:
         """Show the fields that this agent has, that of the account where there is more than one to choose from."""
         chooses = len(self._folders.accounts) > 1 or bool(self._form.account)
-        self.piece("spawn-account-line", Horizontal).display = self._form.agent == "claude" and chooses
+        self.piece("spawn-account-line", Horizontal).display = (
+            bool(catalog.table_of(self._form.agent).accounts) and chooses
+        )
         self.piece("spawn-command-line", Horizontal).display = self._form.agent == "command"
 
     @on(Input.Changed, "#spawn-label")

@@ -157,3 +157,10 @@ _MONO = Theme(
 )
 OURS = (_DARK, _LIGHT, _ANSI, _MONO)
 """The themes that are registered beside Textual's own."""
+
+
+def state_colours(theme: Theme) -> dict[str, str]:
+    """Return the states' colours in a theme, as colours: Textual resolves no variable within a default."""
+    colours = theme.to_color_system().generate()
+    said = {state: colour.removeprefix("$").partition(" ") for state, colour in STATE_DEFAULTS.items()}
+    return {state: f"{colours[name]} {share}".rstrip() for state, (name, _, share) in said.items()}

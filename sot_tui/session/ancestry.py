@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from enum import Enum
 
+from sot_tui.agents import catalog
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
 
 WALK_LIMIT = 64
 """Ancestors a walk reads at most; a longer one is refused (contract, Cases)."""
-AGENTS = {"claude": "@anthropic-ai/claude-code", "codex": "@openai/codex"}
+AGENTS = {table.program: table.package for table in catalog.HOOKED.values()}
 """The agents that count, each with its npm package (contract: "agents are named, not launchers")."""
 
 _CAPSULE = "sot-capsule"

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.agents.sessions import links
 from sot_tui.base.clock import stamp
 from sot_tui.base.errors import Exit, told_by
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
@@ -125,6 +126,8 @@ def join(home: Home, environ: Mapping[str, str], cwd: str, wish: Wish, pin: Pin 
     joined = _settle_in(home, here, choice.handle, written.registry, notes)
     if isinstance(joined, NotJoined):
         return joined
+    if pin is None:  # the person at the dashboard has no session
+        links.note(home, environ, choice.handle, asked="")
     untold = row_claims.declared(home, environ, here, choice.handle) if here.row else ""
     return joined._replace(stranded=choice.stranded, notes=(*joined.notes, *untold.splitlines()))
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.agents import catalog
 from sot_tui.base.clock import seconds_said, stamp
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
@@ -24,8 +25,6 @@ if TYPE_CHECKING:
     from sot_tui.comm.registry import Registry
     from sot_tui.session.identity import Context, Project
 
-AGENTS = ("claude", "codex", "none")
-"""What may run in a row (daemon wire 3.8)."""
 START_WAIT = "SOT_COMM_SPAWN_CAPSULE_WAIT"
 """The variable that bounds the wait for a row to become ready."""
 START_SECS = 90.0
@@ -40,7 +39,7 @@ class Wish(NamedTuple):
     label: str = ""
     name: str = ""
     """A handle to give it; empty: the derived one."""
-    agent: str = "claude"
+    agent: str = catalog.DEFAULT.key
     task: str = ""
     account: str = ""
     endpoint: str = ""
@@ -189,7 +188,7 @@ def _request(plan: Plan, wish: Wish) -> dict[str, Any]:
     return {
         "label": plan.label,
         "project_root": plan.project.root,
-        "autostart_claude": wish.agent == "claude",
+        "autostart_claude": wish.agent == catalog.DEFAULT.key,
         "agent": wish.agent,
         "agent_name": plan.handle,
         "task": wish.task,

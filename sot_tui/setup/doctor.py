@@ -454,7 +454,7 @@ def of_scripts(found: Standing) -> Finding:
         case Stand.INSTALLED:
             return Finding(Level.OK, what, f"all {len(SCRIPTS)} in {found.folder}, of {found.version}")
         case Stand.MISSING:
-            fact = f"none in {found.folder}, so a session that is told to run comm-poll.sh finds none"
+            fact = f"none in {found.folder}, so a session outside a row that is told to run comm-poll.sh finds none"
             return Finding(Level.WARN, what, fact, install)
         case Stand.INCOMPLETE:
             return Finding(Level.WARN, what, f"not there in {found.folder}: {some}", install)

@@ -17,6 +17,7 @@ from enum import Enum
 from sot_tui.base.disk import FOLDER_MODE
 from sot_tui.base.errors import Refused, Unreadable, told_by
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.paths import make_folder
 from sot_tui.comm.home import ensure_home
 
 if TYPE_CHECKING:
@@ -128,6 +129,13 @@ def stub(name: str) -> bytes:
     """Return the text of a script."""
     end = _CHOOSE if name == STEWARD else _RUN.format(verb=SCRIPTS[name])
     return _HEAD + (_STUB.format(name=name) + end).encode()
+
+
+def provide(home: Home, folder: str) -> None:
+    """Have every script stand in a folder that is ours alone, for the search path of rows; raises OSError."""
+    make_folder(home.disk, folder)
+    for name in SCRIPTS:
+        _put(home, f"{folder}/{name}", stub(name), FOLDER_MODE)
 
 
 def standing(home: Home, release: str) -> Standing:

@@ -24,4 +24,5 @@ def read(home: Home) -> Fleet | None:
     if isinstance(seen, Unread):
         tell(UNLISTED)
         return None
+    tell(*(f"note: {fault.sentence}" for fault in seen.faults))
     return seen

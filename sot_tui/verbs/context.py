@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.verbs._session import ask, misused, say, say_json, tell, who_am_i
@@ -48,5 +50,12 @@ def main(argv: list[str]) -> int:
         say_json({key.lower(): value or None for key, value in lines.items()})
         return Exit.OK
     only_when_set = {"ROW_ID", "NAME_HELD_BY"}
-    say("".join(f"{key}={value}\n" for key, value in lines.items() if value or key not in only_when_set))
+    # People and scripts `eval` these lines, and a folder may have any name.
+    say(
+        "".join(
+            f"{key}={value and shlex.quote(value)}\n"
+            for key, value in lines.items()
+            if value or key not in only_when_set
+        )
+    )
     return Exit.OK

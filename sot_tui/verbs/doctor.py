@@ -9,6 +9,7 @@ import os
 import stat
 import sys
 
+from sot_tui.agents.catalog import HOOKED
 from sot_tui.base import config, paths, program
 from sot_tui.base.clock import is_stamp_shape, seconds_of
 from sot_tui.base.disk import FOLDER_MODE
@@ -121,7 +122,7 @@ def _findings(home: Home) -> list[Finding]:
     findings += doctor.of_service(_service(home))
     kept = paths.set_aside_file(os.environ)
     findings += doctor.of_set_aside(kept, set_aside.read(home, os.environ).fault)
-    findings += [doctor.of_hooks(_hooks(home, agent)) for agent in hook_entries.ENTRIES]
+    findings += [doctor.of_hooks(_hooks(home, agent)) for agent in HOOKED]
     findings += doctor.of_notifier(_notifier(home, settings))
     findings += doctor.of_terminal(_terminal(), ascii_signs=settings.switch("ascii"))
     return findings
@@ -285,7 +286,7 @@ def _settings(home: Home, settings: Config) -> list[Finding]:
 
 def _hooks(home: Home, agent: str) -> Hooks:
     """Return how an agent's settings stand to our hooks, by the table and the reader that an install goes by."""
-    path, total = hook_settings.place(os.environ, agent), len(hook_entries.ENTRIES[agent])
+    path, total = hook_settings.place(os.environ, agent), len(HOOKED[agent].hooks)
     found = Hooks(agent, path, _setup.entry_at(home, os.path.dirname(path)).mode is not None, total=total)
     if not found.here:
         return found

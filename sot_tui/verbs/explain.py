@@ -18,6 +18,7 @@ USAGE = """\
 Examples:
   sot-tui explain @Docs-box          why it is shown as it is: which fact, from where, since when
   sot-tui explain @Docs-box --json   the same for a program (docs/json.md)
+  sot-tui explain shop-4f            a row or a session without a handle, by its name in the list or its id
 
 Usage: sot-tui explain @HANDLE [--json]
 """
@@ -36,7 +37,7 @@ def main(argv: list[str]) -> int:
     if fleet is None:
         return Exit.FAILED
     handle = words[0].removeprefix("@")
-    one = fleet.agents.get(handle)
+    one = fleet.agents.get(handle) or _unjoined(fleet, handle)
     if one is None:
         tell(f"FAILED: the registry lists no @{handle}{_meant(fleet, handle)}; nothing was explained")
         return Exit.FAILED
@@ -48,6 +49,15 @@ def main(argv: list[str]) -> int:
     return Exit.OK
 
 
+def _unjoined(fleet: Fleet, name: str) -> Agent | None:
+    """Return the line that has this name in the list, or whose row or session has this id."""
+    for one in rules.lines(fleet) if name else ():
+        session = rules.session_of(fleet, one)
+        if name in {one.label, one.workspace_id, session and session.id}:
+            return one
+    return None
+
+
 def _reasons(fleet: Fleet, one: Agent, now: float) -> list[dict[str, str]]:
     return [{"label": reason.label, "text": reason.text} for reason in explanation.explain(fleet, one, now)]
 
@@ -56,7 +66,7 @@ def _told(fleet: Fleet, one: Agent, now: float) -> str:
     """Return the line of the nav, and below it each reason on a line of its own."""
     shown = rules.derive(fleet, one, now)
     age = "" if shown.since is None else age_text(now - shown.since)
-    lines = ["  ".join(part for part in (f"@{one.handle}", shown.word, shown.summary, age) if part)]
+    lines = ["  ".join(part for part in (one.label or f"@{one.handle}", shown.word, shown.summary, age) if part)]
     reasons = explanation.explain(fleet, one, now)
     wide = max(len(reason.label) for reason in reasons)
     lines += [f"  {reason.label:<{wide}}  {reason.text}" for reason in reasons]

@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.agents import catalog
+from sot_tui.base import paths
 from sot_tui.base.errors import Exit, SotError, Unheard
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.home import home_here
@@ -32,8 +34,10 @@ Examples:
 Usage: sot-tui hook EVENT [--agent claude|codex] < INPUT
        sot-tui hook stop --notify < INPUT        and tell a person who is away, if the turn may end (sot-tui notify)
 
-Events: session-start, prompt, blocked (a question is asked), subagent (a command of one), permission (Codex asks for
-one), heartbeat (a tool ran), stop (the turn is about to end). SOT_COMM_HOOKS=off makes every hook stand down.
+Events: session-start, prompt, blocked (a question is asked), subagent (a command of one), permission (one is asked
+for), heartbeat (a tool ran), stop (the turn is about to end), stop-gently (the same; new mail is told as a note and not
+as a problem), interrupt (the person stopped the turn), failure (an error ended it).
+SOT_COMM_HOOKS=off makes every hook stand down.
 """
 
 _TOLD_AS = {
@@ -44,12 +48,15 @@ _TOLD_AS = {
     "permission": ("PermissionRequest",),
     "heartbeat": ("PostToolUse", "PostToolUseFailure"),
     "stop": ("Stop",),
+    "stop-gently": ("Stop",),
+    "interrupt": ("Interrupt",),
+    "failure": ("StopFailure",),
 }
 """The events, and what the agents call each; an input that says it is another one is not acted on."""
 
 _NOTIFY = "--notify"
-_CODEX = "codex"
-"""Its dialogs are told by hooks, so that every tool that ran has to look for one; Claude's are seen by the daemon."""
+_STOPS = frozenset({"stop", "stop-gently"})
+
 _ASK_TOOL = "AskUserQuestion"
 """The tool by which Claude Code asks the user; its answer is more than a heartbeat."""
 
@@ -71,11 +78,11 @@ def main(argv: list[str]) -> int:
     if os.environ.get("SOT_COMM_HOOKS") == "off" and _NOTIFY not in argv:
         return Exit.OK
     values, words, wrong = named([word for word in argv if word != _NOTIFY], ("--agent",))
-    agent = values.get("--agent", "claude")
-    if wrong or len(words) != 1 or words[0] not in _TOLD_AS or agent not in {"claude", _CODEX}:
+    agent = values.get("--agent", catalog.DEFAULT.key)
+    if wrong or len(words) != 1 or words[0] not in _TOLD_AS or agent not in catalog.HOOKED:
         tell(f"sot-tui hook: {wrong or 'no such event'}; sot-tui hook --help lists them")
         return Exit.FAILED
-    if _NOTIFY in argv and (words[0], agent) != ("stop", "claude"):
+    if _NOTIFY in argv and not (words[0] in _STOPS and catalog.HOOKED[agent].push_hooks):
         tell("sot-tui hook: only Claude Code's stop is notified of; sot-tui hook --help says more")
         return Exit.FAILED
     _guarded(words[0], lambda: _act(words[0], agent, notify=_NOTIFY in argv))
@@ -125,7 +132,7 @@ def _does_hold(home: Home, event: str, agent: str, data: bytes | Unfit) -> bool:
     call = _Call(event, agent, found, scratch.session_key(os.environ, found.text("session_id")))
     if not os.path.isdir(home.path) and not (event == "session-start" and os.environ.get("SOT_WORKSPACE_ID")):
         return False  # nobody has joined on this box, and a hook is not what makes a comm home
-    if event == "heartbeat" and agent != _CODEX and found.text("tool_name") != _ASK_TOOL:
+    if event == "heartbeat" and found.text("tool_name") != _ASK_TOOL:
         from sot_tui.hooks import heartbeat  # noqa: PLC0415  (each hook loads what it needs)
 
         if not heartbeat.is_due(home, call.session):
@@ -142,31 +149,65 @@ def _for_session(home: Home, call: _Call) -> bool:
         return False
     if call.event == "session-start":
         _greet(home, here, call)
+        _note_session(home, here, call)
         return False
     from sot_tui.comm.registry import Unread  # noqa: PLC0415  (as above)
 
     if here.name and isinstance(here.book, Unread):
         tell(f"sot-tui hook {call.event}: the registry could not be read ({here.book.why}); nothing was done")
         return False
-    if call.event == "stop":
+    if call.event != "heartbeat":
+        _note_session(home, here, call)
+    if call.event in _STOPS:
         return _end_turn(home, here, call)
-    from sot_tui.hooks import hook_events  # noqa: PLC0415  (as above)
-
-    fault = ""
-    if call.event == "prompt":
-        fault = hook_events.begin_turn(home, here, call.input.text("prompt"), call.session)
-    elif call.event == "blocked" and call.input.text("tool_name") in {"", _ASK_TOOL}:
-        fault = hook_events.ask(home, here, call.input)
-    elif call.event == "permission":
-        fault = hook_events.show_dialog(home, here, call.input)
-    elif call.event == "heartbeat":
-        if call.input.text("tool_name") == _ASK_TOOL:
-            fault = hook_events.answer(home, here, call.input)
-        else:
-            hook_events.beat(home, here, call.session, resumes=call.agent == _CODEX)
-    if fault:
+    if fault := _stamp(home, here, call):
         tell(fault)
     return False
+
+
+def _stamp(home: Home, here: Context, call: _Call) -> str:
+    """Stamp what an event says; return what stderr is told."""
+    from sot_tui.hooks import hook_events  # noqa: PLC0415  (as above)
+
+    tool, is_main = call.input.text("tool_name"), not call.input.text("agent_id")
+    match call.event:
+        case "prompt":
+            return hook_events.begin_turn(home, here, call.input.text("prompt"), call.session)
+        case "blocked" if tool in {"", _ASK_TOOL}:
+            return hook_events.ask(home, here, call.input)
+        case "permission" if tool != _ASK_TOOL:
+            return hook_events.show_dialog(home, here, call.input, call.session)
+        case "interrupt" if is_main:
+            return hook_events.interrupt(home, here)
+        case "failure" if is_main:
+            return hook_events.fail(home, here, call.input)
+        case "heartbeat" if tool == _ASK_TOOL:
+            return hook_events.answer(home, here, call.input)
+        case "heartbeat":
+            hook_events.beat(home, here, call.session, resumes=is_main)
+    return ""
+
+
+def _note_session(home: Home, here: Context, call: _Call) -> None:
+    """Note which conversation this is, for its handle and its row, and what a dialog of it asks."""
+    from sot_tui.agents.sessions import links  # noqa: PLC0415  (as above)
+
+    session, asked = call.input.text("session_id"), None
+    if call.event in {"blocked", "prompt"}:
+        from sot_tui.hooks import hook_events  # noqa: PLC0415  (as above)
+
+        if call.event == "blocked":
+            asked = hook_events.question_in(call.input)
+        elif hook_events.origin_of(call.input.text("prompt")) == "user":
+            asked = ""
+    if call.input.text("agent_id"):
+        session = ""
+    if here.name:
+        links.note(home, os.environ, here.name, session, asked)
+    if here.row:
+        from sot_tui.agents import conversations  # noqa: PLC0415  (as above)
+
+        conversations.follow(home, paths.row_folder(os.environ, here.row), call.agent, session)
 
 
 def _project_folder(environ: Mapping[str, str]) -> str:
@@ -195,12 +236,19 @@ def _end_turn(home: Home, here: Context, call: _Call) -> bool:
     tell(*outcome.notes)
     if isinstance(outcome, turn_end.Hold):
         try:
-            _say_json({"decision": "block", "reason": outcome.reason})
+            _say_json(_holding(call, outcome.reason))
         except Unheard:
             turn_end.untold(home, outcome)
             raise
         turn_end.told(home, outcome)
     return isinstance(outcome, turn_end.Hold)
+
+
+def _holding(call: _Call, reason: str) -> dict[str, object]:
+    """Return the answer that makes a turn go on. A Claude Code that lists no background tasks is too old for a note."""
+    if call.event == "stop-gently" and "background_tasks" in call.input.fields:
+        return {"hookSpecificOutput": {"hookEventName": "Stop", "additionalContext": reason}}
+    return {"decision": "block", "reason": reason}
 
 
 def _deny(event: Input) -> None:

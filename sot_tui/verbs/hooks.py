@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.agents.catalog import HOOKED
+from sot_tui.agents.table import HOOK
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.base.program import own_command
@@ -21,8 +23,8 @@ from sot_tui.verbs._session import answer, ask, misused, named, say, say_json, t
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sot_tui.agents.table import Entry
     from sot_tui.comm.home import Home
-    from sot_tui.hooks.hook_entries import Entry
 
 USAGE = """\
 Examples:
@@ -42,8 +44,6 @@ where they stand already. An event at which another entry pushes already (stewar
 The exit code of status and diff is 1 when an install would change something.
 """
 
-_TRUST = "  Codex runs a hook that is new only after you trust it: type /hooks there."
-
 
 def main(argv: list[str]) -> int:
     """Do one of the four; the exit code is 0, 1 (something failed, or is missing) or 2 (usage)."""
@@ -51,8 +51,8 @@ def main(argv: list[str]) -> int:
         return Exit.OK
     as_json, notify = "--json" in argv, "--notify" in argv
     values, words, wrong = named([word for word in argv if word not in {"--json", "--notify"}], ("--agent",))
-    agents = [values["--agent"]] if "--agent" in values else list(hook_entries.ENTRIES)
-    if wrong or len(words) != 1 or words[0] not in _DO or agents[0] not in hook_entries.ENTRIES:
+    agents = [values["--agent"]] if "--agent" in values else list(HOOKED)
+    if wrong or len(words) != 1 or words[0] not in _DO or agents[0] not in HOOKED:
         return misused(USAGE, f"sot-tui hooks: {wrong or 'say install, uninstall, status or diff'}")
     if as_json and words[0] != "status":
         return misused(USAGE, "sot-tui hooks: --json is for status")
@@ -63,7 +63,7 @@ def main(argv: list[str]) -> int:
     if as_json:
         return _status_as_json(home, agents, notify=notify)
     if not agents:
-        tell(f"sot-tui hooks: no agent is here: there is no {' and no '.join(map(_folder, hook_entries.ENTRIES))}")
+        tell(f"sot-tui hooks: no agent is here: there is no {' and no '.join(map(_folder, HOOKED))}")
         return Exit.FAILED
     return max(_each(home, agent, _DO[words[0]], notify=notify) for agent in agents)
 
@@ -84,11 +84,11 @@ def _install(home: Home, agent: str, notify: bool) -> Exit:
     count = len(entries)
     if isinstance(done, Changed):
         answer(f"{agent}: {count} hooks stand in {path}{_kept(done)}")
-        if agent == "codex":
-            answer(_TRUST)
+        if HOOKED[agent].after_install:
+            answer(f"  {HOOKED[agent].after_install}")
     else:
         answer(f"{agent}: all {count} hooks stand in {path} already")
-    pushing = sum(entry in hook_entries.NOTIFIER[agent] for entry in entries)
+    pushing = sum(entry in HOOKED[agent].push_hooks for entry in entries)
     if notify or pushing:
         _tell_of_pushes(home, agent, pushing)
     for name in skills.SKILLS:
@@ -102,10 +102,10 @@ def _install(home: Home, agent: str, notify: bool) -> Exit:
 
 def _tell_of_pushes(home: Home, agent: str, pushing: int) -> None:
     """Say what is between the hooks that push, of which so many stand, and a push."""
-    if not hook_entries.NOTIFIER[agent]:
+    if not HOOKED[agent].push_hooks:
         answer(f"  none of them pushes: the notifier knows no {agent}")
         return
-    if pushing < len(hook_entries.NOTIFIER[agent]):
+    if pushing < len(HOOKED[agent].push_hooks):
         answer("  another entry pushes there already, and goes on to: one need is one push")
     if pushing and settings.target(home, os.environ) is None:
         answer("  they push nothing before STEWARD_NTFY_URL, or STEWARD_NTFY_URL_FILE, is set where the agent runs")
@@ -153,7 +153,7 @@ def _status_as_json(home: Home, agents: list[str], *, notify: bool) -> Exit:
     found: list[dict[str, object]] = []
     for agent in agents:
         path = _place(agent)
-        shown: dict[str, object] = {"agent": agent, "file": path, "hooks": len(hook_entries.ENTRIES[agent])}
+        shown: dict[str, object] = {"agent": agent, "file": path, "hooks": len(HOOKED[agent].hooks)}
         try:
             there = hook_settings.read(home, path).settings
             missing = hook_entries.missing(there, agent, own_command(os.environ), notify=notify)
@@ -163,7 +163,7 @@ def _status_as_json(home: Home, agents: list[str], *, notify: bool) -> Exit:
                 name: skills.standing(home, _skill(agent, name), name).name.lower() for name in skills.SKILLS
             }
         except SotError as error:
-            missing, shown["fault"] = list(hook_entries.ENTRIES[agent]), error.sentence
+            missing, shown["fault"] = list(HOOKED[agent].hooks), error.sentence
         found.append(shown)
         code = Exit.FAILED if missing else code
     say_json({"agents": found})
@@ -206,7 +206,7 @@ def _folder(agent: str) -> str:
 
 
 def _said(entry: Entry) -> str:
-    return entry.words if entry.verb == hook_entries.HOOK else f"{entry.verb} {entry.words}"
+    return entry.words if entry.verb == HOOK else f"{entry.verb} {entry.words}"
 
 
 def _kept(done: Changed) -> str:

@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base import config
 from sot_tui.base.clock import seconds_of
 from sot_tui.base.errors import Exit
 from sot_tui.base.light import TYPE_CHECKING
-from sot_tui.base.text import printable_line
-from sot_tui.comm import facts, registry
+from sot_tui.base.text import printable_line, visible
+from sot_tui.comm import registry
 from sot_tui.comm.home import home_here
 from sot_tui.comm.registry import Registry, Unread
+from sot_tui.fleet import look, state as rules
+from sot_tui.fleet.evidence import REGISTRY
+from sot_tui.fleet.values import State
 from sot_tui.session import identity
 from sot_tui.verbs._session import ask, misused, say, say_json, tell
 
@@ -18,6 +22,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.comm.home import Home
+    from sot_tui.fleet.values import Agent, Fleet
 
 USAGE = """\
 Examples:
@@ -61,14 +66,20 @@ def _as_json(home: Home, me: str) -> Exit:
 
 
 def _listing(home: Home, book: Registry, me: str) -> str:
-    now = home.clock.now()
+    fleet, now = look.states(home, os.environ, config.read(os.environ, home.disk), book), home.clock.now()
+    tell(*(f"note: {fault.sentence}" for fault in fleet.faults))
     lines = [f"sot-comm agents  ({home.registry}):"]
     for handle in book.agents:
         entry = book.entry(handle) or {}
         lines.append(_entry_line(handle, entry, now) + ("  <- me" if handle == me else ""))
-        lines.append(_state_line(entry, now))
+        lines.append(_state_line(fleet, fleet.agents[handle], now))
     if not book.agents:
         lines.append("  (none)")
+    others = [one for one in rules.lines(fleet) if one.label]
+    if others:
+        lines.append("on this machine, not joined (they get no mail):")
+    for one in others:
+        lines += [f"  {visible(one.label):<19} {visible(one.root)}", _state_line(fleet, one, now)]
     return "\n".join(map(printable_line, lines)) + "\n\n"
 
 
@@ -85,13 +96,16 @@ def _live(entry: dict[str, Any], now: float) -> str:
     return "stale" if seen is None else f"stale {max(0, int(now - seen))}s"
 
 
-def _state_line(entry: dict[str, Any], now: float) -> str:
-    state, summary = _text(entry, "state"), _text(entry, "summary")
-    if not state:
-        state, summary = facts.derive(entry)
-    since = seconds_of(entry.get("status_at"))
-    parts = [f"    [{state}]", *([" " + summary] if summary else [])]
-    return "".join(parts) + ("" if since is None else f" · {_ago(now - since)}")
+def _state_line(fleet: Fleet, one: Agent, now: float) -> str:
+    """Return what a line does; of a stale one what it did last, for the line above says that it is stale."""
+    if one.handle == fleet.operator:
+        return f"    [{State.YOU.value}]"
+    found = rules.verdict(fleet, one, now)
+    if found.state is State.SILENT and not rules.is_here(fleet, one):
+        return "    [idle]"  # what no facts derive to, and what other clients print for it
+    words = found.summary if found.fact or found.source == REGISTRY else visible(found.summary)
+    parts = [f"    [{found.state.value}]", *([" " + words] if words else [])]
+    return "".join(parts) + ("" if found.since is None else f" · {_ago(now - found.since)}")
 
 
 def _ago(seconds: float) -> str:

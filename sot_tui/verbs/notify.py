@@ -65,7 +65,7 @@ def main(argv: list[str]) -> int:
         return misused(USAGE, f"sot-tui notify: {options}")
     home = home_here()
     target = None if options.dry_run else settings.target(home, os.environ)
-    if target is None and not options.dry_run:
+    if target is None and not options.dry_run and not _is_served_row():
         tell(_NOBODY)
     elif options.others:
         tell(f"{_NAME}: does not accept positional arguments")
@@ -79,7 +79,7 @@ def push(data: bytes, harness: str) -> None:
     """Deliver what a hook says that another verb has read."""
     home = home_here()
     target = settings.target(home, os.environ)
-    if target is None:
+    if target is None and not _is_served_row():
         tell(_NOBODY)
         return
     options = Options()
@@ -132,12 +132,42 @@ def _run(home: Home, options: Options, target: Target | None, data: bytes | None
     except events.InvalidEvent:
         tell(f"{_NAME}: invalid event")
         return
-    if target is not None:
+    if _is_put_off(home, options, payload, event):
+        return
+    if not options.dry_run:
         from sot_tui.notify.client import hand_over  # noqa: PLC0415  (a rehearsal asks no daemon)
 
         if hand_over(frame, settings.socket_path(os.environ), home.clock):
             return
+        if target is None:
+            tell(_NOBODY)
+            return
     _deliver_here(home, options, target, frame)
+
+
+def _is_served_row() -> bool:
+    """Tell whether a daemon may push for this row: a row is not given the topic, which is a secret."""
+    is_off = os.environ.get("STEWARD_NTFY_DISABLED") == "true"
+    return "SOT_WORKSPACE_ID" in os.environ and not is_off and os.path.exists(settings.socket_path(os.environ))
+
+
+def _is_put_off(home: Home, options: Options, payload: hook.Payload, event: events.Event) -> bool:
+    """Tell whether a turn's end is no end yet, and log that. No frame can say so, so none is sent."""
+    base = options.base or settings.state_base(os.environ)
+    seen = f"{base}/background/{payload.session_id}"
+    if event.kind == events.CLEANUP:
+        with suppress(OSError):
+            home.disk.unlink(seen)
+    if event.kind != events.COMPLETION or not payload.background:
+        return False
+    from sot_tui.notify import background, decide, decision_log  # noqa: PLC0415  (most turns leave nothing running)
+
+    if not background.goes_on(home, seen, payload):
+        return False
+    decision_log.append(
+        home, base, event, decision_log.Entry(decide.SILENT, background.REASON, dry_run=options.dry_run)
+    )
+    return True
 
 
 def _deliver_here(home: Home, options: Options, target: Target | None, frame: Frame) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.agents import catalog
 from sot_tui.base.errors import Exit
 from sot_tui.comm import names
 from sot_tui.comm.home import home_here
@@ -16,9 +17,10 @@ Examples:
   sot-tui spawn ~/src/Docs --agent codex   for another one, with Codex
   sot-tui spawn ~/src/Docs --task 'the API pages'
 
-Usage: sot-tui spawn [FOLDER] [--agent claude|codex|none] [--task TEXT] [--label LABEL] [--name HANDLE]
+Usage: sot-tui spawn [FOLDER] [--agent AGENT] [--task TEXT] [--label LABEL] [--name HANDLE]
                      [--account NAME] [--endpoint ENDPOINT]
 
+AGENT is claude, codex, gemini, copilot, opencode, pi, none (a shell), or one of your own (docs/agents.md).
 A row is named after its repository, never after its task. A second session on one repository works in a worktree:
 sot-tui worktree-new. It waits until the row is ready, $SOT_COMM_SPAWN_CAPSULE_WAIT seconds (90).
 """
@@ -33,7 +35,7 @@ def main(argv: list[str]) -> int:
     said = {option.removeprefix("--"): value for option, value in values.items()}
     if wrong or len(words) > 1:
         return misused(USAGE, f"comm-spawn.sh: {wrong or 'one folder only'}")
-    if said.get("agent", "none") not in spawning.AGENTS:
+    if not catalog.is_known(said.get("agent", catalog.DEFAULT.key), os.environ):
         return misused(USAGE, f"comm-spawn.sh: no such agent: {said['agent']}")
     if "name" in said and not names.is_file_safe(said["name"].removeprefix("@")):
         return misused(USAGE, f"comm-spawn.sh: {names.not_a_handle(said['name'])}")

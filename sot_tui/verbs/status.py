@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.agents.sessions import links
 from sot_tui.base.errors import Exit
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm import facts, names
@@ -74,7 +75,9 @@ def _for_session(home: Home, verb: Verb, text: str | None) -> Exit:
     if isinstance(here.book, Unread):
         tell("FAILED: the registry could not be read; stamp discarded")
         return Exit.FAILED
-    if verb is Verb.BLOCKED and (asked_by := os.environ.get(ASKED_BY, "")):
+    asked_by = os.environ.get(ASKED_BY, "")
+    links.note(home, os.environ, here.name, asked=(asked_by and text) or "" if verb is Verb.BLOCKED else None)
+    if verb is Verb.BLOCKED and asked_by:
         scratch.write(home, scratch.asking(asked_by))  # by it the heartbeat after the answer knows its question
     return _write(home, here.name, here.row, verb, text)
 

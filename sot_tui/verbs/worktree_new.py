@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.agents import catalog
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm import names
@@ -29,7 +30,7 @@ Examples:
   sot-tui worktree-new rotation --base v2                from another branch
   sot-tui worktree-new rotation --task 'turn the axes'   its row is told what to do
 
-Usage: sot-tui worktree-new SHORTNAME [--base BRANCH] [--agent claude|codex|none] [--task TEXT] [--no-row]
+Usage: sot-tui worktree-new SHORTNAME [--base BRANCH] [--agent AGENT] [--task TEXT] [--no-row]
 
 SHORTNAME names the worktree, never the task: the folder is <repo>-wt-SHORTNAME, the branch wt/SHORTNAME, and its
 session @<repo>-wt-SHORTNAME-<host>. Where this box has a daemon, that is asked for a row there, as `sot-tui spawn`
@@ -48,7 +49,7 @@ def main(argv: list[str]) -> int:
         return misused(USAGE, f"{_SAYS} {wrong or 'say one short name'}")
     if not worktrees.is_shortname(words[0]):
         return misused(USAGE, f"{_SAYS} a short name has letters, digits, '.', '_' and '-', 40 at most")
-    if values.get("--agent", "none") not in spawning.AGENTS:
+    if not catalog.is_known(values.get("--agent", catalog.DEFAULT.key), os.environ):
         return misused(USAGE, f"{_SAYS} no such agent: {values['--agent']}")
     home = home_here()
     here = who_am_i(home)
@@ -71,7 +72,7 @@ def main(argv: list[str]) -> int:
 
 def _row(home: Home, here: Context, path: str, values: dict[str, str]) -> Exit:
     """Ask the daemon for a row in the worktree; one that does not come leaves the worktree as it is."""
-    wish = spawning.Wish(path, agent=values.get("--agent", "claude"), task=values.get("--task", ""))
+    wish = spawning.Wish(path, agent=values.get("--agent", catalog.DEFAULT.key), task=values.get("--task", ""))
     code = told(spawning.spawn(home, os.environ, here, wish))
     if code != Exit.OK:
         tell(f"{_SAYS} the worktree stands; sot-tui spawn {path} asks again")

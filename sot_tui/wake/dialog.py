@@ -1,11 +1,9 @@
-"""Does a dialog wait on a person, which line names it, and which number keys answer it.
+"""Does a dialog wait on a person, of which kind is it, which line names it, and where on the screen does it stand.
 
-The reference's rules are not observed (daemon wire 5), so these are its safe choices: no main input box is on the
-screen, and there is a dialog in a frame of its own that reaches the screen's end. `read` tells its kind and the line
-that names it, by that frame alone and never by the transcript above; `found` tells what a number key answers, for a
-menu whose focused option reads `❯ 1. …` (`› 1. …` where Codex asks leave) with at least one more below it. What a
-person opened (a menu, a picker) is none. One look proves nothing: whoever acts on it looks twice and compares
-(`Looks`). Pure.
+No input box is on the screen, and a dialog in a frame of its own reaches the screen's end: below a rule (Claude Code),
+below the transcript (Codex), in a box (Gemini CLI, Copilot CLI) or beside a bar (opencode). Its kind is told by that
+frame alone, never by the transcript above. What a person opened (a menu, a picker) is none. One look proves nothing:
+whoever acts on it looks twice and compares (`Looks`). Pure.
 """
 
 from __future__ import annotations
@@ -15,119 +13,20 @@ from enum import Enum
 from itertools import pairwise
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.agents import catalog
+from sot_tui.agents.report import BLOCKED, SCREEN, Report
 from sot_tui.wake.prompt import is_rule, text_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.wake.cells import Cell
     from sot_tui.wake.terminal import Screen
 
-MOST_LINES = 24
-"""Lines above the focused option that may belong to its dialog; those of a taller one are of no use to a person."""
-_EDGES = " │┃║|"
-_BORDER = re.compile(r"[─━═╭╮╰╯┌┐└┘╔╗╚╝┏┓┗┛+\-]{3,}")
-_FOCUSED = re.compile(r"❯ (?P<number>[1-9])\. \S")
-_OPTION = re.compile(r"(?:[❯›] )?(?P<number>[1-9])\. \S")
+AGAIN_SECS = 0.5
+"""Seconds until a second look; a dialog that was answered may stay on the screen for as long."""
+
 _INPUT_GLYPH = "❯\u00a0"
-"""What the main input box begins with; menus put an ASCII blank there (daemon wire 6.1)."""
-_RULE = re.compile(r"─+(?: .* ─+)?")
-
-
-class Dialog(NamedTuple):
-    """A dialog as a screen shows it."""
-
-    lines: tuple[str, ...]
-    """Its lines without the box around them; none at either end is empty."""
-    keys: tuple[str, ...]
-    """The numbers of its options, from the top."""
-    focused: str
-    """The number of the option that Enter would take."""
-
-    @property
-    def title(self) -> str:
-        """Return its first line, by which it is told from another one."""
-        return self.lines[0]
-
-
-def lines_of(rows: Sequence[Sequence[Cell]]) -> tuple[str, ...]:
-    """Return the text of a screen's rows, without the blanks behind it."""
-    return tuple("".join(cell.data for cell in row).rstrip(" ") for row in rows)
-
-
-def found(screen: Sequence[str]) -> Dialog | None:
-    """Return the dialog that the lines of a screen show, None when it is not clear that there is one."""
-    if has_input_box(screen):
-        return None
-    bare = [line.strip(_EDGES) for line in screen]
-    at = next((at for at in range(len(bare) - 1, -1, -1) if _FOCUSED.match(bare[at])), None)
-    top = None if at is None else _top(bare, at)
-    if at is None:
-        at, top = _codex_approval(bare)
-    if at is None or top is None:
-        return None
-    end = _end(bare, at)
-    options = {line: match["number"] for line in range(top, end) if (match := _OPTION.match(bare[line]))}
-    first = max((line for line, number in options.items() if number == "1" and line <= at), default=end)
-    keys = tuple(number for line, number in options.items() if line >= first)
-    if keys != tuple(map(str, range(1, len(keys) + 1))) or options[at] not in keys[:-1]:
-        return None  # no option below the focused one, or numbers that are no menu's
-    lines = [line.rstrip() for line in _without_edges(screen[top:end])]
-    while lines and not lines[0].strip():
-        lines.pop(0)
-    while lines and not lines[-1].strip():
-        lines.pop()
-    return Dialog(tuple(lines), keys, options[at])
-
-
-def has_input_box(screen: Sequence[str]) -> bool:
-    """Tell whether the main input box of an agent is on a screen: then nothing else waits on a person."""
-    return any(
-        line.strip(_EDGES).startswith(_INPUT_GLYPH)
-        and _RULE.fullmatch(screen[at - 1].strip())
-        and _RULE.fullmatch(screen[at + 1].strip())
-        for at, line in enumerate(screen[1:-1], 1)
-    )
-
-
-def _top(bare: Sequence[str], at: int) -> int:
-    """Return the first line of the dialog: the one below the nearest border above, within a bound."""
-    top = at
-    while top > max(0, at - MOST_LINES) and not _BORDER.fullmatch(bare[top - 1]):
-        top -= 1
-    return top
-
-
-def _codex_approval(bare: Sequence[str]) -> tuple[int | None, int | None]:
-    """Return the marked option of what Codex asks leave for, and the line that asks; its other menus take no number."""
-    end = max((at for at, line in enumerate(bare) if line), default=-1)
-    if end < 0 or bare[end] != _CODEX_APPROVAL:
-        return None, None
-    at = next((at for at in range(end, -1, -1) if _CODEX_MARKED.match(bare[at])), end)
-    asked = (row for row in range(at - 1, max(-1, at - MOST_LINES), -1) if _is_asked(bare[row]))
-    return at if at < end else None, next(asked, None)
-
-
-def _end(bare: Sequence[str], at: int) -> int:
-    """Return the line behind the dialog: the border below it, or the first gap after its last option."""
-    end, last = at, at
-    while end < len(bare) and not _BORDER.fullmatch(bare[end]):
-        if _OPTION.match(bare[end]):
-            last = end
-        elif not bare[end] and end > last + 1:
-            break
-        end += 1
-    return end
-
-
-def _without_edges(lines: Sequence[str]) -> list[str]:
-    """Return lines without the sides of a box, and without the margin that all of them have."""
-    inner = [re.sub(r"^ *[│┃║|]|[│┃║|] *$", "", line) for line in lines]
-    margin = min((len(line) - len(line.lstrip(" ")) for line in inner if line.strip()), default=0)
-    return [line[margin:] for line in inner]
-
-
-# -- whether one waits, of which kind, and what names it ---------------------------------------------------------------
+"""What the main input box begins with; menus put an ASCII blank there."""
 
 
 class Kind(Enum):
@@ -156,6 +55,10 @@ class Waiting(NamedTuple):
     line: str
     """The line of the dialog that names it."""
 
+    def as_report(self, since: float) -> Report:
+        """Return it as evidence of a row's state."""
+        return Report(BLOCKED, self.line, SCREEN, since, self.kind.value)
+
 
 class Looks(NamedTuple):
     """What was seen of a row's dialog: two equal reads before a change."""
@@ -169,7 +72,7 @@ class Looks(NamedTuple):
         return Looks(seen if seen == self.last else self.settled, seen)
 
 
-class _Frame(NamedTuple):
+class Frame(NamedTuple):
     """The lines of a dialog, and where in them its options begin."""
 
     lines: tuple[str, ...]
@@ -177,64 +80,75 @@ class _Frame(NamedTuple):
     """The line of the first option; behind the last line where there is none."""
     has_menu: bool
     """Whether one option is marked and there is at least one more."""
+    headless: bool = False
+    """Its beginning is above the screen."""
 
 
 _MARKED = re.compile(r" *❯ \S")
 _NUMBERED = re.compile(r" *(?:❯ )?[1-9]\. \S")
 _HINT = re.compile(r"[Ee]nter to |[Ee]sc to |ctrl\+g to edit|\(esc\)")
-_DECIDES = re.compile(r"Enter to .*Esc to ")
+_DECIDES = re.compile(r"[Ee]nter to .*[Ee]sc to ")
 """The last line of a dialog whose answers are keys and no options."""
 _CUT = re.compile(r" *↑ \d+ more lines?$")
 """What a dialog says that is taller than its screen."""
-_TABS = re.compile(r"^ *(?:← +)?[☐☒✔] ")
+_TABS = re.compile(r"^ *(?:(?:← +)?[☐☒✔] |Ask ·)")
 """The first line of a question: one mark for each of its parts."""
 _GENERIC = "Do you want to proceed?"
-_ASKS = re.compile(r"(?:Do you want|Would you like|Allow) .*\?")
+_ASKS = re.compile(r"(?:Do you want|Would you like|Allow|Apply) .*\?")
 _HINT_LINES = 4
 """Lines of hints, at most, below the last option."""
 _OPENING = 4
 """Lines at a dialog's beginning that may be its heading."""
 
-_NAMED: tuple[tuple[Kind, re.Pattern[str], bool], ...] = (
-    (Kind.RESUME, re.compile(r"Resume (?:from summary|full session)"), False),
-    (Kind.PLAN, re.compile(r"Ready to code\?|has written up a plan|Exit plan mode\?"), False),
-    (
-        Kind.TRUST,
-        re.compile(r"Accessing workspace|Do you trust|Trust this folder\?|Quick safety check|Bypass Permissions mode"),
-        True,
-    ),
-    (Kind.API_KEY, re.compile(r"custom API key|use this API key"), True),
-    (Kind.MCP, re.compile(r"MCP servers?\b"), True),
-    (Kind.AUTO_MODE, re.compile(r"^Auto mode|[Ee]nable auto mode"), True),
-    (Kind.LOGIN, re.compile(r"[Ss]elect login method|Log in to"), True),
-    (Kind.LIMIT, re.compile(r"limit to reset|(?:hit|reached) your .*limit"), False),
-)
+_NAMED = [
+    (Kind(kind), re.compile(words, re.MULTILINE), early)
+    for early in (True, False)
+    for table in catalog.SHIPPED.values()
+    for kind, words in (table.headings if early else table.phrases)
+]
 """Which words say of which kind a dialog is, and whether only its opening lines count."""
+
 _WITHOUT_MENU = frozenset({Kind.AUTO_MODE, Kind.TRUST, Kind.LOGIN, Kind.MCP})
 _NAMED_BY_HEADING = frozenset({Kind.TRUST, Kind.AUTO_MODE, Kind.LOGIN, Kind.MCP, Kind.LIMIT, Kind.RESUME})
 
-_CODEX_APPROVAL = "Press enter to confirm or esc to cancel"
-"""The last line of what Codex asks leave for: a number there answers at once."""
+APPROVAL = "Press enter to confirm or esc to cancel"
+"""The last line of what Codex asks leave for."""
+
+OPTION = re.compile(r" *(?:(?P<mark>[❯›●]) +)?(?P<number>[1-9])\. +(?P<label>\S.*)")
+
 _CODEX_MARKED = re.compile(r" *› [1-9]\. \S")
-_CODEX_ENDS = re.compile(r"enter to (?:confirm|submit)")
-_CODEX_QUESTION = re.compile(r" *Question \d+/\d+")
+_CODEX_ENDS = re.compile(r"enter (?:to )?(?:confirm|submit|continue|select)")
+_CODEX_BEGINS = re.compile(
+    r" {0,2}(?:Would you like to |Do you want to |Question \d+/|Folder access|Hooks need review|Implement this plan)"
+)
+_BAR_ENDS = re.compile(r"enter (?:confirm|submit)")
 
 
 def read(screen: Screen) -> Waiting | None:
     """Return the dialog that waits on a person on this screen, None when none clearly does."""
-    lines = text_of(screen)
-    if _has_box(lines, screen.columns):
-        return None
-    frame = _frame(lines, screen.columns)
-    if frame is None:
-        return _codex(lines)
-    kind = _kind(frame)
-    if kind is None or (not frame.has_menu and kind not in _WITHOUT_MENU):
+    frame = frame_on(text_of(screen), screen.columns)
+    kind = frame and _kind(frame)
+    if frame is None or kind is None or (not frame.has_menu and kind not in _WITHOUT_MENU):
         return None
     return Waiting(kind, _name(kind, frame))
 
 
-def _has_box(lines: Sequence[str], columns: int) -> bool:
+def frame_on(lines: Sequence[str], columns: int) -> Frame | None:
+    """Return what stands in a frame of its own at the end of a screen, and takes keys."""
+    lines = trimmed(lines)
+    if lines and is_rule(lines[-1], columns) and lines[-1].strip("─"):  # a session's name stands below its dialog
+        lines = trimmed(lines[:-1])
+    if not lines or has_box(lines, columns):
+        return None
+    return _boxed(lines) or _barred(lines) or _below_transcript(lines) or _below_rule(lines, columns)
+
+
+def trimmed(lines: Sequence[str]) -> Sequence[str]:
+    """Return lines without the empty ones behind them."""
+    return lines[: max((row for row, line in enumerate(lines) if line.strip()), default=-1) + 1]
+
+
+def has_box(lines: Sequence[str], columns: int) -> bool:
     """Tell whether an input box, of one row or more, is on the screen; a shell's too."""
     return any(
         line.lstrip(" ").startswith((_INPUT_GLYPH, "!\u00a0")) and is_rule(above, columns)
@@ -242,16 +156,16 @@ def _has_box(lines: Sequence[str], columns: int) -> bool:
     )
 
 
-def _frame(lines: Sequence[str], columns: int) -> _Frame | None:
-    """Return the dialog at the screen's end; None when there is none in a frame of its own."""
-    end = max((row for row, line in enumerate(lines) if line), default=-1) + 1
+def _below_rule(lines: Sequence[str], columns: int) -> Frame | None:
+    """Return a dialog that reaches from a rule to the screen's end."""
+    end = len(lines)
     rules = [row for row in range(end) if is_rule(lines[row], columns) or lines[row] == "▔" * columns]
     marked = next((row for row in range(end - 1, -1, -1) if _MARKED.match(lines[row])), None)
     if marked is None or (rules and marked < rules[-1] and not _goes_on(lines, rules[-1])):
-        if not rules or not _DECIDES.search(lines[end - 1]):
+        if not rules or not _DECIDES.search(last_paragraph(lines)):
             return None
         inside = tuple(lines[rules[-1] + 1 : end])
-        return _Frame(inside, len(inside), has_menu=False)
+        return Frame(inside, len(inside), has_menu=False)
     first = _first_option(lines, marked)
     above = [row for row in rules if row < first]
     top = above[-1] + 1 if above else 0
@@ -263,7 +177,13 @@ def _frame(lines: Sequence[str], columns: int) -> _Frame | None:
     if not any(_HINT.search(line) for line in lines[last:end]) or sum(map(_is_no_more_of, hints)) > _HINT_LINES:
         return None
     count = sum(_is_option(lines, row, marked) for row in range(first, end))
-    return _Frame(inside, first - top, has_menu=count > 1)
+    return Frame(inside, first - top, has_menu=count > 1, headless=not above)
+
+
+def last_paragraph(lines: Sequence[str]) -> str:
+    """Return the lines behind the last empty one as one line: hints are wrapped on a narrow screen."""
+    gap = max((row for row, line in enumerate(lines) if not line), default=-1)
+    return " ".join(line.strip() for line in lines[gap + 1 :][-_HINT_LINES:])
 
 
 def _goes_on(lines: Sequence[str], rule: int) -> bool:
@@ -299,44 +219,73 @@ def _is_no_more_of(line: str) -> bool:
     return len(line) - len(line.lstrip(" ")) < _OPENING
 
 
-def _kind(frame: _Frame) -> Kind | None:
+def _kind(frame: Frame) -> Kind | None:
     texts = [line.strip(" ") for line in frame.lines if line.strip(" ╌")]
-    opening = texts[:_OPENING]
-    if opening and _TABS.match(opening[0]):
-        return Kind.QUESTION
     for kind, words, early in _NAMED:
-        if any(words.search(text) for text in (opening if early else texts)):
+        if words.search("\n".join(texts[:_OPENING] if early else texts)):
             return kind
     above = [line.strip(" ") for line in frame.lines[: frame.options]]
-    if any(_ASKS.match(text) for text in above):
+    if texts[-1:] == [APPROVAL] or any(_ASKS.match(text) for text in above):
         return Kind.PERMISSION
+    if texts and "enter submit" in texts[-1]:
+        return Kind.QUESTION
     return Kind.OTHER if any(text.endswith("?") for text in above) else None
 
 
-def _name(kind: Kind, frame: _Frame) -> str:
+def _name(kind: Kind, frame: Frame) -> str:
     """Return the line that names a dialog: its heading, or what it asks where that says more."""
     above = [text for line in frame.lines[: frame.options] if (text := line.strip(" ╌"))]
     heading = next((text for text in above if not _TABS.match(text)), "")
-    asked = next((text for text in reversed(above) if text.endswith("?")), "")
+    asked = next((text for text in reversed(above) if _is_asked(text)), "")
+    command = next((text[2:] for text in above if text.startswith("$ ")), "")
+    if kind is Kind.PERMISSION and command:
+        return f"approve: {command}"
     if kind in _NAMED_BY_HEADING or not asked or (asked == _GENERIC and not any(map(_CUT.match, frame.lines))):
         return heading or kind.value
     return heading if kind is Kind.PLAN else asked
 
 
 def _is_asked(text: str) -> bool:
-    """Tell whether a line of Codex is its own question, and not the agent's reason for it."""
+    """Tell whether a line is the dialog's own question, and not the agent's reason for it."""
     return text.endswith("?") and not text.startswith("Reason:")
 
 
-def _codex(lines: Sequence[str]) -> Waiting | None:
-    """Return the dialog of a Codex screen, whose frame is the end of the screen."""
-    end = max((row for row, line in enumerate(lines) if line), default=0)
-    if not _CODEX_ENDS.search(lines[end]):
+def _below_transcript(lines: Sequence[str]) -> Frame | None:
+    """Return a dialog that has no frame but the end of the screen; the transcript's entries begin at its left edge."""
+    marked = next((row for row in reversed(range(len(lines))) if _CODEX_MARKED.match(lines[row])), None)
+    if marked is None or not _CODEX_ENDS.search(last_paragraph(lines)):
         return None
-    marked = next((row for row in range(end, -1, -1) if _CODEX_MARKED.match(lines[row])), None)
-    if marked is None:
+    below = max((row + 1 for row in range(marked) if lines[row].startswith(("•", "›"))), default=0)
+    # The first line that may be its heading: a later one may be a line of the command that it asks for.
+    top = next((row for row in range(below, marked) if _CODEX_BEGINS.match(lines[row])), None)
+    if top is None and lines[-1].strip() != APPROVAL:
         return None
-    above = [line.strip(" ") for line in lines[:marked]]
-    asked = next((text for text in reversed(above) if _is_asked(text)), "")
-    is_question = any(_CODEX_QUESTION.match(line) for line in lines[max(0, marked - MOST_LINES) : marked])
-    return Waiting(Kind.QUESTION if is_question else Kind.PERMISSION, asked or "approval")
+    return _numbered(lines[below if top is None else top :])
+
+
+def _boxed(lines: Sequence[str]) -> Frame | None:
+    """Return a dialog in a box at the screen's end."""
+    left = lines[-1].find("╰")
+    if left < 0 or lines[-1][:left].strip():
+        return None
+    top = len(lines) - 1
+    while top > 0 and lines[top - 1][left : left + 1] == "│":
+        top -= 1
+    inside = [line[left + 1 :].removesuffix("│").rstrip() for line in lines[top:-1]]
+    if not any(found["mark"] for line in inside if (found := OPTION.match(line))):
+        return None
+    return _numbered(inside)._replace(headless=top == 0)
+
+
+def _barred(lines: Sequence[str]) -> Frame | None:
+    """Return a dialog beside a bar at the screen's end."""
+    top = len(lines)
+    while top > 0 and lines[top - 1].lstrip().startswith("┃"):
+        top -= 1
+    inside = trimmed([line.lstrip()[1:] for line in lines[top:]])
+    return _numbered(inside)._replace(headless=top == 0) if inside and _BAR_ENDS.search(inside[-1]) else None
+
+
+def _numbered(inside: Sequence[str]) -> Frame:
+    firsts = (row for row, line in enumerate(inside) if (found := OPTION.match(line)) and found["number"] == "1")
+    return Frame(tuple(inside), max(firsts, default=len(inside)), has_menu=True)

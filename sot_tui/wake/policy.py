@@ -12,10 +12,14 @@ from __future__ import annotations
 from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.agents import catalog, signs
+from sot_tui.fleet.evidence import main_turn
+from sot_tui.fleet.values import State
 from sot_tui.wake import dialog, prompt
 from sot_tui.wake.prompt import Prompt, Verdict
 
 if TYPE_CHECKING:
+    from sot_tui.agents.report import Report
     from sot_tui.wake.prompt import Box
     from sot_tui.wake.terminal import Screen
 
@@ -80,12 +84,14 @@ class Sight(NamedTuple):
     """Bytes of input that the agent has not read yet."""
     person_s: float | None = None
     """Seconds since a person last typed into the row; None when none ever did."""
+    report: Report | None = None
+    """What its agent has told the terminal; None: as much as the screen has of it."""
 
 
 class RowFacts(NamedTuple):
     """What else is known of a row."""
 
-    agent: str = "claude"
+    agent: str = catalog.DEFAULT.key
     vim: bool = False
     """Vim mode was seen on the row, or stands in its agent's settings."""
     stop_age: float | None = None
@@ -129,7 +135,7 @@ def watched_part(screen: Screen) -> object:
 
 def row_refused(row: RowFacts) -> str:
     """Return why a row is not typed into whatever its screen shows; empty when nothing forbids it."""
-    if row.agent != "claude":
+    if not catalog.table_of(row.agent).woken:
         return f"{row.agent}: never typed into"
     if row.vim:
         return VIM
@@ -147,17 +153,17 @@ def work_seen(sight: Sight, row: RowFacts, seen: Prompt, rest_s: float) -> str:
         drawn = _work_drawn(screen, box)
         if drawn:
             return drawn
-    state = state_of(screen.status)
-    if state == "blocked":
+    state = main_turn(sight.report or signs.meaning(signs.of_status(screen.status)))
+    if state is State.BLOCKED:
         return "status report: blocked"
     if row.floor_age is not None and row.floor_age < FLOOR_SECS:
         return "fresh heartbeat"
-    enough = AGENTS_STILL_SECS if has_background_agents(screen, seen) else WEAK_SECS
+    enough = AGENTS_STILL_SECS if has_background_agents(sight, seen) else WEAK_SECS
     if rest_s >= enough:
         return ""  # title and status stay at work while background agents do, and the prompt is free
     if screen.title.startswith(tuple(_BUSY_TITLES)) or _BRAILLE[0] <= screen.title[:1] <= _BRAILLE[1]:
         return "title"
-    return "status report: working" if state == "working" else ""
+    return "status report: working" if state is State.WORKING else ""
 
 
 def _work_drawn(screen: Screen, box: Box) -> str:
@@ -172,31 +178,13 @@ def _work_drawn(screen: Screen, box: Box) -> str:
     return "messages are queued" if _QUEUED_HINT in lines[box.upper + 1] else ""
 
 
-def has_background_agents(screen: Screen, seen: Prompt) -> bool:
-    """Tell whether the panel of background agents stands below the box, with main's view open."""
+def has_background_agents(sight: Sight, seen: Prompt) -> bool:
+    """Tell whether sub-agents are at work: they are reported, or their panel stands below the box."""
     if seen.box is None:
         return False
-    return any(line.startswith("  ● main") for line in prompt.text_of(screen)[seen.box.lower + 1 :])
-
-
-def evidence(screen: Screen) -> str:
-    """Return what a screen says of its row in words, "" when it says nothing: for a person, no fact is made of it."""
-    waiting = dialog.read(screen)
-    if waiting is not None:
-        return f"a dialog: {waiting.line}"
-    seen = prompt.read(screen)
-    work = work_seen(Sight(screen), RowFacts(), seen, 0.0)
-    if work:
-        return f"a turn at work ({work})"
-    if seen.verdict is Verdict.FREE:
-        return "a free prompt"
-    state = state_of(screen.status)
-    return f"a report: {state}" if state else ""
-
-
-def state_of(status: str) -> str:
-    """Return the state that a program status report names, "" when it names none."""
-    return next((part.removeprefix("state=") for part in status.split(":") if part.startswith("state=")), "")
+    if sight.report is not None and any(not part.command for part in sight.report.parts):
+        return True
+    return any(line.startswith("  ● main") for line in prompt.text_of(sight.screen)[seen.box.lower + 1 :])
 
 
 def judge(sight: Sight, row: RowFacts, still_s: float, rest_s: float = 0.0) -> Judged:
@@ -221,7 +209,7 @@ def judge(sight: Sight, row: RowFacts, still_s: float, rest_s: float = 0.0) -> J
         return no(DIALOG_OPEN if is_open else seen.reason)
     work = work_seen(sight, row, seen, max(still_s, rest_s))
     if work:
-        return no(f"{WORKING} ({work})", waits=has_background_agents(sight.screen, seen))
+        return no(f"{WORKING} ({work})", waits=has_background_agents(sight, seen))
     if sight.queued:
         return no(UNREAD_KEYS, waits=True)
     if sight.person_s is not None and sight.person_s < PERSON_SECS:

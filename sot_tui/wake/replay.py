@@ -10,6 +10,9 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.agents import catalog, codex, copilot, signs
+from sot_tui.agents.report import NOTHING
+from sot_tui.fleet import evidence
 from sot_tui.wake import dialog, policy, prompt
 from sot_tui.wake.policy import RowFacts, Sight, Stretch
 from sot_tui.wake.prompt import Verdict
@@ -30,6 +33,10 @@ _ANSWER = re.compile(r"(?:\x1b\[[?>]?[\d;]*[cnRuy$]+|\x1b[\]P_][^\x07\x1b]*(?:\x
 """What a terminal answers by itself, which is no key of a person's."""
 
 
+_ANY = signs.ANY_AGENT._replace(progress=copilot.TABLE.progress)
+"""A recording does not name its program."""
+
+
 class Moment(NamedTuple):
     """One moment of a recording."""
 
@@ -40,6 +47,8 @@ class Moment(NamedTuple):
     waiting: Waiting | None
     judged: Judged
     """What the policy does with mail unread."""
+    verdict: evidence.Verdict
+    """What the list would show of a row that has not joined."""
 
 
 class Replay:
@@ -49,13 +58,21 @@ class Replay:
         self._terminal = Terminal(columns, lines)
         self._stretch = Stretch()
         self._person: float | None = None
-        self._is_codex = False
+        self._table = catalog.DEFAULT
+        self._signs = signs.NO_SIGNS
+        self._answered = float("-inf")
+        """When the agent last reported that it asks no more."""
 
     def take(self, event: Event) -> None:
         """Take the next event."""
         at, kind, data = event
         if kind == "o":
             self._terminal.feed(data.encode(), at)
+            for way, text in self._terminal.told():
+                was, self._signs = self._signs, signs.after(self._signs, way, text, at)
+                if signs.meaning(was).asks and not signs.meaning(self._signs).asks:
+                    self._answered = at
+                self._table = catalog.reporting(self._signs.report.app) or self._table
         elif kind == "r":
             columns, _, lines = data.partition("x")
             self._terminal.resize(int(columns), int(lines))
@@ -67,14 +84,15 @@ class Replay:
         """Return what there is to see, and to do, at a moment."""
         screen = self._terminal.snapshot(at)
         self._stretch = self._stretch.watched(screen, at)
-        if "app=codex" in screen.status:
-            self._is_codex = True
+        said, waiting = signs.meaning(self._signs, _ANY), dialog.read(screen)
         person = None if self._person is None else at - self._person
-        sight = Sight(screen, synchronizing=self._terminal.synchronizing(at), person_s=person)
-        agent = "codex" if self._is_codex else "claude"
-        judged = policy.judge(sight, RowFacts(agent), at - self._stretch.since)
-        shown = prompt.read_codex(screen) if self._is_codex else judged.prompt
-        return Moment(at, screen, shown, dialog.read(screen), judged)
+        sight = Sight(screen, synchronizing=self._terminal.synchronizing(at), person_s=person, report=said)
+        judged = policy.judge(sight, RowFacts(self._table.key), at - self._stretch.since)
+        shown = prompt.read_codex(screen) if self._table is codex.TABLE else judged.prompt
+        seen = waiting.as_report(at) if waiting and at - self._answered >= dialog.AGAIN_SECS else NOTHING
+        return Moment(
+            at, screen, shown, waiting, judged, evidence.weigh(evidence.Evidence(report=said, screen=seen), at)
+        )
 
 
 def moments(columns: int, lines: int, events: Iterable[Event]) -> Iterator[Moment]:
@@ -92,6 +110,9 @@ def told(moment: Moment) -> dict[str, object]:
     reason = moment.prompt.reason if moment.prompt.verdict is Verdict.REFUSED else moment.judged.reason
     return {
         "at": round(moment.at, 6),
+        "state": moment.verdict.state.value,
+        "says": moment.verdict.says,
+        "evidence": moment.verdict.source,
         "prompt": moment.prompt.verdict.value,
         "reason": reason,
         "dialog": None if waiting is None else waiting.kind.value,

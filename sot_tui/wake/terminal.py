@@ -11,8 +11,10 @@ It is fed by the process that owns the row's pseudo-terminal; it opens nothing, 
 from __future__ import annotations
 
 import re
+from collections import deque
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.agents.report import PROGRESS, REPORT, TITLE
 from sot_tui.wake.attributes import turned
 from sot_tui.wake.cells import BLANK, Cell
 from sot_tui.wake.grid import CURSOR, INSERT, NEWLINE, ORIGIN, WRAP, Grid
@@ -53,6 +55,9 @@ _FOREGROUND, _BACKGROUND = "rgb:d0d0/d0d0/d0d0", "rgb:1010/1010/1414"
 """The colours that OSC 10 and 11 are told: light on dark, as the recordings were made."""
 _MOST_REPLIES = 4096
 """Bytes of answers that wait; what is asked beyond them is not answered."""
+_MOST_TOLD = 1024
+"""Titles and reports that wait to be fetched; the oldest go."""
+
 _ASKED_COLORS = {"10": _FOREGROUND, "11": _BACKGROUND}
 _NAMES = frozenset({"0", "1", "2"})
 """The system commands that name the window (2), its icon (1), or both."""
@@ -109,6 +114,7 @@ class Terminal:
         self._replies_length = 0
         self._title = self._icon = self._status = ""
         self._titles: list[str] = []
+        self._told: deque[tuple[str, str]] = deque(maxlen=_MOST_TOLD)
         self._last = ""
         """The last character written, where nothing has come since: what REP repeats."""
         self._now = 0.0
@@ -137,6 +143,12 @@ class Terminal:
         self._replies.clear()
         self._replies_length = 0
         return waiting
+
+    def told(self) -> list[tuple[str, str]]:
+        """Return, once, the titles, progress reports and status reports that came, each with its way."""
+        told = list(self._told)
+        self._told.clear()
+        return told
 
     def resize(self, columns: int, lines: int) -> None:
         """Take a new size. A frame that was not complete is shown as it is: the program draws anew."""
@@ -256,6 +268,8 @@ class Terminal:
             self._name(number, text)
         elif number == "7501":
             self._report(text, end)
+        elif number == "9" and text.startswith("4;"):
+            self._told.append((PROGRESS, text[2:3]))
         elif number in _ASKED_COLORS and text == "?":
             self._reply(f"\x1b]{number};{_ASKED_COLORS[number]}{_ended(end)}")
 
@@ -452,6 +466,7 @@ class Terminal:
         name = "".join([char for char in text[:_LONGEST_TITLE] if char >= " " and not "\x7f" <= char <= "\x9f"])
         if number != "1":
             self._title = name
+            self._told.append((TITLE, name))
         if number != "2":
             self._icon = name
 
@@ -462,13 +477,15 @@ class Terminal:
         if what == 22 and len(self._titles) < _TITLES:
             self._titles.append(self._title)
         elif what == 23 and self._titles:
-            self._title = self._titles.pop()
+            self._name("2", self._titles.pop())
 
     def _report(self, text: str, end: str) -> None:
         if text == "?":
             # The answer is the query itself: who is answered reports from then on.
             self._reply(f"\x1b]7501;?{_ended(end)}")
-        elif not any(field.startswith("id=") for field in text.split(":")):
+            return
+        self._told.append((REPORT, text))
+        if not any(field.startswith("id=") for field in text.split(":")):
             self._status = text
 
     def _say_attributes(self, which: int = 0) -> None:

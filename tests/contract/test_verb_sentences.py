@@ -452,7 +452,7 @@ def test_list_when_read_then_all_agents_live_or_stale_and_the_own_mark(run: Verb
     assert (code, err) == (0, "")
     assert lines[0] == f"sot-comm agents ({run.comm}/registry.json):"
     assert lines[1] == "@h box alpha live [a/b] <- me"
-    assert lines[2] == "[idle]"
+    assert lines[2] == "[no signal] no status reported yet"
     assert lines[3].startswith("@gone box alpha stale 730")
     assert lines[4] == "[done] · 2h ago"
     assert lines[5] == "@odd stale []"

@@ -8,10 +8,14 @@ import pytest
 
 from tests.e2e.box import Box
 from tests.e2e.terminal import Terminal
+from tests.machine import machine
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from pathlib import Path
+
+
+__all__ = ["machine"]
 
 
 @pytest.fixture

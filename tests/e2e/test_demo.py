@@ -224,7 +224,7 @@ def test_demo_when_it_has_a_terminal_then_the_dashboard_opens_on_it_and_its_end_
         terminal.until(lambda: terminal.says("MyRepo-box"), "the sessions are shown")
         terminal.until(lambda: terminal.says("answer with r"), "the question is shown")
         terminal.until(lambda: terminal.says("1 message for you"), "the mail is shown")
-        terminal.until(lambda: terminal.says("no session has joined"), "the row that joins nobody is shown")
+        terminal.until(lambda: terminal.says("$ shell"), "the row that joins nobody is shown")
         terminal.press("/")
         terminal.type("Deploy")
         terminal.press("Enter")

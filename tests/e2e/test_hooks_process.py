@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
+from sot_tui.agents.catalog import HOOKED
 from sot_tui.base import proof
-from sot_tui.hooks import hook_entries
 from tests.e2e.box import COMMAND, Box
 from tests.e2e.test_verbs_process import beneath
 from tests.notify import ntfy
@@ -31,6 +31,9 @@ GOOD: dict[str, dict[str, Any]] = {
     "permission": {"hook_event_name": "PermissionRequest", "tool_name": "Bash"},
     "heartbeat": {"hook_event_name": "PostToolUse", "tool_name": "Bash"},
     "stop": {"hook_event_name": "Stop", "stop_hook_active": False},
+    "stop-gently": {"hook_event_name": "Stop", "background_tasks": []},
+    "interrupt": {"hook_event_name": "Interrupt"},
+    "failure": {"hook_event_name": "StopFailure", "last_assistant_message": "API Error: 400"},
 }
 
 
@@ -101,11 +104,47 @@ def test_codex_when_it_asks_for_a_permission_then_the_next_tool_closes_it_at_onc
     assert entry(hooked)["state"] == "working"
 
 
-def test_claude_when_a_tool_ran_then_a_dialog_that_the_daemon_saw_stays(hooked: Box) -> None:
-    """Contract, registry.json: of a Claude row the daemon "reads the screen ... and sends both"."""
-    assert hooked.run("status", "dialog", "Allow Edit?")[0] == 0
-    assert run(hooked, "heartbeat") == (0, b"", b"")
-    assert entry(hooked)["dialog"] == "Allow Edit?"
+def test_permission_when_claudes_tool_has_run_then_it_is_resumed_at_once_but_not_by_a_subagents(hooked):
+    def hook(event, **more):
+        assert run(hooked, event, {**GOOD[event], "session_id": "s", **more}) == (0, b"", b"")
+        return entry(hooked).get("dialog")
+
+    assert [hook("prompt"), hook("heartbeat"), hook("permission", tool_name="AskUserQuestion")] == [None] * 3
+    assert [hook("permission"), hook("heartbeat", agent_id="a1"), hook("heartbeat")] == [*["Allow Bash?"] * 2, None]
+
+
+@pytest.mark.parametrize(
+    ("declared", "state"), [("working", "idle"), ("waiting", "waiting"), ("blocked", "blocked"), ("done", "done")]
+)
+def test_interrupt_when_it_ends_a_turn_then_it_sets_no_done_and_keeps_what_was_declared(hooked, declared, state):
+    run(hooked, "prompt")
+    hooked.run("status", declared, "these words")
+    run(hooked, "permission")
+    assert run(hooked, "interrupt", None, "--agent", "codex") == (0, b"", b"")
+    assert (entry(hooked)["state"], entry(hooked)["summary"]) == (state, "these words")
+
+
+def test_failure_when_it_ends_a_turn_then_it_is_blocked_with_the_error_and_not_done(hooked):
+    run(hooked, "prompt")
+    assert run(hooked, "failure") == (0, b"", b"")
+    assert (entry(hooked)["state"], entry(hooked)["summary"]) == ("blocked", "API Error: 400")
+    assert not entry(hooked).keys() & {"floor", "done"}
+
+
+@pytest.mark.parametrize(
+    ("event", "given", "key"),
+    [
+        ("stop-gently", "stop-gently", "hookSpecificOutput"),
+        ("stop-gently", "stop", "decision"),
+        ("stop", "stop-gently", "decision"),
+    ],
+)
+def test_mail_when_it_holds_a_turn_then_it_is_a_note_only_where_that_is_asked_for_and_understood(
+    hooked, event, given, key
+):
+    hooked.mail(b'{"from":"beta-box","to":"alpha-box","repo":"b","msg":"hi","ts":"2026-01-02T03:04:05Z"}\n')
+    said = run(hooked, event, GOOD[given])[1]
+    assert (next(iter(json.loads(said))), b"New sot-comm mail" in said) == (key, True)
 
 
 def test_subagent_when_it_uses_mail_then_the_agent_is_told_to_deny_it(box: Box) -> None:
@@ -365,8 +404,8 @@ def test_settings_when_installed_and_taken_out_then_they_are_as_they_were_byte_f
     assert settings.read_bytes() == before
     code, out, err = agents.run("hooks", "install")
     assert (code, err) == (0, b"")
-    assert f"claude: 6 hooks stand in {settings}; as it was: {settings}.".encode() in out
-    assert f"codex: 4 hooks stand in {codex}\n".encode() in out
+    assert f"claude: 8 hooks stand in {settings}; as it was: {settings}.".encode() in out
+    assert f"codex: 5 hooks stand in {codex}\n".encode() in out
     there = settings.read_bytes()
     code, out, err = agents.run("hooks", "install")
     assert (code, out.count(b"already"), err) == (0, 2, b"")
@@ -374,7 +413,7 @@ def test_settings_when_installed_and_taken_out_then_they_are_as_they_were_byte_f
     assert agents.run("hooks", "status")[0] == 0
     assert agents.run("hooks", "diff") == (0, b"", b"")
     shown = json.loads(agents.run("hooks", "status", "--json")[1])["agents"]
-    assert [(one["agent"], one["hooks"], one["missing"]) for one in shown] == [("claude", 6, []), ("codex", 4, [])]
+    assert [(one["agent"], one["hooks"], one["missing"]) for one in shown] == [("claude", 8, []), ("codex", 5, [])]
     assert [one["skills"] for one in shown] == [{"sot-comm": "ours", "sot-session-start": "ours"}] * 2
     assert (home / ".codex/skills/sot-comm/SKILL.md").is_file()
     assert agents.run("hooks", "uninstall")[0] == 0
@@ -387,12 +426,12 @@ def test_notifiers_hooks_when_asked_for_or_a_topic_is_configured_then_they_stand
     settings = Path(agents.env["HOME"]) / ".claude" / "settings.json"
     before = settings.read_bytes()
     bare = agents.run("hooks", "install")[1]
-    assert (b"claude: 6 hooks stand" in bare, b"push" in bare) == (True, False)
+    assert (b"claude: 8 hooks stand" in bare, b"push" in bare) == (True, False)
     six = settings.read_bytes()
     assert agents.run("hooks", "status", "--notify")[1].count(b"  missing: ") == 3
     code, out, err = agents.run("hooks", "install", "--notify")
     assert (code, err) == (0, b"")
-    assert f"claude: 8 hooks stand in {settings}".encode() in out
+    assert f"claude: 10 hooks stand in {settings}".encode() in out
     assert b"they push nothing before STEWARD_NTFY_URL, or STEWARD_NTFY_URL_FILE, is set" in out
     assert b"none of them pushes: the notifier knows no codex" in out
     eight = settings.read_bytes()
@@ -406,10 +445,10 @@ def test_notifiers_hooks_when_asked_for_or_a_topic_is_configured_then_they_stand
     assert agents.run("hooks", "status")[0] == 1
     shown = json.loads(agents.run("hooks", "status", "--json")[1])["agents"][0]
     assert (shown["hooks"], [(one["event"], one["verb"]) for one in shown["missing"]]) == (
-        8,
+        10,
         [("Stop", "hook"), ("Notification", "notify"), ("SessionEnd", "notify")],
     )
-    assert b"only 5 of 8 stand in" in agents.run("doctor")[1]
+    assert b"only 7 of 10 stand in" in agents.run("doctor")[1]
     code, out, _ = agents.run("hooks", "install")
     assert (code, b"push nothing" in out, settings.read_bytes()) == (0, False, eight)
     assert agents.run("hooks", "uninstall")[0] == 0
@@ -473,7 +512,7 @@ def test_newcomer_when_the_pages_three_commands_are_typed_then_a_push_comes_and_
         env = {**agents.env, "PATH": f"{Path(COMMAND).parent}:{os.defpath}"}
         ran = subprocess.run(["sh", "-ec", script], env=env, cwd=agents.work, capture_output=True, check=False)
     assert (ran.returncode, ran.stderr) == (0, b"")
-    assert ran.stdout.startswith(b"delivered: the server answered 200\nclaude: 8 hooks stand in ")
+    assert ran.stdout.startswith(b"delivered: the server answered 200\nclaude: 10 hooks stand in ")
     assert len(topic.got) == 1
 
 
@@ -517,7 +556,7 @@ def test_commands_when_the_agents_run_them_as_installed_then_the_hooks_act(agent
     home = Path(agents.env["HOME"])
     for file, agent in ((home / ".claude" / "settings.json", "claude"), (home / ".codex" / "hooks.json", "codex")):
         events = json.loads(file.read_text())["hooks"]
-        for wanted in hook_entries.ENTRIES[agent]:
+        for wanted in HOOKED[agent].hooks:
             (command,) = [
                 one["command"]
                 for group in events[wanted.event]
@@ -540,7 +579,7 @@ def test_install_when_settings_are_no_json_then_they_are_left_alone_and_the_othe
     code, out, err = agents.run("hooks", "install")
     assert code == 1
     assert err.startswith(f"claude: {settings} is left alone: not JSON".encode())
-    assert b"codex: 4 hooks stand" in out
+    assert b"codex: 5 hooks stand" in out
     assert settings.read_text() == "{ // mine\n}"
     assert agents.run("hooks", "status", "--json")[0] == 1
 
@@ -571,10 +610,10 @@ def test_program_when_it_is_on_the_search_path_then_its_name_is_installed_else_i
         assert len(json.loads(settings.read_text())["hooks"]["Stop"]) == 2
         return found
 
-    assert installed(os.defpath) == f"{COMMAND} hook stop"
+    assert installed(os.defpath) == f"{COMMAND} hook stop-gently"
     own, other = str(Path(COMMAND).parent), agents.work / "bin"
-    assert installed(f"{own}:{os.defpath}") == "sot-tui hook stop"
+    assert installed(f"{own}:{os.defpath}") == "sot-tui hook stop-gently"
     other.mkdir()
     (other / "sot-tui").write_text("#!/bin/sh\n")
     (other / "sot-tui").chmod(0o755)
-    assert installed(f"{other}:{own}:{os.defpath}") == f"{COMMAND} hook stop"
+    assert installed(f"{other}:{own}:{os.defpath}") == f"{COMMAND} hook stop-gently"

@@ -502,9 +502,9 @@ def test_read_only_window_when_a_daemon_runs_a_row_then_it_is_listed_and_goes_wh
     assert made is not None
     one = Terminal(windows.comm.parent, 110, program="-m sot_tui --readonly", name="tmux-only-looks")
     windows.terminals.append(one)
-    one.until(lambda: one.says("no signal Docs"), "the row is listed")
+    one.until(lambda: one.says("shell Docs"), "the row is listed")
     asked(windows.socket, "workspace.destroy", {"workspace_id": made["workspace_id"]})
-    one.until(lambda: not one.says("no signal Docs"), "it is gone")
+    one.until(lambda: not one.says("shell Docs"), "it is gone")
 
 
 def test_second_window_when_it_is_open_then_does_what_the_first_does(windows: Windows, comm_home: Path) -> None:

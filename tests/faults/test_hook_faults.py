@@ -70,7 +70,7 @@ def acts(session: JoinedSession) -> dict[str, Act]:
         "prompt": lambda home: hook_events.begin_turn(home, here, "go", KEY),
         "ask": lambda home: hook_events.ask(home, here, asked),
         "answer": lambda home: hook_events.answer(home, here, asked),
-        "dialog": lambda home: hook_events.show_dialog(home, here, asked),
+        "dialog": lambda home: hook_events.show_dialog(home, here, asked, ""),
         "beat": lambda home: hook_events.beat(home, here, KEY, resumes=True),
     }
 

@@ -41,7 +41,7 @@ class StandIn:
     """The server, while it is entered; `asked` are the bodies of the turns."""
 
     def __init__(self, pause_s: float = 0.0, calls: Mapping[str, Call] | None = None) -> None:
-        """`pause_s` is how long each piece of a slow answer is waited for: that of a turn which the wake began.
+        """`pause_s` is how long each piece of a slow answer is waited for.
 
         `calls` are the answers to what a person asks for with these words.
         """
@@ -135,7 +135,7 @@ def _send(file: BufferedIOBase, events: list[dict[str, Any]], pause_s: float) ->
 def _answer(pause_s: float, calls: Mapping[str, Call], said: list[dict[str, Any]]) -> tuple[float, Call | None]:
     """Return how slowly a turn is answered, and by which call; a request without tools is no turn."""
     newest = _newest(said)
-    slow = pause_s if "[sot-comm]" in json.dumps(said) or SLOWLY in newest else 0.0
+    slow = pause_s if SLOWLY in newest else 0.0
     return slow, next((call for text, call in calls.items() if text in newest), None)
 
 
@@ -145,7 +145,9 @@ def _newest(messages: list[dict[str, Any]]) -> str:
     content = said[-1].get("content", said[-1].get("parts")) if said else None
     if not isinstance(content, list):
         return content or ""
-    return str(content[-1].get("text", ""))
+    return next(
+        (text for part in reversed(content) if not (text := str(part.get("text", ""))).startswith("<system")), ""
+    )
 
 
 _USAGE = {"input_tokens": 1, "output_tokens": 1}

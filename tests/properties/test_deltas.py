@@ -9,6 +9,9 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from hypothesis import given, strategies as st
 
+from sot_tui.agents.report import Part, Report
+from sot_tui.agents.sessions.links import Link
+from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.ops import deltas, values
 from sot_tui.fleet.values import (
     Agent,
@@ -46,7 +49,10 @@ AGENT = st.builds(
 )
 MAIL = st.builds(Mail, st.sampled_from(MailCount), COUNT, TEXT, TEXT, COUNT)
 ASIDE = st.builds(Aside, TEXT, TEXT, COUNT, TEXT)
-ROW = st.builds(RowSeen, TEXT, TEXT, TEXT, TEXT, TEXT, TEXT, handle=TEXT)
+REPORT = st.builds(Report, TEXT, TEXT, TEXT, NUMBER, parts=st.tuples(st.builds(Part, TEXT, TEXT, TEXT, NUMBER)))
+ROW = st.builds(
+    RowSeen, TEXT, TEXT, TEXT, TEXT, TEXT, TEXT, handle=TEXT, report=REPORT, screen=REPORT, running=st.none() | TEXT
+)
 UNWOKEN = st.builds(Unwoken, TEXT, NUMBER)
 LOCK = st.builds(
     LockState, st.sampled_from(LockPhase), TEXT, TEXT, NUMBER, st.booleans(), TEXT, TEXT, COUNT, NUMBER, NUMBER
@@ -77,7 +83,8 @@ FLEET = st.builds(
     events=COUNT,
     rows=mapping(ROW),
     unwoken=mapping(UNWOKEN),
-    evidence=mapping(TEXT),
+    sessions=mapping(st.builds(Session, TEXT, TEXT, report=REPORT)),
+    links=mapping(st.builds(Link, TEXT, TEXT, st.booleans())),
 )
 
 
@@ -91,7 +98,7 @@ def orders(fleet: Fleet) -> list[list[str]]:
 
 def test_fleet_when_a_field_is_new_then_it_is_drawn_here_too() -> None:
     drawn = {"home", "host", "operator", "revision", "agents", "mail", "registry", "lock", "faults", "live_secs"}
-    drawn |= {"doubt_secs", "aside", "stance", "stance_why", "events", "rows", "unwoken", "evidence"}
+    drawn |= {"doubt_secs", "aside", "stance", "stance_why", "events", "rows", "unwoken", "sessions", "links"}
     assert set(Fleet._fields) == drawn
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from hypothesis import given, strategies as st
 
-from sot_tui.wake import dialog, policy, prompt
+from sot_tui.wake import choices, dialog, policy, prompt
 from sot_tui.wake.policy import Act, RowFacts, Sight
 from sot_tui.wake.prompt import Verdict
 from sot_tui.wake.terminal import Terminal
@@ -57,8 +57,7 @@ def test_screen_when_anything_is_drawn_then_it_is_read_without_a_fault(text: str
     screen = terminal.snapshot(0.0)
     prompt.read_codex(screen)
     dialog.read(screen)
-    dialog.found(prompt.text_of(screen))
-    policy.evidence(screen)
+    choices.offered(screen)
     policy.watched_part(screen)
 
 

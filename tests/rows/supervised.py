@@ -14,7 +14,7 @@ import pytest
 
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.engine.executors import Executor
-from sot_tui.engine.rows import agents
+from sot_tui.engine.rows import launch as agents
 from sot_tui.engine.rows.supervisor import Rows
 
 if TYPE_CHECKING:

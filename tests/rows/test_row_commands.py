@@ -112,7 +112,11 @@ async def test_create_when_asked_below_a_projects_top_then_the_row_is_the_projec
         (CreateRow("", "{api}/nowhere"), "no_such_path", "project_root does not exist: "),
         (CreateRow("", "{api}/file"), "not_a_directory", "project_root is not a directory: "),
         (CreateRow("", "api"), "no_such_path", "project_root does not exist: api"),
-        (CreateRow("", "{api}", "vi"), "bad_agent", "unknown agent kind 'vi' (want claude | codex | none)"),
+        (
+            CreateRow("", "{api}", "vi"),
+            "bad_agent",
+            "unknown agent kind 'vi' (want claude | codex | gemini | copilot | opencode | pi | none)",
+        ),
         (CreateRow("", "{api}", "none", "a b"), "bad_agent_name", 'invalid agent_name "a b"'),
         (CreateRow("", "{api}", "none", command=("nope",)), "unsupported_agent_on_this_host", "nope not found"),
         (CreateRow("", "{api}", "none", "peer-box"), "handle_in_use", "@peer-box has a registry row"),

@@ -148,7 +148,8 @@ async def test_create_when_something_speaks_against_it_then_nothing_changes(
                 "bad_agent_name", 'invalid agent_name "a b" (want 1-64 chars of [A-Za-z0-9._-])'
             ),
             Wanted("x", str(other), agent="emacs"): Refused(
-                "bad_agent", "unknown agent kind 'emacs' (want claude | codex | none)"
+                "bad_agent",
+             "unknown agent kind 'emacs' (want claude | codex | gemini | copilot | opencode | pi | none)"
             ),
             Wanted("x", str(other), runtime="tmux"): Refused(
                 "bad_runtime", 'unknown runtime "tmux" (want "capsule" or "")'

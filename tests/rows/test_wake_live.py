@@ -26,7 +26,6 @@ from sot_tui.comm import frames, inbox, mounts, registry
 from sot_tui.comm.home import Home
 from sot_tui.comm.registry_lock import Wait
 from sot_tui.engine import ticks
-from sot_tui.engine.dialogs import DialogDuty
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.rows.row import Phase, Row, Wanted
 from sot_tui.engine.rows.values import Key
@@ -304,45 +303,6 @@ async def test_rows_when_two_claim_one_handle_then_neither_is_typed_into(awake: 
     await until(lambda: awake.why.get("alpha"))
     assert awake.why["alpha"].reason == "two rows claim this handle"
     assert not [said for row in (first, second) for said in awake.log(row) if "got" in said]
-
-
-async def test_dialog_when_it_shows_and_goes_then_it_is_stamped_and_resumed_and_never_answered(awake: Awake) -> None:
-    """Contract, registry.json: dialog "reads red over the running turn"; resumed clears it."""
-    row = await awake.row("alpha")
-    open_door = asyncio.Event()
-    open_door.set()
-    said: dict[str, str] = {}
-    duty = DialogDuty(
-        awake.home,
-        awake.rows,
-        blocking=awake.pool.run,
-        may_write=open_door.wait,
-        seen=said.update,
-        told=lambda words, _good: awake.told.append(words),
-    )
-    await duty.tick()
-    assert said == {"alpha": "a free prompt"}
-    awake.edit("alpha", floor="user", status_at=stamp(time.time()))
-    await duty.tick()
-    assert "dialog" not in awake.entry("alpha")
-    awake.begin()
-    awake.order(row, "dialog")
-    async with asyncio.timeout(10):
-        while "Do you want" not in await awake.text(row):  # noqa: ASYNC110  (asked of another process)
-            await asyncio.sleep(0.05)
-    awake.mail("alpha")
-    await duty.tick()
-    assert (awake.entry("alpha")["dialog"], awake.entry("alpha")["state"]) == ("Bash command", "blocked")
-    await duty.tick()
-    await until(lambda: awake.why.get("alpha") and awake.why["alpha"].reason == "dialog open")
-    assert awake.told.count("row 'alpha': a dialog waits on you: Bash command") == 1
-    awake.order(row, "gone")
-    async with asyncio.timeout(10):
-        while "Do you want" in await awake.text(row):  # noqa: ASYNC110  (asked of another process)
-            await asyncio.sleep(0.05)
-    await duty.tick()
-    assert "dialog" not in awake.entry("alpha")
-    assert not [said for said in awake.log(row) if "answered" in said]
 
 
 async def test_row_when_nothing_hints_then_it_is_looked_at_every_two_seconds(awake: Awake) -> None:

@@ -189,7 +189,10 @@ async def test_key_line_when_a_row_has_ended_then_it_names_what_can_be_done_with
     fleet = with_rows()
     over = fleet.rows[ROW]._replace(phase="ended_no_respawn", ended="it exited with 3")
     fleet = fleet._replace(rows={**fleet.rows, ROW: over})
-    async with opened((80, 24), fleet, *TO_IT, "enter", laid_out=showing(gone)) as pilot:
+    async with opened((80, 24), fleet, laid_out=showing(gone)) as pilot:
+        pilot.app.screen.go_to(over.handle)
+        await pilot.press("enter")
+        await pilot.pause()
         assert keys_shown(pilot).startswith("a again  x end  ")
         assert "type" not in keys_shown(pilot)
         assert "ended_no_respawn" not in str(pilot.app.screen.query_one("#row-head", Words).content)

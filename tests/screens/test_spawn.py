@@ -99,7 +99,7 @@ async def test_new_when_filled_by_keys_then_its_row_runs_and_is_selected(comm_ho
         row = await until_started(opened)
         assert opened.fleet.rows[row].root == str(folder)
         await opened.until(lambda: opened.fleet.rows[row].phase == "ready")
-        await opened.until(lambda: "no session has joined" in opened.line_of(f"row:{row}"))
+        await opened.until(lambda: "shell" in opened.line_of(f"row:{row}"))
         assert opened.says("#message") == f"started row 'Api' in {folder}"
 
 

@@ -369,7 +369,11 @@ class Box:
         lost = {number for number, turn in self.turns.items() if turn.is_killed or self._may_be_lost(turn)}
 
         def pushed() -> Counter[tuple[int, str]]:
-            return Counter((int(got.body.split()[1]), Path(got.path).name) for got in list(self.topic.got))
+            return Counter(
+                (int(got.body.split()[1]), Path(got.path).name)
+                for got in list(self.topic.got)
+                if "crashed" not in got.body
+            )
 
         until(lambda: {turn for turn, _ in pushed()} >= self.turns.keys() - lost, "every turn is pushed")
         for (number, by), count in pushed().items():

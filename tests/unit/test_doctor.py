@@ -504,7 +504,7 @@ def test_set_aside_when_its_file_cannot_be_read_then_that_alone_is_worth_a_line(
         (
             Standing(Stand.MISSING, "/c/bin"),
             WARN,
-            "none in /c/bin, so a session that is told to run comm-poll.sh finds none",
+            "none in /c/bin, so a session outside a row that is told to run comm-poll.sh finds none",
             "sot-tui install",
         ),
         (

@@ -81,13 +81,13 @@ IDLE = entry(state="idle", summary="")
             DONE | {"host": "far"}, State.DONE, "done", "done, its box clears it · built", True, id="done-elsewhere"
         ),
         pytest.param(
-            entry(at=None), State.SILENT, "no signal", "no hook has spoken since it joined", True, id="no-evidence"
+            entry(at=None), State.SILENT, "no signal", "no status reported yet", True, id="no-evidence"
         ),
         pytest.param(
-            entry(at=None, status="spawning"), State.SILENT, "no signal", "spawning", True, id="spawning"
+            entry(at=None, status="spawning"), State.SILENT, "no signal", "no status reported yet", True, id="spawning"
         ),
         pytest.param(
-            entry(state="x"), State.SILENT, "no signal", "no hook has spoken since it joined", True, id="unknown-word"
+            entry(state="x"), State.SILENT, "no signal", "no status reported yet", True, id="unknown-word"
         ),
         pytest.param(entry(state=7, floor=[]), State.WORKING, "working", "", False, id="facts-alone-still-tell"),
         pytest.param([1], State.SILENT, "no signal", "its registry entry is no object", True, id="no-object"),
@@ -225,7 +225,7 @@ def test_explanation_when_asked_then_says_which_fact_and_since_when() -> None:
     [
         (WORKING | {"floor": "machine"}, "a machine started this turn, 8s ago"),
         (WORKING | {"status_at": stamp(NOW - 840)}, "no heartbeat since, so it may have stopped"),
-        (entry(at=None), "no signal: its hooks are not installed, or no turn has run since it joined"),
+        (entry(at=None), "nothing has said what it does"),
         (IDLE, "its entry says idle, 8s ago"),
         (IDLE | {"status_at": 3}, "its entry says idle, at a time it does not name"),
         (

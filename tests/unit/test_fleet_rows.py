@@ -73,9 +73,9 @@ def test_row_when_an_entry_stands_for_it_then_has_no_line_of_its_own(
 @pytest.mark.parametrize(
     ("row", "state", "summary"),
     [
-        (API, State.SILENT, "no session has joined"),
-        (API._replace(phase="starting"), State.SILENT, "starting · no session has joined"),
-        (API._replace(phase="unreachable"), State.SILENT, "unreachable · no session has joined"),
+        (API, State.SILENT, "no status reported yet"),
+        (API._replace(phase="starting"), State.SILENT, "no status reported yet"),
+        (API._replace(phase="unreachable"), State.SILENT, "unreachable · no status reported yet"),
         (API._replace(phase="stopped"), State.ENDED, "it is not running"),
         (API._replace(phase="ended_no_respawn", ended="exit 3"), State.ENDED, "its run has ended: exit 3"),
         (API._replace(phase="terminal", error="crashed"), State.ENDED, "it was given up: crashed"),
@@ -91,18 +91,17 @@ def test_line_when_no_session_has_joined_then_is_never_idle(row: RowSeen, state:
     assert (called(one), shown.state, shown.summary, shown.doubtful) == ("Api", state, summary, True)
     assert needs_you(fleet, NOW) == ()
     said = dict(explain(fleet, one, NOW))
-    over = "no session has joined in it"  # its line says how it ended
-    assert said["why"] == (over if state is State.ENDED else "no session has joined in it: what it does is not known")
+    assert said["why"].startswith("its process is gone" if state is State.ENDED else "nothing has said")
     assert said["row"].startswith("ws-api-1 · 'Api' · shell")
     assert "live" not in said
 
 
-def test_line_when_its_rows_run_is_over_then_says_so_before_what_it_said() -> None:
+def test_line_when_its_rows_run_is_over_then_it_has_ended_whatever_it_said() -> None:
     fleet = fleet_of(OVER, web_box=entry(workspace_id=OVER.id, state="working", summary="at it", floor="user"))
     shown = derive(fleet, fleet.agents["web-box"], NOW)
-    assert (shown.state, shown.summary, shown.doubtful) == (State.WORKING, "its run has ended: exit 3 · at it", True)
+    assert (shown.state, shown.summary, shown.doubtful) == (State.ENDED, "its run has ended: exit 3", True)
     old = fleet_of(OVER, web_box=entry(7200, workspace_id=OVER.id, state="idle", summary=""))
-    assert derive(old, old.agents["web-box"], NOW).summary == "its run has ended: exit 3 · last seen 2h ago"
+    assert derive(old, old.agents["web-box"], NOW).summary == "its run has ended: exit 3"
     assert [need.handle for need in needs_you(old, NOW)] == []
 
 
@@ -124,7 +123,7 @@ def test_order_when_rows_have_no_entry_then_they_stand_among_the_others_by_state
     [
         ("api", [row_key(API.id)]),
         ("state:ended", [row_key(OVER.id)]),
-        ("joined", [row_key(API.id)]),
+        ("reported", [row_key(API.id)]),
         ("host:box !state:ended", ["anna", row_key(API.id)]),
         ("!api", ["anna", row_key(OVER.id)]),
     ],

@@ -8,10 +8,11 @@ from typing import Any
 
 import pytest
 
+from sot_tui.agents.catalog import HOOKED
 from sot_tui.base.errors import Refused
 from sot_tui.hooks import hook_entries
 
-AGENTS = tuple(hook_entries.ENTRIES)
+AGENTS = tuple(HOOKED)
 
 
 def hook(command: str, **more: object) -> dict[str, Any]:
@@ -52,8 +53,8 @@ def test_entries_when_installed_and_taken_out_then_the_settings_are_as_before(
     assert settings == before
     assert json.dumps(again) == json.dumps(there)
     assert hook_entries.missing(there, agent, "sot-tui") == []
-    assert hook_entries.missing(settings, agent, "sot-tui") == list(hook_entries.ENTRIES[agent])
-    assert len(commands(there)) == len(commands(before)) + len(hook_entries.ENTRIES[agent])
+    assert hook_entries.missing(settings, agent, "sot-tui") == list(HOOKED[agent].hooks)
+    assert len(commands(there)) == len(commands(before)) + len(HOOKED[agent].hooks)
     assert set(commands(before)) <= set(commands(there))
     back = hook_entries.uninstalled(there)
     assert back == before
@@ -113,8 +114,10 @@ def test_claudes_entries_when_listed_then_they_are_the_contracts_and_the_subagen
         ("UserPromptSubmit", "", "sot-tui hook prompt"),
         ("PreToolUse", "AskUserQuestion", "sot-tui hook blocked"),
         ("PreToolUse", "Bash", "sot-tui hook subagent"),
+        ("PermissionRequest", "", "sot-tui hook permission"),
         ("PostToolUse", "", "sot-tui hook heartbeat"),
-        ("Stop", "", "sot-tui hook stop"),
+        ("Stop", "", "sot-tui hook stop-gently"),
+        ("StopFailure", "", "sot-tui hook failure"),
     ]
 
 
@@ -129,6 +132,7 @@ def test_codexs_entries_when_listed_then_they_are_the_contracts_and_nothing_stan
         ("PermissionRequest", "", "sot-tui hook permission --agent codex"),
         ("PostToolUse", "", "sot-tui hook heartbeat --agent codex"),
         ("Stop", "", "sot-tui hook stop --agent codex"),
+        ("Interrupt", "", "sot-tui hook interrupt --agent codex"),
     ]
 
 
@@ -136,7 +140,7 @@ def test_codexs_entries_when_listed_then_they_are_the_contracts_and_nothing_stan
 
 TYPES = "permission_prompt|agent_needs_input|elicitation_dialog|elicitation_url_dialog"
 PUSHES = [
-    ("Stop", "", "sot-tui hook stop --notify"),
+    ("Stop", "", "sot-tui hook stop-gently --notify"),
     ("Notification", TYPES, "sot-tui notify --harness claude-code"),
     ("SessionEnd", "", "sot-tui notify --harness claude-code"),
 ]
@@ -146,7 +150,7 @@ def pushes(settings: dict[str, Any]) -> list[tuple[str, str, str]]:
     return [one for one in commands(settings) if "notify" in one[2]]
 
 
-BARE = [entry for entry in hook_entries.ENTRIES["claude"] if entry.event != "Stop"]
+BARE = [entry for entry in HOOKED["claude"].hooks if entry.event != "Stop"]
 
 
 def test_notifiers_entries_when_asked_for_then_claude_has_three_and_codex_none() -> None:
@@ -173,7 +177,7 @@ def test_notifiers_entries_when_installed_and_taken_out_then_the_settings_are_as
     assert settings == before
     assert hook_entries.installed(there, "claude", "sot-tui", notify=True) == there
     assert hook_entries.missing(there, "claude", "sot-tui", notify=True) == []
-    wanted = [*BARE, *hook_entries.NOTIFIER["claude"]]
+    wanted = [*BARE, *HOOKED["claude"].push_hooks]
     assert hook_entries.missing(settings, "claude", "sot-tui", notify=True) == wanted
     assert set(commands(before)) <= set(commands(there))
     assert json.dumps(hook_entries.uninstalled(there)) == json.dumps(before)
@@ -189,7 +193,7 @@ def test_notifiers_entries_when_installed_and_taken_out_then_the_settings_are_as
 def test_notifiers_entries_when_they_stand_and_nobody_asks_then_an_install_keeps_and_renews_them() -> None:
     older = hook_entries.installed({}, "claude", "/old/sot-tui", notify=True)
     assert pushes(hook_entries.installed(older, "claude", "sot-tui")) == PUSHES
-    assert len(hook_entries.missing(older, "claude", "sot-tui")) == 8
+    assert len(hook_entries.missing(older, "claude", "sot-tui")) == 10
     del older["hooks"]["Notification"]
     assert pushes(hook_entries.installed(older, "claude", "sot-tui"))[0] == PUSHES[0]
     assert len(pushes(hook_entries.installed(older, "claude", "sot-tui"))) == 3
@@ -216,7 +220,7 @@ def test_notifiers_entry_when_another_pushes_at_its_event_then_it_stays_away_and
     before = copy.deepcopy(settings)
     there = hook_entries.installed(settings, "claude", "sot-tui", notify=True)
     assert pushes(there) == [("Stop", "", command), *PUSHES[1:]]
-    assert ("Stop", "", "sot-tui hook stop") in commands(there)
+    assert ("Stop", "", "sot-tui hook stop-gently") in commands(there)
     assert hook_entries.missing(there, "claude", "sot-tui", notify=True) == []
     assert hook_entries.uninstalled(there) == before
     # Ours goes again where another is added beside it.
@@ -235,7 +239,7 @@ def test_entry_when_it_only_looks_like_the_notifiers_then_it_is_the_persons_own(
     settings = {"hooks": {"Notification": [{"hooks": [hook(command)]}]}}
     there = hook_entries.installed(settings, "claude", "sot-tui")
     assert ("Notification", "", command) in commands(there)
-    assert len(commands(there)) == 1 + len(hook_entries.ENTRIES["claude"])
+    assert len(commands(there)) == 1 + len(HOOKED["claude"].hooks)
     assert hook_entries.uninstalled(there) == settings
     if command not in {"sot-tui notify test", "sot-tui notify"}:  # these push
         both = hook_entries.installed(settings, "claude", "sot-tui", notify=True)

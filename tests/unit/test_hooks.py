@@ -160,7 +160,7 @@ def test_dialog_when_codex_asks_for_a_permission_then_it_reads_red_until_a_tool_
     """
     session.facts(floor="user", note="n")
     here = session.who_am_i()
-    assert hook_events.show_dialog(session.home, here, session.event(tool_name="Bash")) == ""
+    assert hook_events.show_dialog(session.home, here, session.event(tool_name="Bash"), "s") == ""
     assert (session.h["state"], session.h["summary"]) == ("blocked", "Allow Bash?")
     hook_events.beat(session.home, session.who_am_i(), KEY, resumes=False)
     assert session.h["dialog"] == "Allow Bash?"
@@ -236,7 +236,7 @@ def test_hooks_when_the_session_is_no_agent_then_they_stamp_nothing_and_leave_no
     here, before = session.who_am_i(), session.agents()
     hook_events.ask(session.home, here, session.event(tool_use_id="t"))
     hook_events.answer(session.home, here, session.event(tool_use_id="t"))
-    hook_events.show_dialog(session.home, here, session.event(tool_name="Bash"))
+    hook_events.show_dialog(session.home, here, session.event(tool_name="Bash"), "s")
     hook_events.beat(session.home, here, KEY, resumes=True)
     assert session.agents() == before
     assert not Path(session.home.scratch).exists()

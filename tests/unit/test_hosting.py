@@ -44,6 +44,7 @@ from sot_tui.engine.client import (
     ReadDialog,
     ReadEvents,
     ReadLetter,
+    ReadWholeDialog,
     Recover,
     Recovered,
     Recovery,
@@ -243,6 +244,7 @@ def test_every_command_when_it_is_new_then_is_said_to_write_or_to_look() -> None
     """A command that nobody thought of must not write where nothing may be written."""
     made = {kind for kind in vars(client).values() if isinstance(kind, type) and issubclass(kind, Command)} - {Command}
     looks = {ListFolders, LoadDrafts, LookAtLock, LookAtLocks, LookElsewhere, OpenMail, ReadDialog, ReadEvents,
+             ReadWholeDialog,
              ReadLetter, ResumeLine, Search}  # fmt: skip
     writes = {AnswerDialog, Broadcast, ClearDone, CreateRow, DropDraft, EndRow, KeepDraft, LayOut, Leave, Listed,
               MarkOpened, Recover, RestWrites, ResumeRow, Send, SetAside, TakeUp}  # fmt: skip

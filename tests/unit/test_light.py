@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import light
+from tests.test_imports import LIGHT
 
 
 class Light(light.NamedTuple):
@@ -115,7 +116,7 @@ def test_record_when_its_fields_are_out_of_order_or_its_bases_many_then_it_is_re
 
 def test_ground_floor_when_imported_then_typing_is_not() -> None:
     """It costs a verb a sixth of its time."""
-    rooms = [f"sot_tui.{room}.{path.stem}" for room in ("comm", "verbs") for path in _modules(room)]
+    rooms = [f"sot_tui.{room}.{path.stem}" for room in (*LIGHT, "verbs") for path in _modules(room)]
     code = f"import sys; [__import__(name) for name in {rooms!r}]; print('typing' in sys.modules)"
     ran = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert ran.stdout == "False\n"

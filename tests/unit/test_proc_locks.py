@@ -11,9 +11,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.base import lock_table
+from sot_tui.base.lock_table import Listed
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.fleet import proc_locks
-from sot_tui.fleet.proc_locks import Hold, InboxLocks, Listed, Process
+from sot_tui.fleet.proc_locks import Hold, InboxLocks, Process
 from tests.seams import FRESH_MOUNT, JumpingClock, Machine, MountedDisk
 
 if TYPE_CHECKING:
@@ -53,7 +55,7 @@ DEADLINE_SECS = 20.0
 
 
 def test_list_when_parsed_then_holders_waiters_and_kinds_are_told_apart() -> None:
-    assert proc_locks.parse(LISTING) == (
+    assert lock_table.parse(LISTING) == (
         Listed("FLOCK", True, 4121, (0xFE, 0), 131339, False),
         Listed("FLOCK", True, 4200, (0xFE, 0), 131339, True),
         Listed("FLOCK", False, 4201, (0xFE, 0), 131339, True),
@@ -61,8 +63,8 @@ def test_list_when_parsed_then_holders_waiters_and_kinds_are_told_apart() -> Non
         Listed("OFDLCK", True, -1, (0, 0x2A), 9, False),
         Listed("LEASE", False, 80, (8, 0x11), 12, False),
     )
-    assert proc_locks.parse(b"") == ()
-    assert proc_locks.parse(b"\xff\x00:\n") == ()
+    assert lock_table.parse(b"") == ()
+    assert lock_table.parse(b"\xff\x00:\n") == ()
 
 
 class Locker:

@@ -8,10 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.engine.rows import agents
+from sot_tui.agents import catalog, conversations
+from sot_tui.base import paths
+from sot_tui.comm.home import Home
+from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.row import Row, run_id
 
-HERE = agents.Place("/h/.sot-comm", "box", "/run/user/1/sot/sessions/sot.sock", "/opt/sot/bin")
+HERE = launch.Place("/h/.sot-comm", "box", "/run/user/1/sot/sessions/sot.sock", "/opt/sot/bin")
 ROW = Row("ws-api-1", "api", "api", "/src/api", 1, agent="claude", agent_name="api-box")
 
 
@@ -26,63 +29,77 @@ def programs(_away_from_home: Path) -> dict[str, str]:
     return {"PATH": f"relative:{folder}", "HOME": str(_away_from_home / "home")}
 
 
-def test_claude_when_first_started_then_has_nothing_to_continue(programs: dict[str, str]) -> None:
-    program = f"{programs['PATH'].partition(':')[2]}/claude"
-    conversation(f"{programs['HOME']}/.claude", "-src-api")
-    first = agents.argv(ROW, programs, HERE, resumes=False)
-    assert first == (program, "--permission-mode", "auto", "/sot-session-start")
-    again = agents.argv(ROW, programs, HERE, resumes=True)
-    assert again == (program, "--permission-mode", "auto", "--continue", "/sot-session-start")
+HOME = Home("/nowhere")
+MINE, OTHER = "11111111-2222-4333-8444-555555555555", "99999999-2222-4333-8444-555555555555"
 
 
-def conversation(config: str, folder: str) -> None:
+def argv(row, environ, *, resumes):
+    return launch.plan(HOME, row, environ, HERE, resumes=resumes).words
+
+
+def conversation(config, name, text=""):
     """Put a conversation where Claude Code keeps those of a folder."""
-    kept = Path(config, "projects", folder)
-    kept.mkdir(parents=True)
-    (kept / "1.jsonl").touch()
+    kept = Path(config, "projects", "-src-api")
+    kept.mkdir(parents=True, exist_ok=True)
+    (kept / f"{name}.jsonl").write_text(text)
 
 
-def test_claude_when_its_last_run_ended_before_a_word_was_said_then_it_is_not_told_to_continue(
-    programs: dict[str, str], tmp_path: Path
-) -> None:
-    """Claude Code ends with 1, "No conversation found to continue", where its folder has none."""
+def test_claude_when_run_again_then_takes_up_its_own_conversation_and_no_other(programs):
+    first = launch.prepare(HOME, ROW, programs, HERE, resumes=False)
+    assert first.words[1:] == ("--permission-mode", "auto", "--session-id", first.conversation, "/sot-session-start")
+    conversation(f"{programs['HOME']}/.claude", OTHER)
+    anew = argv(ROW, programs, resumes=True)
+    assert anew[3] == "--session-id", "nothing was said in its own"
+    assert anew[4] not in {first.conversation, OTHER}
+    conversation(f"{programs['HOME']}/.claude", first.conversation)
+    assert argv(ROW, programs, resumes=True)[3:5] == ("--resume", first.conversation)
 
-    def continues(row: Row, **more: str) -> bool:
-        return "--continue" in agents.argv(row, {**programs, **more}, HERE, resumes=True)
 
-    assert not continues(ROW)
-    (Path(programs["HOME"]) / ".claude" / "projects" / "-src-api").mkdir(parents=True)
-    assert not continues(ROW), "a folder that holds no conversation"
-    odd = replace(ROW, root="/src/a b.c_é😀")
-    conversation(f"{programs['HOME']}/.claude", "-src-a-b-c----")
-    assert continues(odd)
-    assert not continues(replace(odd, account="work"))
-    conversation(f"{programs['HOME']}/.claude-auth/work", "-src-a-b-c----")
-    assert continues(replace(odd, account="work"))
-    conversation(f"{tmp_path}/config", "-src-api")
-    assert continues(ROW, CLAUDE_CONFIG_DIR=f"{tmp_path}/config")
-    (tmp_path / "link").symlink_to("/src")
-    assert continues(replace(ROW, root=f"{tmp_path}/link/api"), CLAUDE_CONFIG_DIR=f"{tmp_path}/config")
-    assert continues(replace(ROW, root=f"/{'long' * 60}")), "a name that is cut tells nothing"
-    (Path(programs["HOME"]) / ".claude" / "projects" / "-src-unread").touch()
-    assert continues(replace(ROW, root="/src/unread")), "what cannot be read is not absent"
+@pytest.mark.parametrize("reported", ["--help", "../x", "*", "a b", ""])
+def test_conversation_when_what_is_reported_is_no_id_then_the_row_keeps_its_own(programs, reported):
+    folder = paths.row_folder(programs, ROW.id)
+    conversations.keep(HOME, folder, "claude", MINE)
+    conversations.follow(HOME, folder, "claude", reported)
+    assert conversations.of_row(HOME, folder, "claude") == MINE
+
+
+def test_conversation_when_the_agents_folder_is_another_or_unreadable_then_it_is_looked_for_there(programs, tmp_path):
+    conversations.keep(HOME, paths.row_folder(programs, ROW.id), "claude", MINE)
+    conversation(f"{programs['HOME']}/.claude-auth/work", MINE)
+    conversation(tmp_path, MINE)
+    assert MINE not in argv(ROW, programs, resumes=True)
+    assert MINE in argv(replace(ROW, account="work"), programs, resumes=True)
+    assert MINE in argv(ROW, {**programs, "CLAUDE_CONFIG_DIR": str(tmp_path)}, resumes=True)
+    Path(programs["HOME"], ".claude").touch()
+    assert MINE in argv(ROW, programs, resumes=True), "what cannot be read is not absent"
+
+
+def test_row_when_of_stored_format_1_then_it_takes_up_the_conversation_that_began_as_a_rows_does(programs):
+    config = f"{programs['HOME']}/.claude"
+    conversation(config, OTHER, '{"cwd":"/src/api","content":"by claude -p"}')
+    assert "--resume" not in argv(ROW, programs, resumes=True)
+    conversation(config, MINE, '{"cwd":"/src/api","content":"/sot-session-start"}')
+    assert argv(ROW, programs, resumes=True)[3:5] == ("--resume", MINE)
+    assert "--resume" not in argv(replace(ROW, root="/src/web"), programs, resumes=True)
+    assert "--resume" not in argv(replace(ROW, created=1 << 40), programs, resumes=True)
 
 
 def test_codex_when_started_then_joins_by_name_first(programs: dict[str, str]) -> None:
     """Contract, Naming: "A Codex row started by ccx defaults to <repo>-cx-<host>"."""
     row = replace(ROW, agent="codex", agent_name="", root="/src/My Repo")
-    words = agents.argv(row, programs, HERE, resumes=True)
+    words = argv(row, programs, resumes=True)
     assert words[:2] == ("/bin/sh", "-c")
-    codex = (f"{programs['PATH'][9:]}/codex", "-c", "features.daemon_auto_start=false")
-    assert words[4:] == ("/opt/sot/bin/sot-tui", "My-Repo-cx-box", *codex, "resume", "--last")
-    named = agents.argv(replace(row, agent_name="mine"), programs, HERE, resumes=False)
+    path = launch.environment(row, catalog.DEFAULT, programs, HERE)["PATH"]
+    codex = (f"{programs['PATH'][9:]}/codex", "--no-daemon", "-c", f"shell_environment_policy.set.PATH={path}")
+    assert words[4:] == ("/opt/sot/bin/sot-tui", "My-Repo-cx-box", *codex)
+    named = argv(replace(row, agent_name="mine"), programs, resumes=False)
     assert named[5:] == ("mine", *codex)
 
 
 def test_agent_when_its_program_is_nowhere_then_is_refused_with_what_was_searched(programs: dict[str, str]) -> None:
     (Path(programs["PATH"][9:]) / "claude").chmod(0o644)  # there, but no program
-    with pytest.raises(agents.NotFound) as raised:
-        agents.argv(ROW, programs, HERE, resumes=False)
+    with pytest.raises(launch.NotFound) as raised:
+        argv(ROW, programs, resumes=False)
     words = str(raised.value)
     assert words.startswith(f"claude not found (searched: {programs['PATH'][9:]}, ")
     assert words.endswith("/.claude/local)")
@@ -91,18 +108,18 @@ def test_agent_when_its_program_is_nowhere_then_is_refused_with_what_was_searche
 
 def test_shell_when_the_persons_is_no_program_then_is_sh(programs: dict[str, str]) -> None:
     row = replace(ROW, agent="none")
-    assert agents.argv(row, {**programs, "SHELL": "/no/such"}, HERE, resumes=False) == ("/bin/sh",)
-    assert agents.argv(row, {**programs, "SHELL": "/bin/sh"}, HERE, resumes=True) == ("/bin/sh",)
+    assert argv(row, {**programs, "SHELL": "/no/such"}, resumes=False) == ("/bin/sh",)
+    assert argv(row, {**programs, "SHELL": "/bin/sh"}, resumes=True) == ("/bin/sh",)
 
 
 def test_command_when_the_person_names_one_then_runs_as_given(programs: dict[str, str]) -> None:
     row = replace(ROW, agent="none", command=("codex", "--model", "x y"))
-    assert agents.argv(row, programs, HERE, resumes=False) == (f"{programs['PATH'][9:]}/codex", "--model", "x y")
+    assert argv(row, programs, resumes=False) == (f"{programs['PATH'][9:]}/codex", "--model", "x y")
 
 
 def test_environment_when_an_agent_starts_then_has_the_wires_variables(programs: dict[str, str]) -> None:
     """Daemon wire 4.2, the table."""
-    told = agents.environment(ROW, programs, HERE)
+    told = launch.environment(ROW, catalog.DEFAULT, programs, HERE)
     assert {name: value for name, value in told.items() if name.startswith(("SOT", "CLAUDE"))} == {
         "SOT_SESSION": "1",
         "SOT_SOCKET": "/run/user/1/sot/sessions/sot.sock",
@@ -116,10 +133,15 @@ def test_environment_when_an_agent_starts_then_has_the_wires_variables(programs:
         "CLAUDE_CODE_DISABLE_FEEDBACK_SURVEY": "1",
         "CLAUDE_CODE_DISABLE_AGENT_VIEW": "1",
     }
-    assert told["PATH"].split(":") == [f"{programs['HOME']}/.local/bin", *programs["PATH"].split(":"), "/opt/sot/bin"]
+    assert told["PATH"].split(":") == [
+        f"{programs['HOME']}/.local/bin",
+        *programs["PATH"].split(":"),
+        f"{paths.own_state(programs)}/bin",
+        "/opt/sot/bin",
+    ]
     assert told["PWD"] == "/src/api"
-    assert "SOT_COMM_NAME" not in agents.environment(replace(ROW, agent_name=""), programs, HERE)
-    again = agents.environment(ROW, told, HERE)
+    assert "SOT_COMM_NAME" not in launch.environment(replace(ROW, agent_name=""), catalog.DEFAULT, programs, HERE)
+    again = launch.environment(ROW, catalog.DEFAULT, told, HERE)
     assert again["PATH"] == told["PATH"]
 
 
@@ -132,15 +154,19 @@ def test_environment_when_an_agent_starts_then_has_the_wires_variables(programs:
     ],
 )  # fmt: skip
 def test_environment_when_a_variable_is_not_for_an_agent_then_is_not_inherited(name: str) -> None:
-    told = agents.environment(ROW, {"PATH": "/bin", "HOME": "/h", name: "secret", "LANG": "C.UTF-8"}, HERE)
+    told = launch.environment(
+        ROW, catalog.DEFAULT, {"PATH": "/bin", "HOME": "/h", name: "secret", "LANG": "C.UTF-8"}, HERE
+    )
     assert "secret" not in told.values()
     assert told["LANG"] == "C.UTF-8"
 
 
 def test_account_when_a_claude_row_has_one_then_its_folder_is_named() -> None:
-    told = agents.environment(replace(ROW, account="work"), {"HOME": "/h"}, HERE)
+    told = launch.environment(replace(ROW, account="work"), catalog.DEFAULT, {"HOME": "/h"}, HERE)
     assert told["CLAUDE_CONFIG_DIR"] == "/h/.claude-auth/work"
-    assert "CLAUDE_CONFIG_DIR" not in agents.environment(replace(ROW, account="work", agent="codex"), os.environ, HERE)
+    assert "CLAUDE_CONFIG_DIR" not in launch.environment(
+        replace(ROW, account="work", agent="codex"), catalog.SHIPPED["codex"], os.environ, HERE
+    )
 
 
 def test_run_id_when_made_later_then_sorts_later_and_is_a_uuid_of_version_7() -> None:

@@ -87,7 +87,7 @@ def test_file_when_it_has_tables_of_another_client_then_they_stay_byte_for_byte(
         ('workspace_id = "../x"\nslug = "api"', "it has no workspace_id"),
         ('workspace_id = "ws-1"\nslug = "other"', "its slug is not api"),
         ('workspace_id = "ws-1"\nslug = "api"\nproject_root = "x"', "its project_root is no absolute path"),
-        ('workspace_id = "ws-1"\nslug = "api"\nproject_root = "/x"\nagent = "emacs"', "its agent is none of claude"),
+        ('workspace_id = "ws-1"\nslug = "api"\nproject_root = "/x"\nagent = "../x"', "its agent is no agent's name"),
         ('workspace_id = "ws-1"\nslug = "api"\nproject_root = "/x"\n[tui]\ncommand = "rm"', "no list of words"),
         pytest.param("a = " + "[" * 100_000, "it is nested too deeply", id="nested"),
     ],

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from sot_tui import cli
+from sot_tui.agents.catalog import HOOKED
 from sot_tui.hooks import subagent
-from sot_tui.hooks.hook_entries import ENTRIES
 from sot_tui.hooks.hook_input import Input
 from sot_tui.session.ancestry import Process, Walk, judge
 
@@ -87,7 +87,7 @@ def test_subagent_when_its_shell_runs_a_verb_then_the_walk_takes_it_for_its_sess
     Claude Code by the hook above ...; Codex has no such hook, so there the rule is an instruction only."."""
     chain = (Process(("/bin/zsh", "-c", "comm-poll.sh")), Process(("claude",)), Process(("-zsh",)))
     assert judge(Walk(chain, complete=True), "").refusal("") is None
-    guarded = {agent for agent, entries in ENTRIES.items() if any(entry.words == "subagent" for entry in entries)}
+    guarded = {agent for agent, table in HOOKED.items() if any(entry.words == "subagent" for entry in table.hooks)}
     assert guarded == {"claude"}
     root = Path(__file__).parents[2]
     skill = root / "sot_tui/skills/sot-comm/SKILL.md"

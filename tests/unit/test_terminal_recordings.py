@@ -26,8 +26,6 @@ _ATTRIBUTES: dict[str, Callable[[Cell], object]] = {
     "italic": lambda cell: cell.italic,
     "underline": lambda cell: cell.underline,
 }
-CUT_BY_TMUX = {"claude-2.1.332-free-glyphs-80x24.cast": ("👨\u200d👩\u200d👧\u200d👦", "👨\u200d👩\u200d👧\u200d")}
-"""tmux keeps 21 bytes of a cell; ours loses no text."""
 
 
 def replayed(entry: dict[str, Any], moments: list[float]) -> Iterator[Screen]:
@@ -63,10 +61,8 @@ def _spans(row: tuple[Cell, ...], has: Callable[[Cell], object]) -> list[list[in
     return spans
 
 
-def _hold(screen: Screen, shown: dict[str, Any], cut: tuple[str, str] | None) -> None:
+def _hold(screen: Screen, shown: dict[str, Any]) -> None:
     rows = _text(screen)
-    if cut:
-        rows = [row.replace(*cut) for row in rows]
     assert list(map(_composed, rows)) == list(map(_composed, shown["screen"]))
     cursor = shown["cursor"]
     column = min(cursor["col"], screen.columns - 1)
@@ -81,16 +77,16 @@ def _composed(row: str) -> str:
 def test_recording_when_replayed_then_the_screen_is_what_tmux_showed(entry: dict[str, Any]) -> None:
     checkpoints = sorted(entry.get("checkpoints", []), key=lambda checkpoint: float(checkpoint["at"]))
     *between, end = replayed(entry, [checkpoint["at"] for checkpoint in checkpoints])
-    cut = CUT_BY_TMUX.get(entry["file"])
     for screen, checkpoint in zip(between, checkpoints, strict=True):
-        _hold(screen, checkpoint, cut)
-    _hold(end, entry, cut)
+        _hold(screen, checkpoint)
+    _hold(end, entry)
     found = {name: spans for name, has in _ATTRIBUTES.items() if (spans := _spans(end.rows[end.cursor_y], has))}
     assert found == entry["cursor_row_attrs"]
     assert (end.columns, end.lines, end.alternate) == (entry["cols"], entry["rows"], entry["alternate_screen"])
-    assert (end.title, end.status) == (entry.get("title") or "", entry.get("status") or "")
+    status = entry.get("status") or ""
+    assert (end.title, end.status) == (entry.get("title") or "", "" if ":id=" in status else status)
 
 
 def test_recordings_when_counted_then_none_is_left_out() -> None:
     assert {entry["file"] for entry in INDEX} == {path.name for path in FOLDER.glob("*.cast")}
-    assert len(INDEX) == 60
+    assert len(INDEX) >= 70

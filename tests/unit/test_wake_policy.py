@@ -367,15 +367,6 @@ def test_work_when_the_title_begins_with_a_sign_of_the_turning_dots_then_a_turn_
     assert found == ("title" if works else "")
 
 
-def test_evidence_when_a_screen_says_something_then_it_is_said_in_words_and_else_nothing() -> None:
-    ask = (RULE, " Bash command", "", " Do you want to proceed?", " ❯ 1. Yes", "   2. No", "   Esc to cancel")
-    assert policy.evidence(drawn(*ask)) == "a dialog: Bash command"
-    assert policy.evidence(free(osc="\x1b]0;\u2810 words\x07")) == "a turn at work (title)"
-    assert policy.evidence(free()) == "a free prompt"
-    assert policy.evidence(drawn("\x1b]7501;state=idle\x07$ ls")) == "a report: idle"
-    assert policy.evidence(drawn("$ ls")) == ""
-
-
 def drawn(*lines: str) -> Screen:
     terminal = Terminal(COLUMNS, LINES)
     terminal.feed("\r\n".join(lines).encode(), 0.0)

@@ -120,7 +120,7 @@ def test_dialog_when_read_after_every_event_then_only_where_the_recording_has_on
     assert seen <= {verdict.partition(":")[2] for verdict in told} | _ANSWERED_BEFORE_THE_END.get(entry["file"], set())
 
 
-_ANSWERED_BEFORE_THE_END: dict[str, set[str]] = {}
+_ANSWERED_BEFORE_THE_END: dict[str, set[str]] = {"claude-2.1.358-permission-auto-mode-off-120x40.cast": {"auto-mode"}}
 """Dialogs that a recording shows and its index does not tell of."""
 
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base import paths
 from sot_tui.engine.admission import Role
 from sot_tui.engine.ops.asked import Asked, BadPayload, Control, Reply
-from sot_tui.engine.rows import agents
+from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.lane_wire import LANE
 from sot_tui.wire.client import PROTOCOL
 
@@ -92,7 +92,7 @@ async def accounts(control: Control, asked: Asked) -> Reply:
 def _accounts(environ: Mapping[str, str]) -> list[dict[str, object]]:
     return [
         {"name": name, "kinds": ["claude"], "logged_in": {"claude": os.path.isfile(f"{place}/{_LOGIN}")}}
-        for name, place in agents.accounts(environ)
+        for name, place in launch.accounts(environ)
     ]
 
 

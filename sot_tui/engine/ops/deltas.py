@@ -51,6 +51,8 @@ def _differs(one: object, other: object) -> bool:
 
 def applied(was: Fleet, said: Any) -> Fleet:
     """Return the fleet that these changes make of an older one; raises BadValue for what is no change of a fleet."""
+    if isinstance(said, dict):  # a daemon of the first release sends a remark that nothing shows any more
+        said = {name: change for name, change in said.items() if name != "evidence"}
     if not isinstance(said, dict) or not said.keys() <= set(Fleet._fields):
         raise BadValue("it is no change of a fleet")
     kinds = values.hints(Fleet)

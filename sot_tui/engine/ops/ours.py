@@ -36,6 +36,12 @@ async def fleet(control: Control, asked: Asked) -> Reply:
     return Reply({"revision": newest.revision, **said})
 
 
+async def rows(control: Control, asked: Asked) -> Reply:
+    """Return the rows as the fleet has them, for our own verbs to weigh."""
+    del asked
+    return Reply({"rows": list(control.client.fleet.rows.values())})
+
+
 def _tell_next(control: Control, peer: Peer, newest: Fleet) -> None:
     """Have the peer told of the next change; one behind the answer at once, or its notice would come before that."""
     peer.wants_changes = True

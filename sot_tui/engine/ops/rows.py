@@ -12,6 +12,7 @@ import binascii
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
+from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.comm import names, registry
 from sot_tui.engine.ops.asked import Asked, Control, Reply, refusal, refused
@@ -186,7 +187,7 @@ def _object(control: Control, row: Row, book: Registry | None) -> dict[str, obje
         "session_name": row.session_name,
         "kernel_running": False,
         "is_default": False,
-        "autostart_claude": row.agent == "claude",
+        "autostart_claude": row.agent == catalog.DEFAULT.key,
         "agent": row.agent,
         "agent_name": handle or row.agent_name,
         "agent_handle": row.agent_handle,

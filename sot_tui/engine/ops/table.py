@@ -33,6 +33,7 @@ def ops() -> Mapping[str, Op]:
         "fe.presence": about.presence,
         "fe.sessions": about.sessions,
         "tui.fleet": ours.fleet,
+        "tui.rows": ours.rows,
         "tui.window": ours.window,
         "tui.state": ours.state,
         "tui.do": ours.do,

@@ -10,6 +10,7 @@ import base64
 import binascii
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from sot_tui.agents.signs import NO_SIGNS
 from sot_tui.engine.rows import keys, lane_wire
 from sot_tui.engine.rows.emulation import modes_of
 from sot_tui.engine.rows.lane_wire import Malformed
@@ -71,6 +72,8 @@ class Answers:
             "hello": self._hello,
             "status": self._status,
             "watch": self._watch,
+            "follow": self._follow,
+            "viewed": self._viewed,
             "snapshot": self._snapshot,
             "history": self._history,
             "keys": self._keys,
@@ -158,6 +161,14 @@ class Answers:
         viewer.watches = viewer.waits = True
         yield {}
 
+    def _follow(self, viewer: Viewer, _message: dict[str, Any]) -> Iterator[dict[str, object]]:
+        viewer.signs = NO_SIGNS
+        yield {}
+
+    def _viewed(self, _viewer: Viewer, _message: dict[str, Any]) -> Iterator[dict[str, object]]:
+        self._run.foreground.viewed()
+        yield {}
+
     # -- what it shows -----------------------------------------------------------------------------------------------
 
     def _snapshot(self, viewer: Viewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
@@ -173,6 +184,7 @@ class Answers:
             "queued": run.child.unread,
             "inputs": run.inputs,
             "person_s": run.person_s,
+            "signs": run.foreground.signs,
         }
         yield from _in_parts(told, run.emulation.changed(screen, since))
 

@@ -16,6 +16,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from sot_tui.agents import conversations
 from sot_tui.base import paths
 from sot_tui.base.errors import told_by
 from sot_tui.base.text import visible
@@ -130,7 +131,7 @@ def is_held(disk: Disk, folder: str) -> bool:
 
 def unmake(disk: Disk, folder: str) -> None:
     """Remove the folder of a row that never ran: nothing but what a start makes is taken away."""
-    for name in ("supervisor.lock",):
+    for name in ("supervisor.lock", *(name for name in disk.listdir(folder) if name.startswith(conversations.FILE))):
         with suppress(FileNotFoundError):
             disk.unlink(f"{folder}/{name}")
     disk.rmdir(folder)

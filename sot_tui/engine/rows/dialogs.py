@@ -1,47 +1,46 @@
-"""A row's dialog, read for a person and answered by one: a number key goes only to the dialog that the person saw.
+"""A row's dialog, read for a person and answered by one: an answer goes only to the dialog that the person saw whole.
 
-A screen is read twice before it is believed, and read again before the key is pressed; what is not the very same is
-refused with the reason (product, Rows). Answers to one row are given one after the other, and the next one waits until
-the dialog is gone, so that a key pressed twice never answers what comes after it.
+A screen is read twice before it is believed, and again before each key; what is not the very same is refused with the
+reason. A dialog that has no room in its terminal is read and answered in a taller one, which then gets its size back.
+Answers to one row are given one after the other, and the next one waits until the dialog is gone, so that a key pressed
+twice never answers what comes after it.
 """
 
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Protocol
+from contextlib import asynccontextmanager, suppress
+from functools import partial
+from operator import ne
+from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
 from sot_tui.engine.client import AnswerDialog, Outcome, RowDialog
-from sot_tui.engine.rows.row import Phase, Refused
-from sot_tui.wake import dialog
+from sot_tui.engine.rows import lane_wire
+from sot_tui.engine.rows.lane import Lane, LaneGone
+from sot_tui.engine.rows.row import Phase
+from sot_tui.engine.rows.values import Key
+from sot_tui.wake import choices
+from sot_tui.wake.choices import Offer
 
 if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Callable
+
     from sot_tui.base.clock import Clock
-    from sot_tui.engine.rows.row import Row
-    from sot_tui.engine.rows.values import Snapshot
-    from sot_tui.wake.dialog import Dialog
+    from sot_tui.engine.rows.supervisor import Rows
 
 AGAIN_SECS = 0.15
-"""Seconds between the two reads that must be identical (daemon wire 5): several frames of any agent."""
-GONE_SECS = 1.5
-"""Seconds that an answered dialog has to go away, in which no other answer is taken for its row."""
+"""Seconds between the two reads that must be identical: several frames of any agent."""
+
+DRAW_SECS = 1.5
+"""Seconds that an agent has to show what a key or a new size did."""
+
 NONE_SHOWN = "its screen shows no dialog that a number key answers; open the row to see it"
 """Why a row that is blocked cannot be answered from here."""
+
 CHANGED = "its screen no longer shows that dialog; nothing was typed"
-"""Why an answer was not given."""
-
-
-class Screens(Protocol):
-    """The rows, as far as a dialog needs them."""
-
-    def find(self, key: str) -> Row | None:
-        """Return the row that an id or a slug names."""
-
-    async def screen(self, key: str) -> Snapshot | Refused:
-        """Return what a row's terminal shows."""
-
-    async def type(self, key: str, data: bytes, *, enter: bool) -> object:
-        """Type bytes into a row."""
+CUT = "its agent does not show all of the dialog at once; open the row and answer there"
+_DRAWN = "its screen is being drawn; look again"
 
 
 class Dialogs:
@@ -51,63 +50,107 @@ class Dialogs:
         self._clock = clock
         self._turns: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
-    async def read(self, rows: Screens, key: str) -> RowDialog:
-        """Return the dialog that a row shows, read twice."""
-        seen = await self._twice(rows, key)
-        return RowDialog(fault=seen) if isinstance(seen, str) else RowDialog(seen.lines, seen.keys)
+    async def read(self, rows: Rows, key: str, *, whole: bool = False) -> RowDialog:
+        """Return the dialog that a row shows; with `whole`, also what has no room there."""
+        lane = _lane(rows, key)
+        if isinstance(lane, str):
+            return RowDialog(fault=lane)
+        try:
+            async with self._shown(key, lane, whole=whole) as seen:
+                if isinstance(seen, str) or (whole and seen.cut):
+                    return RowDialog(fault=seen if isinstance(seen, str) else CUT)
+                return RowDialog(seen.lines, seen.keys, "", () if seen.numbered else seen.labels, seen.cut)
+        except LaneGone as gone:
+            return RowDialog(fault=gone.sentence)
 
-    async def answer(self, rows: Screens, asked: AnswerDialog) -> Outcome:
-        """Press a number key in a row, if it still shows the dialog that the person saw."""
-        row = rows.find(asked.row)
+    async def answer(self, rows: Rows, asked: AnswerDialog) -> Outcome:
+        """Give an answer in a row, if it still shows the dialog that the person saw."""
+        row, lane = rows.find(asked.row), _lane(rows, asked.row)
         if row is None:
             return Outcome(good=False, sentence=f"there is no row {asked.row}; nothing was typed")
-        turn = self._turns.setdefault(row.id, asyncio.Lock())
-        async with turn:
-            seen = await self._twice(rows, row.id)
-            refused = _refusal(seen, asked)
-            if refused:
-                return Outcome(good=False, sentence=f"row '{row.label}': {refused}")
-            typed = await rows.type(row.id, asked.key.encode(), enter=False)
-            if isinstance(typed, Refused):
-                return Outcome(good=False, sentence=f"row '{row.label}': {typed.sentence}")
-            await self._until_gone(rows, row.id, asked.seen)
-        return Outcome(good=True, sentence=f"typed {asked.key} for you into row '{row.label}': {asked.seen[0].strip()}")
+        try:
+            good, words = (
+                (False, f"{CHANGED} ({lane})") if isinstance(lane, str) else await self._given(row.id, lane, asked)
+            )
+        except LaneGone as gone:
+            good, words = False, gone.sentence
+        if not good:
+            return Outcome(good=False, sentence=f"row '{row.label}': {words}")
+        return Outcome(good=True, sentence=f"{words} row '{row.label}': {asked.seen[0].strip()}")
 
-    async def _twice(self, rows: Screens, key: str) -> Dialog | str:
-        """Return the dialog that two reads show alike, or why there is none that could be answered."""
-        row = rows.find(key)
-        if row is not None and row.phase is not Phase.READY:
-            return f"its run is not ready yet (phase: {row.phase.value})"
-        first = await _once(rows, key)
-        if isinstance(first, str):
+    async def _given(self, row: str, lane: Lane, asked: AnswerDialog) -> tuple[bool, str]:
+        """Press the keys of an answer; return whether it was given, and what was done or why not."""
+        async with self._shown(row, lane, whole=True) as seen:
+            if isinstance(seen, str):
+                return False, f"{CHANGED} ({seen})"
+            if seen.cut or seen.lines != asked.seen:
+                return False, CUT if seen.cut else CHANGED
+            if asked.key not in seen.keys:
+                return False, f"its dialog has no option {asked.key}; nothing was typed"
+            choice, now = int(asked.key) - 1, seen
+            for _ in seen.labels:
+                key, gives = now.next_key(choice)
+                if refused := await lane.keys([Key(key.removeprefix("shift+"), shift=key.startswith("shift+"))]):
+                    return False, refused
+                await self._until(lane, partial(ne, now))
+                if gives:
+                    return (
+                        True,
+                        f"typed {asked.key} for you into" if seen.numbered else f"chose “{seen.labels[choice]}” in",
+                    )
+                after = await _twice(lane)
+                if isinstance(after, str) or after == now or (after.matter, after.labels) != (seen.matter, seen.labels):
+                    break
+                now = after
+            return False, "its dialog did not follow the arrow keys; no answer was given"
+
+    @asynccontextmanager
+    async def _shown(self, row: str, lane: Lane, *, whole: bool) -> AsyncIterator[Offer | str]:
+        """Yield a row's dialog, or why there is none, while nobody else here reads or answers it."""
+        turn = self._turns.setdefault(row, asyncio.Lock())
+        async with turn:
+            seen = await _twice(lane)
+            if isinstance(seen, str) or not (whole and seen.cut):
+                yield seen
+                return
+            was = await lane.status()
+            try:
+                await lane.resize(was.cols, lane_wire.LINES[1], was.sized_by)
+                await self._until(lane, lambda now: isinstance(now, Offer) and not now.cut)
+                yield await _twice(lane)
+            finally:
+                with suppress(LaneGone):
+                    await lane.resize(was.cols, was.lines, was.sized_by)
+
+    async def _until(self, lane: Lane, is_so: Callable[[Offer | str], bool]) -> None:
+        deadline = self._clock.monotonic() + DRAW_SECS
+        with suppress(LaneGone):  # an answer may end the agent
+            while self._clock.monotonic() < deadline and not is_so(await _once(lane)):  # noqa: ASYNC110  (another process)
+                await asyncio.sleep(AGAIN_SECS / 3)
+
+
+def _lane(rows: Rows, key: str) -> Lane | str:
+    row, lane = rows.find(key), rows.lane(key)
+    if row is None:
+        return f"unknown workspace: {key}"
+    return lane if lane and row.phase is Phase.READY else f"its run is not ready yet (phase: {row.phase.value})"
+
+
+async def _twice(lane: Lane) -> Offer | str:
+    """Return the dialog that two reads show alike, or why there is none that could be answered."""
+    first = await _once(lane)
+    for _ in range(3):
+        if first == NONE_SHOWN:
             return first
         await asyncio.sleep(AGAIN_SECS)
-        again = await _once(rows, key)
-        if isinstance(again, str):
-            return again
-        return again if again == first else "its screen is being drawn; look again"
-
-    async def _until_gone(self, rows: Screens, key: str, lines: tuple[str, ...]) -> None:
-        deadline = self._clock.monotonic() + GONE_SECS
-        while self._clock.monotonic() < deadline:
-            now = await _once(rows, key)
-            if isinstance(now, str) or now.lines != lines:
-                return
-            await asyncio.sleep(AGAIN_SECS / 3)
+        first, before = await _once(lane), first
+        if first == before != _DRAWN:
+            return first
+    return _DRAWN
 
 
-async def _once(rows: Screens, key: str) -> Dialog | str:
-    shown = await rows.screen(key)
-    if isinstance(shown, Refused):
-        return shown.sentence
+async def _once(lane: Lane) -> Offer | str:
+    shown = await lane.snapshot()
     if shown.lag or shown.synchronizing:
-        return "its screen is being drawn; look again"
-    return dialog.found(dialog.lines_of(shown.screen.rows)) or NONE_SHOWN
-
-
-def _refusal(seen: Dialog | str, asked: AnswerDialog) -> str:
-    if isinstance(seen, str):
-        return f"{CHANGED} ({seen})"
-    if seen.lines != asked.seen:
-        return CHANGED
-    return "" if asked.key in seen.keys else f"its dialog has no option {asked.key}; nothing was typed"
+        return _DRAWN
+    return choices.offered(shown.screen) or NONE_SHOWN

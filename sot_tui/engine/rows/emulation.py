@@ -109,6 +109,10 @@ class Emulation:
         self._model.feed(data, now)
         return self._model.replies()
 
+    def told(self) -> list[tuple[str, str]]:
+        """Return, once, the titles and reports that were fed."""
+        return self._model.told()
+
     def revision(self) -> int:
         """Return a number that has grown when anything a reader could see has changed."""
         self._last = self._guarded(lambda: self._model.revision, 0)

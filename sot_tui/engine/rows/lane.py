@@ -13,6 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Self
 
+from sot_tui.agents import signs
 from sot_tui.base import peers
 from sot_tui.base.errors import SotError
 from sot_tui.engine.rows import lane_wire, last_screen
@@ -107,6 +108,7 @@ class Lane:
         self._number = 0
         self._asked: dict[int, _Asked] = {}
         self._changed: list[Callable[[], None]] = []
+        self._on_signs: Callable[[signs.Signs], None] = lambda _: None
         self._on_closed: list[Callable[[], None]] = []
         self._rows: tuple[lane_wire.Row, ...] = ()
         self._revision = -1
@@ -168,6 +170,9 @@ class Lane:
                 queued=int(first.get("queued", 0)),
                 inputs=int(first.get("inputs", 0)),
                 person_s=None if person is None else float(person),
+                signs=signs.from_json(first["signs"])
+                if "signs" in first
+                else signs.of_status(screen.status, screen.title),
             )
         except (LookupError, TypeError, ValueError, Malformed) as error:
             raise self._broken(f"a screen that cannot be read: {error}") from error
@@ -192,6 +197,15 @@ class Lane:
         self._changed.append(changed)
         if len(self._changed) == 1:
             self._post("watch")
+
+    async def follow(self, told: Callable[[signs.Signs], None]) -> bool:
+        """Have `told` called with the signs, now and at each change; an older capsule cannot, which is returned."""
+        self._on_signs = told
+        return not await self._told("follow")
+
+    async def viewed(self) -> None:
+        """Say that a person has seen what the row's agent reported last."""
+        await self._told("viewed")
 
     def on_closed(self, closed: Callable[[], None]) -> None:
         """Have `closed` called when nothing more comes."""
@@ -331,7 +345,7 @@ class Lane:
                 if not line.endswith(b"\n"):
                     break
                 self._take(lane_wire.parsed(line[:-1]))
-        except (OSError, ValueError, Malformed) as error:
+        except (OSError, LookupError, TypeError, ValueError, Malformed) as error:
             why = f"what came over the lane cannot be read: {error}"
         self._end(why)
 
@@ -340,6 +354,9 @@ class Lane:
             case "changed":
                 for changed in tuple(self._changed):
                     changed()
+                return
+            case "signs":
+                self._on_signs(signs.from_json(message.get("signs")))
                 return
             case "ended":
                 self.has_ended = True

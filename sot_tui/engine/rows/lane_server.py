@@ -20,6 +20,7 @@ from sot_tui.engine.rows import lane_wire
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
+    from sot_tui.agents.signs import Signs
     from sot_tui.base.disk import Disk
 
 VIEWERS_LIMIT = 32
@@ -28,6 +29,9 @@ STALL_SECS = 10.0
 """How long a viewer may take nothing of what it is sent (daemon wire 2)."""
 FAREWELL_SECS = 1.0
 """How long the last words may take."""
+
+SIGNS_SECS = 0.02
+"""Between two notices of the signs: the first goes at once, and a flood of reports is a trickle."""
 
 _BACKLOG = 128
 _TURN_LINES = 64
@@ -78,7 +82,7 @@ def listen(disk: Disk, row: str) -> tuple[socket.socket, str] | NoSocket:
 class Viewer:
     """One connection, and what is known of who reads at its other end."""
 
-    __slots__ = ("connection", "greeted", "incoming", "outgoing", "seen", "stalled_at", "waits", "watches")
+    __slots__ = ("connection", "greeted", "incoming", "outgoing", "seen", "signs", "stalled_at", "waits", "watches")
 
     def __init__(self, connection: socket.socket) -> None:
         self.connection = connection
@@ -92,6 +96,8 @@ class Viewer:
         """It has asked for a screen, or for news, since it was last told."""
         self.seen = -1
         """The revision it has seen last."""
+        self.signs: Signs | None = None
+        """The signs it was told last; None for one that does not follow them."""
         self.stalled_at: float | None = None
         """When it will have taken nothing for too long."""
 
@@ -113,6 +119,7 @@ class LaneServer:
         self._monotonic = monotonic
         self._viewers: dict[int, Viewer] = {}
         self._accepts_at: float | None = None
+        self._signs_at: float | None = None
         self._is_open = False
         self._open()
 
@@ -129,7 +136,7 @@ class LaneServer:
     def due(self) -> float | None:
         """Return the moment at which `turn` has something to do, None when it has not."""
         stalls = [viewer.stalled_at for viewer in self._viewers.values() if viewer.stalled_at is not None]
-        return min([*stalls, *([] if self._accepts_at is None else [self._accepts_at])], default=None)
+        return min([*stalls, *(at for at in (self._accepts_at, self._signs_at) if at is not None)], default=None)
 
     def turn(self, now: float) -> None:
         """Do what is due, and answer what came before and was not yet answered."""
@@ -148,6 +155,16 @@ class LaneServer:
             if viewer.waits and viewer.seen != revision:
                 viewer.waits = False
                 self._send(viewer, [event])
+
+    def tell_signs(self, signs: Signs) -> None:
+        """Tell those who follow the signs what they are now, each once it has taken what it was sent before."""
+        if self._signs_at is not None and self._monotonic() < self._signs_at:
+            return
+        self._signs_at = None
+        for viewer in list(self._viewers.values()):
+            if viewer.signs is not None and viewer.signs != signs and not viewer.outgoing:
+                viewer.signs, self._signs_at = signs, self._monotonic() + SIGNS_SECS
+                self._send(viewer, [lane_wire.line({"event": "signs", "signs": signs})])
 
     def farewell(self, event: dict[str, object]) -> None:
         """Tell everyone the last thing there is, give them a moment to take it, and close."""

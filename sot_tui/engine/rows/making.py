@@ -11,10 +11,12 @@ import os
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from sot_tui.base import paths
+from sot_tui.agents import own_files
+from sot_tui.agents.table import expanded
+from sot_tui.base.disk import Disk
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import FOLDERS_LIMIT, CreateRow, Folders
-from sot_tui.engine.rows import agents, wishes
+from sot_tui.engine.rows import launch, wishes
 from sot_tui.engine.rows.row import Refused, Wanted
 from sot_tui.session import identity, spawning
 
@@ -36,7 +38,7 @@ TASK_CHARS = 200
 
 def plan(home: Home, environ: Mapping[str, str], asked: CreateRow) -> spawning.Plan | Refused:
     """Return the row to make for what a person asks for, or the first thing against it."""
-    folder = expanded(asked.root, environ)
+    folder = expanded(asked.root.strip(), environ)
     if refused := wishes.no_folder(folder):
         return refused
     project = identity.project_of(home, {}, folder)
@@ -63,23 +65,16 @@ def wanted(planned: spawning.Plan, asked: CreateRow) -> Wanted:
         agent=asked.agent,
         agent_name=planned.handle,
         task=asked.task.strip().split("\n", 1)[0][:TASK_CHARS],
-        account="" if asked.account == agents.DEFAULT_ACCOUNT else asked.account,
+        account="" if asked.account == launch.DEFAULT_ACCOUNT else asked.account,
         command=asked.command,
     )
 
 
-def expanded(path: str, environ: Mapping[str, str]) -> str:
-    """Return a path that a person typed, with the `~` at its beginning as their own folder."""
-    path = path.strip()
-    if path == "~" or path.startswith("~/"):
-        return f"{paths.home_folder(environ)}{path[1:]}"
-    return path
-
-
 def folders(environ: Mapping[str, str], fleet: Fleet, prefix: str) -> Folders:
     """Return the folders whose path begins with what was typed, recent projects without a row, and the accounts."""
-    typed = expanded(prefix, environ)
-    known = Folders((), tuple(_recent(fleet)), tuple(name for name, _ in agents.accounts(environ)))
+    typed = expanded(prefix.strip(), environ)
+    known = Folders((), tuple(_recent(fleet)), tuple(name for name, _ in launch.accounts(environ)))
+    known = replace(known, agents=launch.offered(own_files.read(Disk(), environ), environ))
     if not typed.startswith("/"):
         return replace(known, fault="a folder is named by its whole path: it begins with / or ~" if typed else "")
     parent, _, begun = typed.rpartition("/")

@@ -48,7 +48,7 @@ class Row:
     created: int
     """When it was made, in seconds since the epoch."""
     agent: str = "none"
-    """One of `agents.KINDS`."""
+    """The key of its agent's table."""
     agent_name: str = ""
     """The handle it was made with; empty when it was given none."""
     agent_handle: str = ""
@@ -64,6 +64,9 @@ class Row:
     """The id of the run the pointer names; empty when it has never run."""
     ended: str = ""
     """How the last run ended, in words; empty while it runs."""
+    ended_at: float = 0.0
+    crashed: bool = False
+    """The last run ended badly, and nobody had asked it to end."""
 
     @property
     def session_name(self) -> str:

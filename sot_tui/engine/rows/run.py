@@ -14,6 +14,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.rows.answers import Answers, Place
+from sot_tui.engine.rows.foreground import Foreground
 from sot_tui.engine.rows.lane_server import LaneServer
 
 if TYPE_CHECKING:
@@ -60,6 +61,7 @@ class Run:
         self.emulation = emulation
         self.recording = recording
         self.record = record
+        self.foreground = Foreground(clock, child, record.argv)
         self.size = size
         """Columns and lines of the agent's terminal; the screen follows when it has read so far."""
         self.sized_by = ""
@@ -126,6 +128,7 @@ class Run:
     def typed_into(self) -> None:
         """Note that somebody types into it."""
         self.inputs += 1
+        self.foreground.stirred()
         self._typed_at = self.clock.monotonic()
 
     def is_as_seen(self, revision: int, inputs: int) -> bool:
@@ -172,6 +175,7 @@ class Run:
             self._quiet_since = now
             self.recording.output(data)
             self.emulation.take(data)
+            self.foreground.stirred()
 
     def turn(self) -> None:
         """Do what is due: feed the screen, press an agent that is to end, notice its end and write it down."""
@@ -181,6 +185,7 @@ class Run:
             self.child.answer(self.emulation.feed(now))
             if self.emulation.faults != faults:
                 self.child.ask_to_redraw()
+        self.foreground.turn(self.emulation.told())
         if self._look_at is not None and now >= self._look_at and self.child.ended is None:
             self._hung_up, self._look_at = False, None
             self.pump()
@@ -223,7 +228,7 @@ class Run:
         """Return the moment of the next turn that has something to do, None when only an event brings one."""
         if self.emulation.waits:
             return self.clock.monotonic()
-        moments = [self._press_at, self._write_at, self._look_at]
+        moments = [self._press_at, self._write_at, self._look_at, self.foreground.due]
         if self._ended_at is not None and not self._is_drained:
             moments += [min(self._quiet_since + DRAIN_SECS, self._ended_at + DRAIN_LIMIT_SECS)]
         return min((moment for moment in moments if moment is not None), default=None)
@@ -270,6 +275,7 @@ class Loop:
             run.end("its capsule was told to stop (SIGTERM)")
         run.turn()
         self._server.turn(run.clock.monotonic())
+        self._server.tell_signs(run.foreground.signs)
         if self._server.wanted:
             self._server.tell_changed(run.screen().revision)
 

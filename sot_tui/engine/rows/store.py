@@ -11,9 +11,9 @@ import json
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+from sot_tui.agents import catalog
 from sot_tui.base import config, paths
 from sot_tui.comm import names
-from sot_tui.engine.rows import agents
 from sot_tui.engine.rows.row import Row
 
 if TYPE_CHECKING:
@@ -109,9 +109,9 @@ def parse(text: str, slug: str) -> Row:
     root = _text(said, "project_root")
     if not root.startswith("/") or "\0" in root:
         raise ValueError("its project_root is no absolute path")
-    agent = _text(said, "agent") or ("claude" if said.get("autostart_claude") is True else "none")
-    if agent not in agents.KINDS:
-        raise ValueError(f"its agent is none of {', '.join(agents.KINDS)}")
+    agent = _text(said, "agent") or (catalog.DEFAULT if said.get("autostart_claude") is True else catalog.SHELL).key
+    if not names.is_file_safe(agent):
+        raise ValueError("its agent is no agent's name")
     created = said.get("created", 0)
     handle, name = _text(said, "agent_handle"), _text(said, "agent_name")
     return Row(
@@ -138,7 +138,7 @@ def text_of(row: Row, foreign: str = "") -> str:
         ("project_root", row.root),
         ("session_name", row.session_name),
         ("created", row.created),
-        ("autostart_claude", row.agent == "claude"),
+        ("autostart_claude", row.agent == catalog.DEFAULT.key),
         ("agent", row.agent),
         ("agent_name", row.agent_name),
         ("task", row.task),

@@ -12,18 +12,21 @@ from __future__ import annotations
 import asyncio
 import secrets
 import shlex
+import signal
 from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import TYPE_CHECKING
 
+from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.base.clock import age_text
 from sot_tui.base.errors import SotError, Unreadable
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry_lock import Wait
 from sot_tui.comm.registry_text import Registry
-from sot_tui.engine.rows import agents, capsules, orphans, voyage, wishes
+from sot_tui.engine.rows import capsules, launch, orphans, voyage, wishes
 from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone
 from sot_tui.engine.rows.row import BOOT_AT_ONCE, LATCHED, RUNS, Phase, Refused, Row, Wanted, run_id
 from sot_tui.engine.rows.store import Store, one_holder
@@ -107,7 +110,7 @@ class Rows:
         self,
         home: Home,
         environ: Mapping[str, str],
-        here: agents.Place,
+        here: launch.Place,
         *,
         blocking: InThread,
         starting: InThread,
@@ -118,6 +121,8 @@ class Rows:
         self._crash_pauses = crash_pauses
         self.end_secs = END_SECS
         """How long the end of a run is waited for."""
+        self.on_lane: Callable[[str, Lane], None] = lambda _row, _lane: None
+        """Hears of each lane that is opened, with its row's id."""
         self._home = home
         self._environ = dict(environ)
         self.here = here
@@ -299,10 +304,10 @@ class Rows:
         if kept is None:
             return ResumeWords("", _unknown(key).sentence)
         try:
-            words = agents.argv(kept.row, self._environ, self.here, resumes=bool(kept.row.run))
-        except agents.NotFound as why:
+            planned = launch.plan(self._home, kept.row, self._environ, self.here, resumes=bool(kept.row.run))
+        except launch.NotFound as why:
             return ResumeWords("", str(why))
-        return ResumeWords(shlex.join(words))
+        return ResumeWords(shlex.join(planned.words).replace(planned.environ["PATH"], "$PATH"))
 
     # -- what sessions and screens ask -------------------------------------------------------------------------------
 
@@ -335,6 +340,9 @@ class Rows:
         handle, host = self.handle_of(kept.row), self.here.host
         if handle:
             await self._blocking(lambda: registry.clear_done(self._home, handle, host))
+        if kept.lane is not None:
+            with suppress(LaneGone):
+                await kept.lane.viewed()
         return kept.row.id
 
     async def type(self, key: str, data: bytes, *, enter: bool) -> Typed | Refused:
@@ -412,25 +420,31 @@ class Rows:
         self._set(kept, phase=Phase.STARTING, activation_error="")
         run = run_id(self._home.clock.now(), secrets.token_bytes(10))
         try:
-            words = agents.argv(row, self._environ, self.here, resumes=resumes)
+            ready = await self._blocking(
+                partial(launch.prepare, self._home, row, self._environ, self.here, resumes=resumes)
+            )
             order = capsules.Order(
                 folder=paths.row_folder(self._environ, row.id),
                 run=run,
                 root=row.root,
-                words=words,
-                environ=agents.environment(row, self._environ, self.here),
+                words=ready.words,
+                environ=ready.environ,
                 columns=kept.size[0],
                 lines=kept.size[1],
                 resumes=resumes,
             )
             started = await self._starting(lambda: capsules.start(self._home.disk, order))
-        except agents.NotFound as why:
+        except launch.NotFound as why:
             started = capsules.NotStarted(str(why), final=True)
+        except OSError as error:
+            started = capsules.NotStarted(
+                f"{error.filename or paths.state_root(self._environ)} cannot be used: {error.strerror}", final=True
+            )
         if isinstance(started, capsules.NotStarted):
             phase = Phase.UNREACHABLE if started.held else Phase.TERMINAL
             self._set(kept, phase=phase, activation_error=started.why)
             return Refused("capsule_spawn_failed", f"capsule workspace could not be started: {started.why}")
-        self._set(kept, run=run, ended="")
+        self._set(kept, run=run, ended="", ended_at=0.0, crashed=False)
         kept.failures = 0
         await self._look(kept)
         kept.poke.set()
@@ -524,7 +538,7 @@ class Rows:
                 self._tell_of(kept, left)
                 return None
             why = f"its capsule crashed {len(kept.crashes)} times within {CRASH_WINDOW_SECS:g} s"
-            self._set(kept, phase=Phase.TERMINAL, activation_error=why)
+            self._set(kept, phase=Phase.TERMINAL, activation_error=why, ended_at=self._home.clock.now(), crashed=True)
             self._told(f"row '{kept.row.slug}' is given up: {why}", False)
             return None
         pause = self._crash_pauses[len(kept.crashes)]
@@ -552,6 +566,7 @@ class Rows:
             return False
         kept.lane = lane
         lane.on_closed(kept.poke.set)
+        self.on_lane(kept.row.id, lane)
         return True
 
     async def _look(self, kept: _Kept) -> bool:
@@ -593,7 +608,10 @@ class Rows:
             ago = self._home.clock.now() - record.ended
             when = f", {age_text(ago)} ago" if ago >= _LONG_AGO_SECS else ""
             self._told(f"row '{row.slug}' has ended: {words}{when}", True)
-        self._set(kept, phase=Phase.ENDED, ended=words, activation_error="")
+        # A shell ends with the status of its last command, which says nothing of the shell.
+        failed = record.signal or (record.exit and (row.agent != catalog.SHELL.key or row.command))
+        crashed = bool(failed) and not record.reason and signal.SIGINT not in {record.signal, (record.exit or 0) - 128}
+        self._set(kept, phase=Phase.ENDED, ended=words, activation_error="", ended_at=record.ended, crashed=crashed)
         kept.status = None
         return True
 
@@ -695,7 +713,7 @@ class Rows:
         found: dict[str, str] = {}
         for row_id in ids:
             with suppress(SotError):
-                handle = identity.handle_in_slot(self._home, agents.self_file(self.here, row_id))
+                handle = identity.handle_in_slot(self._home, launch.self_file(self.here, row_id))
                 if names.is_file_safe(handle):
                     found[row_id] = handle
         return found

@@ -9,6 +9,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.agents.signs import NO_SIGNS, Signs
+
 if TYPE_CHECKING:
     from sot_tui.wake.cells import Cell
     from sot_tui.wake.terminal import Screen
@@ -74,6 +76,7 @@ class Snapshot(NamedTuple):
     """How many times somebody has typed into the row, the wake not counted."""
     person_s: float | None = None
     """Seconds since the last of them; None when there was none."""
+    signs: Signs = NO_SIGNS
 
 
 class History(NamedTuple):

@@ -9,9 +9,10 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
+from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.comm import names
-from sot_tui.engine.rows import agents, store
+from sot_tui.engine.rows import launch, store
 from sot_tui.engine.rows.row import Phase, Refused, Row, Wanted
 
 if TYPE_CHECKING:
@@ -24,7 +25,7 @@ _SLUG_IN_ID = 40
 
 
 def check(
-    home: Home, environ: Mapping[str, str], here: agents.Place, present: Sequence[Row], wanted: Wanted
+    home: Home, environ: Mapping[str, str], here: launch.Place, present: Sequence[Row], wanted: Wanted
 ) -> Row | Refused:
     """Return the row to make, or the first thing against it."""
     slug = names.slug(wanted.label)
@@ -33,7 +34,7 @@ def check(
         no_folder(wanted.root)
         or _folder_taken(wanted.root, slug, present)
         or _label_taken(home, environ, here, slug, same)
-        or _unfit(wanted)
+        or _unfit(wanted, environ)
     )
     if refused:
         return refused
@@ -43,14 +44,14 @@ def check(
         label=wanted.label,
         root=wanted.root,
         created=int(home.clock.now()),
-        agent=wanted.agent or ("claude" if wanted.autostart_claude else "none"),
+        agent=wanted.agent or (catalog.DEFAULT if wanted.autostart_claude else catalog.SHELL).key,
         agent_name=wanted.agent_name,
         task=wanted.task,
         account=wanted.account,
         command=wanted.command,
         phase=Phase.STARTING,
     )
-    return _cannot_run(environ, here, row) or row
+    return _cannot_run(home, environ, here, row) or row
 
 
 def no_folder(root: str) -> Refused | None:
@@ -74,7 +75,7 @@ def _folder_taken(root: str, slug: str, present: Sequence[Row]) -> Refused | Non
 
 
 def _label_taken(
-    home: Home, environ: Mapping[str, str], here: agents.Place, slug: str, same: Row | None
+    home: Home, environ: Mapping[str, str], here: launch.Place, slug: str, same: Row | None
 ) -> Refused | None:
     if same is not None and same.phase is not Phase.STOPPED:
         phase = same.phase.value
@@ -88,12 +89,12 @@ def _label_taken(
     return None
 
 
-def _unfit(wanted: Wanted) -> Refused | None:
+def _unfit(wanted: Wanted, environ: Mapping[str, str]) -> Refused | None:
     if wanted.agent_name and not names.is_file_safe(wanted.agent_name):
         words = f'invalid agent_name "{wanted.agent_name}" (want 1-64 chars of [A-Za-z0-9._-])'
         return Refused("bad_agent_name", words)
-    if wanted.agent and wanted.agent not in agents.KINDS:
-        return Refused("bad_agent", f"unknown agent kind '{wanted.agent}' (want {' | '.join(agents.KINDS)})")
+    if wanted.agent and not catalog.is_known(wanted.agent, environ):
+        return Refused("bad_agent", f"unknown agent kind '{wanted.agent}' (want {' | '.join(catalog.SHIPPED)})")
     if wanted.runtime not in {"", "capsule"}:
         return Refused("bad_runtime", f'unknown runtime "{wanted.runtime}" (want "capsule" or "")')
     if wanted.account and not names.is_file_safe(wanted.account):
@@ -101,16 +102,16 @@ def _unfit(wanted: Wanted) -> Refused | None:
     return None
 
 
-def _cannot_run(environ: Mapping[str, str], here: agents.Place, row: Row) -> Refused | None:
+def _cannot_run(home: Home, environ: Mapping[str, str], here: launch.Place, row: Row) -> Refused | None:
     try:
-        agents.argv(row, environ, here, resumes=False)
-    except agents.NotFound as why:
+        launch.plan(home, row, environ, here, resumes=False)
+    except launch.NotFound as why:
         return Refused("unsupported_agent_on_this_host", str(why))
     folder = paths.row_folder(environ, row.id)
     if f"{os.path.realpath(folder)}/".startswith(f"{os.path.realpath(row.root).rstrip('/')}/"):
         return Refused("state_root_inside_project", f"the state root lies inside the project: {folder}")
-    login = agents.account_folder(environ, row.account)
-    if row.account and (row.agent != "claude" or not os.path.isdir(login)):
+    login = launch.account_folder(environ, row.account)
+    if row.account and (not catalog.table_of(row.agent).accounts or not os.path.isdir(login)):
         return Refused("unknown_account", f"there is no account '{row.account}' for {row.agent}: {login}")
     return None
 

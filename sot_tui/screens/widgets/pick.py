@@ -10,7 +10,7 @@ from sot_tui.screens import show
 from sot_tui.screens.widgets.field import hand_on
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
 
     from textual.events import Key
 
@@ -19,7 +19,7 @@ _STEPS = {"left": -1, "right": 1, "space": 1}
 
 
 class Option(NamedTuple):
-    """One thing to choose; its word is ours."""
+    """One thing to choose; its word may be foreign."""
 
     key: str
     word: str
@@ -58,6 +58,12 @@ class Pick(show.Words, can_focus=True):
         """Show which one is chosen."""
         self._tell()
 
+    def add(self, options: Iterable[Option]) -> None:
+        """Offer these too, behind those that are there."""
+        keys = {option.key for option in self._options}
+        self._options += tuple(option for option in options if option.key not in keys)
+        self._tell()
+
     async def _on_key(self, event: Key) -> None:
         """Answer a key in its turn: one that came here and follows the last of them is meant for what has the keys."""
         if self.screen.focused is not self:
@@ -66,7 +72,9 @@ class Pick(show.Words, can_focus=True):
             self._leave()
         elif event.key in _STEPS:
             keys = [option.key for option in self._options]
-            self._choose(keys[(keys.index(self.chosen) + _STEPS[event.key]) % len(keys)])
+            self._choose(
+                keys[((keys.index(self.chosen) if self.chosen in keys else -1) + _STEPS[event.key]) % len(keys)]
+            )
         else:
             return
         event.stop()
@@ -87,7 +95,7 @@ class Pick(show.Words, can_focus=True):
         told = []
         for option in self._options:
             mark, style = ("●", "b") if option.key == self.chosen else ("○", "$foreground 70%")
-            # Words and keys are ours; a blank of fixed width keeps a mark at its word when the line is broken.
+            # A key is a plain name; a blank of fixed width keeps a mark at its word when the line is broken.
             words = f"{mark}\u00a0{option.word}".replace(" ", "\u00a0")
-            told.append(Content.from_markup(f"[@click=choose('{option.key}')][{style}]{words}[/][/]"))
+            told.append(show.ours(f"[@click=choose('{option.key}')][{style}]$words[/][/]", words=words))
         self.say(Content("   ").join(told))

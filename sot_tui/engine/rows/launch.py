@@ -1,4 +1,4 @@
-"""The one table of what may run in a row: how each agent is found, started and resumed, and in which environment.
+"""How a row's agent is started by its table: its command line, its conversation, its environment.
 
 Daemon wire 4.2. An agent inherits the person's environment less what is not meant for it: what marks the shell as the
 inside of another agent or another terminal, the sockets and secrets of a service, and this program's own variables. A
@@ -8,35 +8,30 @@ program that is not there is a refusal with the folders that were searched, neve
 from __future__ import annotations
 
 import os
-import re
 import stat
 import sys
+import uuid
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from sot_tui.agents import catalog, conversations, own_files
+from sot_tui.agents.table import Table, expanded
 from sot_tui.base import paths
 from sot_tui.comm import names
+from sot_tui.setup import scripts
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from sot_tui.comm.home import Home
     from sot_tui.engine.rows.row import Row
 
 DEFAULT_ACCOUNT = "default"
 """How the account is called that Claude Code uses by itself."""
-KINDS = ("claude", "codex", "none")
-"""The kinds of agent a row may have (daemon wire 3.8); `none` is a shell, or a command of the person's."""
-
 _NEVER_INHERITED = frozenset(
     {
-        # Marks of being inside a Claude Code session (daemon wire 4.2).
-        "CLAUDE_CODE_FORK_SUBAGENT",
-        "CLAUDE_CODE_CHILD_SESSION",
-        "CLAUDE_CODE_TEAMMATE_MODE",
-        "CLAUDE_CODE_EXPERIMENTAL_AGENT_TEAMS",
-        "CLAUDECODE",
-        "AI_AGENT",
-        "CLAUDE_CODE_SESSION_ID",
+        *(mark for table in catalog.SHIPPED.values() for mark in (*table.marks, table.session_variable)),
         "NO_COLOR",
         # What a service manager hands to the daemon alone.
         "NOTIFY_SOCKET",
@@ -84,22 +79,14 @@ _SHARED = frozenset(
     }
 )
 """Our own variables that mean the same for every session of this box; every other `SOT_*` names one process."""
-_PLAIN_CLAUDE = {"CLAUDE_CODE_DISABLE_FEEDBACK_SURVEY": "1", "CLAUDE_CODE_DISABLE_AGENT_VIEW": "1"}
-"""Keeps what is no prompt, and could pass for a dialog, off the screen of a Claude Code row (daemon wire 4.2)."""
 _TERMINAL = {"TERM": "xterm-256color", "COLORTERM": "truecolor"}
 """What a capsule emulates."""
-_WHOLE_NAME = 200
-"""Characters of a folder's name up to which Claude Code 2.1 keeps it whole."""
-_ONE_UNIT = 0xFFFF
-"""The last character that is one unit of UTF-16, by which it counts."""
-_OF_ONE_ROW = ("-c", "features.daemon_auto_start=false")
-"""Keeps what a Codex runs below its capsule: one server for all of them would run its hooks and tools in no row."""
 _JOIN_FIRST = 'bin=$1 name=$2; shift 2; "$bin" join --name "$name"; exec "$@"'
-"""A Codex row takes its handle by `--name` before its agent runs (contract, Naming); `exec` leaves no shell between."""
+"""For an agent that no hook joins: its row takes its handle before it runs; `exec` leaves no shell between."""
 
 
 class NotFound(Exception):
-    """The program of an agent is not on this box; the sentence names what was searched."""
+    """An agent, or its program, is not to be had on this box; the sentence says why."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,46 +108,85 @@ def place(home: str, host: str, socket: str) -> Place:
     return Place(home, host, socket, os.path.dirname(os.path.abspath(sys.executable)))
 
 
-def argv(row: Row, environ: Mapping[str, str], here: Place, *, resumes: bool) -> tuple[str, ...]:
-    """Return the command line of a row's agent, with an absolute program; raises NotFound.
+@dataclass(frozen=True, slots=True)
+class Launch:
+    """One start of a row."""
 
-    `resumes` asks for the conversation that is there already; a first run has none to go on with, and neither has one
-    that follows a run which ended before a word was said.
+    words: tuple[str, ...]
+    """The command line, with an absolute program."""
+    environ: dict[str, str]
+    conversation: str = ""
+    """Its id; empty where the agent chooses it."""
+
+
+def plan(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resumes: bool) -> Launch:
+    """Return how a row is started; raises NotFound. It reads the disk and writes nothing.
+
+    `resumes` asks for the row's own conversation; where nothing was said in it, a new one begins.
     """
-    match row.agent:
-        case "claude":
-            program = _found("claude", environ, "~/.local/bin", "~/.claude/local")
-            first = ("--permission-mode", "auto", *(["--continue"] if resumes and _may_continue(row, environ) else []))
-            return (program, *first, "/sot-session-start")
-        case "codex":
-            program = _found("codex", environ, "~/.local/bin")
-            name = row.agent_name or codex_handle(row.root, here.host)
-            return (
-                "/bin/sh",
-                "-c",
-                _JOIN_FIRST,
-                "sh",
-                f"{here.program}/sot-tui",
-                name,
-                program,
-                *_OF_ONE_ROW,
-                *(["resume", "--last"] if resumes else []),
-            )
-        case _ if row.command:
-            return (_found(row.command[0], environ, "~/.local/bin"), *row.command[1:])
-        case _:
-            shell = environ.get("SHELL", "")
-            return (shell if _is_program(shell) else "/bin/sh",)
+    known = own_files.read(home.disk, environ)
+    table = known.tables.get(row.agent)
+    if table is None or (row.agent in known.faults and table is not catalog.SHELL):
+        raise NotFound(known.faults.get(row.agent) or f"there is no {catalog.own_folder(environ)}/{row.agent}.toml")
+    given = environment(row, table, environ, here)
+    if not table.program and row.command:
+        return Launch((_found(row.command[0], environ, *table.search), *row.command[1:]), given)
+    if not table.program:
+        return Launch((environ["SHELL"] if _is_program(environ.get("SHELL", "")) else "/bin/sh",), given)
+    old = _conversation(home, row, table, given, paths.row_folder(environ, row.id)) if resumes else ""
+    conversation = old or (str(uuid.uuid4()) if any("{id}" in word for word in (*table.start, *table.new)) else "")
+    said = (
+        word.replace("{id}", conversation).replace("{path}", given["PATH"])
+        for word in (*table.start, *(table.resume if old else table.new))
+    )
+    words = (_found(table.program, environ, *table.search), *said, *filter(None, [table.first_prompt]))
+    if table.joins_as:
+        repo = names.reduced(os.path.basename(row.root), names.BASE_LIMIT)
+        name = row.agent_name or f"{repo}-{table.joins_as}-{names.host_piece(here.host)}"
+        words = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{here.program}/sot-tui", name, *words)
+    return Launch(words, given, conversation)
 
 
-def codex_handle(root: str, host: str) -> str:
-    """Return the handle of a Codex row that was given none: `<repo>-cx-<host>` (contract, Naming)."""
-    return f"{names.reduced(os.path.basename(root), names.BASE_LIMIT)}-cx-{names.host_piece(host)}"
+def prepare(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resumes: bool) -> Launch:
+    """Return how a row is started, having written what it needs; raises NotFound and OSError."""
+    launch = plan(home, row, environ, here, resumes=resumes)
+    scripts.provide(home, _scripts_folder(environ))
+    if row.agent != catalog.SHELL.key:
+        conversations.keep(home, paths.row_folder(environ, row.id), row.agent, launch.conversation)
+    return launch
 
 
-def environment(row: Row, environ: Mapping[str, str], here: Place) -> dict[str, str]:
+def offered(known: own_files.Known, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
+    """Return key and name of the agents that are installed here, or that the person has described."""
+    found = {key: key for key in known.faults if names.is_file_safe(key)}
+    for key, table in known.tables.items():
+        with suppress(NotFound):
+            if key not in catalog.SHIPPED or _found(table.program, environ, *table.search):
+                found[key] = table.name
+    return tuple(found.items())
+
+
+def _conversation(home: Home, row: Row, table: Table, given: Mapping[str, str], row_folder: str) -> str:
+    """Return the conversation that a row takes up; empty when there is none."""
+    folder = table.folder_in(given)
+    try:
+        kept = conversations.of_row(home, row_folder, row.agent)
+    except OSError as error:
+        raise NotFound(f"which conversation it had could not be read in {row_folder}: {error.strerror}") from error
+    if kept is None:
+        return conversations.of_older_row(table, folder, row.root, row.created)
+    return kept if conversations.can_resume(table, folder, kept) else ""
+
+
+def _scripts_folder(environ: Mapping[str, str]) -> str:
+    return f"{paths.own_state(environ)}/bin"
+
+
+def environment(row: Row, table: Table, environ: Mapping[str, str], here: Place) -> dict[str, str]:
     """Return the whole environment of a row's agent (daemon wire 4.2)."""
     kept = {name: value for name, value in environ.items() if _is_inherited(name)}
+    # Claude Code may be started by hand in any row.
+    kept |= {name: expanded(value, environ) for name, value in (*catalog.DEFAULT.environment, *table.environment)}
     told = {
         "SOT_SESSION": "1",
         "SOT_WORKSPACE": row.slug,
@@ -171,15 +197,14 @@ def environment(row: Row, environ: Mapping[str, str], here: Place) -> dict[str, 
         "SOTD_BIN": f"{here.program}/sotd",
         **({"SOT_SOCKET": here.socket} if here.socket else {}),
         **({"SOT_COMM_NAME": row.agent_name} if row.agent_name else {}),
-        **_PLAIN_CLAUDE,
         **_TERMINAL,
     }
-    if row.account and row.agent == "claude":
-        told["CLAUDE_CONFIG_DIR"] = account_folder(environ, row.account)
+    if row.account and table.accounts:
+        told[table.folder_variable] = account_folder(environ, row.account)
     local = f"{paths.home_folder(environ)}/.local/bin"
     searched = kept.get("PATH", os.defpath)
-    # Our own commands come last: a row that has no other `sot-tui` finds this one.
-    ours = [here.program] if here.program not in searched.split(":") else []
+    # Our own commands come last: a row that has no other `sot-tui` or `comm-poll.sh` finds these.
+    ours = [folder for folder in (_scripts_folder(environ), here.program) if folder not in searched.split(":")]
     first = [local] if local not in searched.split(":") else []
     return kept | told | {"PATH": ":".join([*first, searched, *ours]), "PWD": row.root}
 
@@ -191,12 +216,7 @@ def self_file(here: Place, row_id: str) -> str:
 
 def account_folder(environ: Mapping[str, str], account: str) -> str:
     """Return the folder that holds the login of one account of Claude Code (daemon wire 4.2)."""
-    return f"{paths.home_folder(environ)}/.claude-auth/{account}"
-
-
-def default_folder(environ: Mapping[str, str]) -> str:
-    """Return the folder of the account that Claude Code uses by itself."""
-    return environ.get("CLAUDE_CONFIG_DIR") or f"{paths.home_folder(environ)}/.claude"
+    return f"{expanded(catalog.DEFAULT.accounts, environ)}/{account}"
 
 
 def accounts(environ: Mapping[str, str]) -> list[tuple[str, str]]:
@@ -207,29 +227,10 @@ def accounts(environ: Mapping[str, str]) -> list[tuple[str, str]]:
     except OSError:
         found = []  # nobody has made another one, or this process may not know of it
     found = [name for name in found if name != DEFAULT_ACCOUNT and os.path.isdir(account_folder(environ, name))]
-    return [(DEFAULT_ACCOUNT, default_folder(environ)), *((name, account_folder(environ, name)) for name in found)]
-
-
-def _may_continue(row: Row, environ: Mapping[str, str]) -> bool:
-    """Tell whether Claude Code may have a conversation in a row's folder: on none, `--continue` ends it at once.
-
-    It keeps those of a folder below one that is named for it. What cannot be read is not absent, and neither is what
-    stands below a name so long that it is cut.
-    """
-    config = account_folder(environ, row.account) if row.account else default_folder(environ)
-    for root in {row.root, os.path.realpath(row.root)}:
-        name = re.sub(r"[^a-zA-Z0-9]", lambda one: "--" if ord(one[0]) > _ONE_UNIT else "-", root)
-        try:
-            kept = len(name) > _WHOLE_NAME or any(
-                entry.endswith(".jsonl") for entry in os.listdir(f"{config}/projects/{name}")
-            )
-        except FileNotFoundError:
-            kept = False
-        except OSError:
-            kept = True
-        if kept:
-            return True
-    return False
+    return [
+        (DEFAULT_ACCOUNT, catalog.DEFAULT.folder_in(environ)),
+        *((name, account_folder(environ, name)) for name in found),
+    ]
 
 
 def _is_inherited(name: str) -> bool:
@@ -245,7 +246,7 @@ def _found(program: str, environ: Mapping[str, str], *more: str) -> str:
             raise NotFound(f"{program} is no program")
         return path
     folders = [folder for folder in environ.get("PATH", os.defpath).split(":") if folder.startswith("/")]
-    folders += [paths.home_folder(environ) + folder.removeprefix("~") for folder in more]
+    folders += [expanded(folder, environ) for folder in more]
     for folder in folders:
         if _is_program(f"{folder}/{program}"):
             return f"{folder}/{program}"

@@ -1,0 +1,88 @@
+"""A row's report until the list shows it among sixty rows at work; a first dashboard until it shows a session.
+
+The clock starts when the agent is told to report, and stops with the read that brought the words. Every row at work
+draws six frames a second and reports other words every five seconds. Beside it the same words in a terminal alone.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import random
+import sys
+import time
+from functools import partial
+from itertools import count
+from typing import TYPE_CHECKING
+
+from bench.fleets import COMMAND
+from bench.measure import Figure
+from bench.pane import Pane
+from bench.rows import WORKING, Box
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+ASKS = """
+import base64, os
+orders = os.open({orders!r}, os.O_RDWR)
+os.write(1, b"ready")
+while words := os.read(orders, 99):
+    os.write(1, b"\\x1b]7501;state=blocked:app=claude-code:msg=%s\\a\\r%s" % (base64.b64encode(words), words))
+"""
+_ROUNDS = 120
+_random = random.Random(0)
+
+
+def figures(folder: Path) -> Iterator[Figure]:
+    """Yield the figures, of a daemon's client and of a dashboard that runs the rows itself."""
+    folder.mkdir()
+    for name in ("asks", "bare"):
+        os.mkfifo(folder / f"{name}.fifo")
+        (folder / name).write_text(ASKS.format(orders=str(folder / f"{name}.fifo")))
+    box, numbers = Box(folder, {"asks": str(folder / "asks")}), count()
+    try:
+        for label in (*(f"work-{number}" for number in range(WORKING)), "asks"):
+            box.make(label, "claude")
+        box.until_ready()
+        (folder / "config/sot/tui.toml").write_text('on_leave = "never"\n')
+        for who in ("a daemon", "the dashboard"):
+            alone = [sys.executable, "-I", str(folder / "bare")]
+            with Pane([COMMAND], box.environ, str(folder)) as pane, Pane(alone, {}, str(folder)) as bare:
+                pane.until(r"\d\d working")
+                pane.drain(5.0)
+                ours = partial(_reported, pane, folder / "asks.fifo", numbers)
+                theirs = partial(_reported, bare, folder / "bare.fifo", numbers)
+                name = f"a report to the nav, {WORKING} rows at work, run by {who}"
+                yield Figure(name, ours, theirs, 1, "p99 <= 100 ms", partial(_pause, pane), _ROUNDS, "the agent alone")
+            box.leave()
+    finally:
+        box.close()
+    yield Figure(
+        "first frame to a session of another terminal", partial(_first, folder, numbers), None, 1, "p99 <= 1000 ms"
+    )
+
+
+def _pause(pane: Pane) -> None:
+    pane.drain(_random.uniform(0.08, 0.16))
+
+
+def _reported(pane: Pane, orders: Path, numbers: Iterator[int]) -> float:
+    words = f"asks-{next(numbers):05}"
+    pane.forget()
+    began = time.perf_counter()
+    orders.write_text(words)
+    return pane.until(words) - began
+
+
+def _first(folder: Path, numbers: Iterator[int]) -> float:
+    home = folder / f"home-{next(numbers)}"
+    (home / ".claude/sessions").mkdir(parents=True)
+    home.chmod(0o700)
+    said = {"sessionId": "1", "name": "there-before", "status": "busy"}
+    (home / f".claude/sessions/{os.getpid()}.json").write_text(json.dumps(said))
+    environ = {"HOME": str(home), "XDG_RUNTIME_DIR": str(home), "PATH": os.environ["PATH"], "TERM": "xterm-256color"}
+    with Pane([COMMAND], environ, str(home)) as pane:
+        began = pane.until("quit")
+        return pane.until("there-before") - began

@@ -1,0 +1,91 @@
+"""Which conversation is a row's own, and whether there is anything in it to take up.
+
+The id stands in the row's folder, in `conversation.<agent>`. A start writes it; then whoever hears of a newer one (a
+hook, or the engine from the agent's own files) replaces it. The agent's files are only read.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from contextlib import suppress
+
+from sot_tui.base import jsonline, paths
+from sot_tui.base.light import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from sot_tui.agents.table import Table
+    from sot_tui.comm.home import Home
+
+FILE = "conversation"
+
+_HEAD_BYTES = 1 << 17
+"""Bytes at the beginning of a conversation's file in which its folder and its first prompt stand."""
+
+
+def is_id(text: str) -> bool:
+    """Tell whether a text is safe as an id: it becomes an argument and a part of a glob."""
+    return re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_-]{0,79}", text) is not None
+
+
+def of_row(home: Home, row_folder: str, agent: str) -> str | None:
+    """Return the id of a row's conversation, empty while it has none, None where none was ever kept; raises OSError."""
+    try:
+        said = home.disk.read_up_to(f"{row_folder}/{FILE}.{agent}", 1024).decode("ascii", "replace").strip()
+    except FileNotFoundError:
+        return None
+    return said if is_id(said) else ""
+
+
+def keep(home: Home, row_folder: str, agent: str, conversation: str) -> None:
+    """Make a conversation a row's own; raises OSError."""
+    if of_row(home, row_folder, agent) != conversation:
+        paths.make_folder(home.disk, row_folder)
+        draft = f"{row_folder}/.{FILE}.{home.procs.pid()}.{home.procs.serial()}"
+        home.disk.replace(draft, f"{row_folder}/{FILE}.{agent}", f"{conversation}\n".encode())
+
+
+def follow(home: Home, row_folder: str, agent: str, reported: str) -> None:
+    """Keep the id that a row's agent has reported; where that fails, its next report tries again."""
+    if is_id(reported) and os.path.isdir(row_folder):
+        with suppress(OSError):
+            keep(home, row_folder, agent, reported)
+
+
+def files_of(table: Table, folder: str, conversation: str) -> list[str]:
+    """Return the files in which an agent keeps a conversation."""
+    from glob import escape, glob  # noqa: PLC0415  (a hook only keeps an id)
+
+    below = table.conversation.replace("{id}", conversation).replace("{short}", conversation[:8])
+    return glob(os.path.join(escape(folder), below))
+
+
+def can_resume(table: Table, folder: str, conversation: str) -> bool:
+    """Tell whether a conversation can be taken up: agents end at once on one in which nothing was said."""
+    if not (table.resume and conversation):
+        return False
+    try:
+        os.listdir(os.path.join(folder, os.path.dirname(re.split(r"[*{]", table.conversation)[0])))
+    except FileNotFoundError:
+        pass
+    except OSError:
+        return True  # unreadable is not absent
+    return not table.conversation or bool(files_of(table, folder, conversation))
+
+
+def of_older_row(table: Table, folder: str, root: str, created: float) -> str:
+    """Return the conversation of a row of stored format 1, which kept no id; empty when there is none.
+
+    That is the newest one in the row's folder, written since the row was made, that began as a row's does.
+    """
+    places = [f'"cwd":{jsonline.encode(path).rstrip()}'.encode() for path in (root, os.path.realpath(root))]
+    found = []
+    for path in files_of(table, folder, "*") if table.conversation else ():
+        named = re.search(r"([0-9a-f-]{36})\.jsonl$", path)
+        with suppress(OSError):
+            if named and os.path.isfile(path) and (written := os.stat(path).st_mtime) >= created:
+                with open(path, "rb") as file:
+                    head = file.read(_HEAD_BYTES)
+                if table.first_prompt.encode() in head and any(place in head for place in places):
+                    found.append((written, named[1]))
+    return max(found)[1] if found else ""

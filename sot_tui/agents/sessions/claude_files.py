@@ -1,0 +1,62 @@
+"""Claude Code's sessions: `sessions/<pid>.json`, which goes at a session's end and stays after a kill.
+
+There is none before the question of trust is answered, and an API error reads `idle`. The keys and the socket that it
+names are the agent's own business: they are never read or used.
+"""
+
+from __future__ import annotations
+
+import sys
+
+from sot_tui.agents import claude
+from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, Part, Report
+from sot_tui.agents.sessions.session import Session, moment, object_in, pid_in, text
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.proof import UNREAD
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from typing import Any
+
+    from sot_tui.agents.sessions.session import Files
+    from sot_tui.base.proof import Procs
+
+FOLDER = "sessions"
+
+_STATES = {"idle": IDLE, "shell": IDLE, "busy": WORKING, "waiting": BLOCKED}
+_KINDS = {"permission prompt": "permission", "input needed": "question"}
+
+
+def sessions(files: Files, procs: Procs, folder: str) -> Iterator[Session]:
+    """Yield the sessions in one folder of Claude Code that are not proved to be gone."""
+    for name in files.names(f"{folder}/{FOLDER}"):
+        pid = pid_in(name.removesuffix(".json"))
+        said = files.read(f"{folder}/{FOLDER}/{name}", object_in) if pid else {}
+        if not text(said, "sessionId"):
+            continue
+        one = Session(claude.TABLE.key, text(said, "sessionId"), text(said, "cwd"), text(said, "name"), _report(said))
+        if not _is_ours(text(said, "pidDomain"), procs):
+            yield one._replace(elsewhere=True)
+        elif _lives(procs.start_of(pid), str(said.get("procStart", ""))):
+            yield one._replace(pid=pid)
+
+
+def _report(said: dict[str, Any]) -> Report:
+    status, since = text(said, "status"), moment(said.get("statusUpdatedAt"), 1000)
+    says = text(said, "waitingFor") if status == "waiting" else ""
+    parts = (Part(status, WORKING, "a background command", since, command=True),) if status == "shell" else ()
+    return Report(_STATES.get(status, ""), says, FILE, since, _KINDS.get(says, ""), parts=parts, vague=True)
+
+
+def _is_ours(domain: str, procs: Procs) -> bool:
+    """Tell whether a pid means the same here; a domain is the system, on Linux with machine and pid namespace."""
+    system, _, rest = domain.partition(":")
+    if system != "linux":
+        return system in {"", sys.platform}
+    machine, _, namespace = rest.partition(":")
+    same_machine = machine == procs.machine_id() or (not machine and procs.machine_id() == UNREAD)
+    return same_machine and namespace == f"pid:[{procs.pid_namespace()}]"
+
+
+def _lives(start: str | None, written: str) -> bool:
+    return start is not None and not (start.isdecimal() and written.isdecimal() and start != written)

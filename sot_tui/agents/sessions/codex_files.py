@@ -1,0 +1,101 @@
+"""Codex' sessions by its files: a lock that is held while a thread is open, and the end of the thread's log.
+
+The log does not say that a permission is asked for: a tool without a result runs, or waits for one. Sessions on the
+shared server are known better by `codex_server`.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.agents import codex, conversations
+from sot_tui.agents.report import BLOCKED, ERROR, FILE, IDLE, WORKING, Report
+from sot_tui.agents.sessions.session import Session, at, moment, newest_first, object_in, text
+from sot_tui.base import lock_table, processes
+from sot_tui.base.light import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from typing import Any
+
+    from sot_tui.agents.sessions.session import Files
+    from sot_tui.base.disk import Disk
+
+FOLDER = "thread-writer-locks"
+
+
+class Threads:
+    """The open threads in one folder of Codex."""
+
+    def __init__(self, files: Files, disk: Disk, folder: str) -> None:
+        self._files, self._disk, self._folder = files, disk, folder
+        self.logs: dict[str, str] = {}
+        """The log of each that has one: it is searched for among all there are."""
+
+    def sessions(self) -> Iterator[Session]:
+        """Yield them, but for those of sub-agents."""
+        known, self.logs = self.logs, {}
+        held = list(self._held())
+        names = self._files.read(f"{self._folder}/session_index.jsonl", _names, end=True) if held else {}
+        for thread, pid, opened in held:
+            log = known.get(thread) or next(iter(conversations.files_of(codex.TABLE, self._folder, thread)), "")
+            if log:
+                self.logs[thread] = log
+            folder, is_part = self._files.read(log, _about)
+            report = self._files.read(log, _report, end=True)
+            if not log or 0 < report.since < int(opened) - 1:  # what stands there is of a process before this one
+                report = Report(IDLE, "", FILE, opened)
+            if not is_part:
+                yield Session(
+                    codex.TABLE.key, thread, folder or processes.folder_of(pid), names.get(thread, ""), report, pid
+                )
+
+    def _held(self) -> Iterator[tuple[str, int, float]]:
+        """Yield each thread whose lock is held, with its holder and the moment the lock was made."""
+        threads = [name.removesuffix(".lock") for name in self._files.names(f"{self._folder}/{FOLDER}")]
+        threads = list(filter(conversations.is_id, threads))
+        if not threads or not os.path.exists("/proc/locks"):
+            return
+        holders = {one.inode: one.pid for one in lock_table.parse(self._disk.read("/proc/locks")) if not one.waits}
+        for thread in threads:
+            with suppress(FileNotFoundError):
+                lock = self._disk.stat(f"{self._folder}/{FOLDER}/{thread}.lock")
+                if lock.st_ino in holders:
+                    yield thread, max(0, holders[lock.st_ino]), lock.st_mtime
+
+
+def _names(data: bytes) -> dict[str, str]:
+    return {text(one, "id"): text(one, "thread_name") for one in reversed(list(newest_first(data)))}
+
+
+def _about(data: bytes) -> tuple[str, bool]:
+    """Return a thread's folder, and whether it is a sub-agent's."""
+    said = object_in(data.partition(b"\n")[0]).get("payload")
+    return text(said, "cwd"), at(said, "source", "subagent") is not None
+
+
+def _report(data: bytes) -> Report:
+    answered: set[str] = set()
+    for event in newest_first(data):
+        said, since = event.get("payload"), moment(event.get("timestamp"))
+        kind = text(said, "type")
+        if kind.endswith("_call_output"):
+            answered.add(text(said, "call_id"))
+        elif kind in {"function_call", "custom_tool_call"} and text(said, "call_id") not in answered:
+            return _calling(said, since)
+        elif kind == "task_started":
+            return Report(WORKING, "", FILE, since)
+        elif kind in {"task_complete", "turn_aborted"}:
+            error = text(said, "error", "message")
+            words = text(object_in(error.encode()), "error", "message") or error
+            return Report(ERROR if error else IDLE, words, FILE, since)
+    return Report(WORKING if answered else IDLE if data else "", "", FILE)
+
+
+def _calling(said: Any, since: float) -> Report:
+    given = object_in(str(at(said, "arguments")).encode("utf-8", "replace"))
+    questions = given.get("questions")
+    if text(said, "name") == "request_user_input" and isinstance(questions, list) and questions:
+        return Report(BLOCKED, text(questions[0], "question"), FILE, since, "question")
+    return Report(WORKING, text(given, "cmd") or text(said, "name"), FILE, since, unsure=True)

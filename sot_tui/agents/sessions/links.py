@@ -1,0 +1,102 @@
+"""Which session of which process is behind a handle: one small file for each, below the state root.
+
+The registry holds the contract's facts and nothing else, so a join and the hooks leave this beside it. With it a joined
+session is one line, a handle whose process is gone is known to have ended, and a question that stood in a dialog is
+told from one that a turn ended with. Nothing that is done depends on it, so a write that fails is passed over.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.agents import catalog
+from sot_tui.base import jsonline, paths, processes
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.proof import UNREAD
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import Home
+
+_LIMIT = 1 << 16
+QUESTION_CHARS = 200
+"""Characters by which a question is known again."""
+
+
+class Link(NamedTuple):
+    """What is known of the session behind a handle."""
+
+    session: str = ""
+    asked: str = ""
+    """The beginning of the question that its last dialog put into the registry."""
+    gone: bool = False
+    """Its agent's process is proved to have ended."""
+
+
+def folder(environ: Mapping[str, str]) -> str:
+    """Return the folder of the links."""
+    return f"{paths.own_state(environ)}/sessions"
+
+
+def note(home: Home, environ: Mapping[str, str], handle: str, session: str = "", asked: str | None = None) -> None:
+    """Note that the agent above this process acts as a handle; without `asked`, what it asked before stays."""
+    pid, variable = _agent_above(home.procs.pid())
+    path = f"{folder(environ)}/{handle}.json"
+    was = _read(home, path)
+    session = session or environ.get(variable, "") or str(was.get("session", "") if was.get("pid") == pid else "")
+    now = {
+        "home": home.path,
+        "session": session[:QUESTION_CHARS],
+        "asked": was.get("asked", "") if asked is None else asked[:QUESTION_CHARS],
+        "pid": pid,
+        "start": home.procs.start_of(pid) if pid else None,
+        "domain": _domain(home),
+    }
+    if now != was and (was or pid or now["session"] or asked):
+        with suppress(OSError, UnicodeError):
+            paths.make_folder(home.disk, folder(environ))
+            home.disk.replace(f"{path}.{home.procs.pid()}", path, jsonline.encode(now).encode())
+
+
+def read(home: Home, environ: Mapping[str, str], handles: Mapping[str, object]) -> dict[str, Link]:
+    """Return the links of those handles that have one."""
+    found = {}
+    with suppress(OSError):
+        for name in home.disk.listdir(folder(environ)):
+            handle, ending = os.path.splitext(name)
+            said = _read(home, f"{folder(environ)}/{name}") if ending == ".json" and handle in handles else {}
+            if said.get("home") == home.path:
+                found[handle] = Link(str(said.get("session", "")), str(said.get("asked", "")), _is_gone(home, said))
+    return found
+
+
+def _read(home: Home, path: str) -> dict[str, object]:
+    try:
+        return jsonline.decode_object(home.disk.read_up_to(path, _LIMIT))
+    except (OSError, jsonline.NotStrict):
+        return {}
+
+
+def _agent_above(pid: int) -> tuple[int, str]:
+    """Return the nearest agent's process, and the variable that names its session; 0 where none is above."""
+    for other in processes.above(pid):
+        program = catalog.program_in(processes.words_of(other))
+        if program == "sot-capsule":
+            break
+        if table := catalog.running(program):
+            return other, table.session_variable
+    return 0, catalog.DEFAULT.session_variable
+
+
+def _is_gone(home: Home, said: Mapping[str, object]) -> bool:
+    pid, start = said.get("pid"), said.get("start")
+    if not isinstance(pid, int) or not 0 < pid < 1 << 31 or said.get("domain") != _domain(home):
+        return False
+    now = home.procs.start_of(pid)
+    return now is None or (UNREAD not in (now, start) and now != start)
+
+
+def _domain(home: Home) -> str:
+    return f"{home.procs.machine_id()} {home.procs.pid_namespace()}"

@@ -1,0 +1,104 @@
+"""The keys that describe an agent. Each agent that ships is one `Table` of plain values; see docs/agents.md."""
+
+from __future__ import annotations
+
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.paths import home_folder
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+HOOK, NOTIFY = "hook", "notify"
+"""The two verbs that an agent runs: what keeps the session's state, and what tells a person who is away."""
+
+Words = tuple[str, ...]
+Pairs = tuple[tuple[str, str], ...]
+
+
+class Entry(NamedTuple):
+    """One hook that an agent is to run."""
+
+    event: str
+    """The agent's name of the event."""
+    words: str
+    """What follows the verb."""
+    matcher: str = ""
+    """The tools at which it runs; empty for all of them, or for an event that has none."""
+    timeout_s: int = 15
+    """Seconds after which the agent ends it: the longest of its waits, and some."""
+    verb: str = HOOK
+    """What follows `sot-tui`."""
+
+
+class Table(NamedTuple):
+    """One agent. In its words `{id}` is a conversation's id and `{path}` the row's PATH; patterns are regexes."""
+
+    key: str
+    """What `--agent` and a row's file call it."""
+    name: str
+    """What a person calls it."""
+    program: str = ""
+    """Empty: the person's shell."""
+    search: Words = ("~/.local/bin",)
+    """Where the program is looked for after PATH."""
+    start: Words = ()
+    """Arguments of every start. One of the next three follows them, and then the first prompt."""
+    new: Words = ()
+    """Begin a conversation with an id of our choice."""
+    resume: Words = ()
+    fork: Words = ()
+    first_prompt: str = ""
+    environment: Pairs = ()
+    folder: str = ""
+    """Where it keeps its settings and conversations."""
+    folder_variable: str = ""
+    """The variable that moves that folder."""
+    conversation: str = ""
+    """A glob below that folder: the file that exists once something was said. `{short}` is the id's first part."""
+    titles: Pairs = ()
+    """States, each with a pattern of the window titles that mean it."""
+    progress: Pairs = ()
+    """The same for the state of a progress report (OSC 9;4)."""
+    screen: Pairs = ()
+    """The same for the last lines of its screen; the first that fits decides."""
+
+    # A person's file sets nothing from here on.
+    app: str = ""
+    """What it calls itself in its reports (OSC 7501)."""
+    turn_over: str = ""
+    """A pattern of the words with which it reports `working` although only background commands still run."""
+    command_part: str = ""
+    """A pattern of the ids of those parts that are background commands and no sub-agents."""
+    vague: str = ""
+    """What it says of a dialog for which it has no words."""
+    headings: Pairs = ()
+    """Kinds of dialog, each with a pattern of its opening lines."""
+    phrases: Pairs = ()
+    """The same, wherever in the dialog the words stand."""
+    package: str = ""
+    """Its npm package."""
+    marks: Words = ()
+    """Variables that it sets for its children, which no row inherits."""
+    session_variable: str = ""
+    """The one that holds the id of the conversation."""
+    joins_as: str = ""
+    """It is joined before it starts, by default as `<repo>-<this>-<host>`; empty where a hook joins it, or nothing."""
+    accounts: str = ""
+    """The folder that holds a folder for each further login."""
+    hooks_file: str = ""
+    hooks: tuple[Entry, ...] = ()
+    push_hooks: tuple[Entry, ...] = ()
+    """Those that are added for a person who wants pushes."""
+    after_install: str = ""
+    """What is left for the person to do when hooks were added."""
+    woken: bool = False
+    """The contract lets the daemon type the wake line into it, and has the daemon stamp its dialogs."""
+
+    def folder_in(self, environ: Mapping[str, str]) -> str:
+        """Return its folder for a process with this environment."""
+        return environ.get(self.folder_variable) or expanded(self.folder, environ)
+
+
+def expanded(path: str, environ: Mapping[str, str]) -> str:
+    """Return a path with the `~` at its beginning as the person's own folder."""
+    return home_folder(environ) + path[1:] if path == "~" or path.startswith("~/") else path

@@ -1,0 +1,123 @@
+"""The sessions of this machine, kept in the fleet: each tick, and at once when a file or a server hints at a change.
+
+It also keeps each row's conversation up to date, for agents whose hooks do not.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import catalog, conversations
+from sot_tui.agents.sessions import links
+from sot_tui.agents.sessions.machine import Machine
+from sot_tui.base import paths
+from sot_tui.engine.duties import until
+from sot_tui.engine.fold import Faulted, Mended, SessionsAre
+from sot_tui.fleet import matching
+from sot_tui.fleet.values import Stance
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.engine.core import Core
+    from sot_tui.fleet.values import Fleet
+
+STEP_MS = 150
+"""Milliseconds between two questions of the watcher to the kernel; each costs while nothing happens."""
+
+PAUSE_SECS = 0.1
+"""Seconds after a look before the next: a session's log grows by many lines a second."""
+
+
+class SessionWatch:
+    """The duty."""
+
+    def __init__(self, core: Core, more_folders: str, tick_s: float) -> None:
+        self._core, self._tick_s = core, tick_s
+        self._machine = Machine(core.home, core.environ, more_folders)
+        self._hint = asyncio.Event()
+        self._kept: dict[str, str] = {}
+        """The conversation that each row was last seen in."""
+        self._lines = (0, 0)
+
+    async def run(self, well: Callable[[], None]) -> None:
+        """Look for ever."""
+        core, watched = self._core, set[str]()
+        watcher: asyncio.Task[None] | None = None
+        unheard = core.listen(self._fleet_changed)
+        try:
+            while True:
+                self._hint.clear()
+                sessions, linked = await core.run("sessions", partial(self._look, core.fleet))
+                by_line = matching.by_line(core.fleet, sessions, linked, core.home.clock.now())
+                if by_line != core.fleet.sessions or linked != core.fleet.links:
+                    core.tell(SessionsAre(by_line, linked))
+                if self._machine.fault:
+                    core.tell(Faulted("agents' files", self._machine.fault, core.home.clock.now()))
+                elif core.fleet.faults:
+                    core.tell(Mended("agents' files"))
+                well()
+                folders = self._machine.watched | ({links.folder(core.environ)} if linked else set())
+                if folders != watched:
+                    await _end(watcher)
+                    watched, watcher = folders, asyncio.create_task(self._watch(folders)) if folders else None
+                    self._hint.set()  # for what happens until it watches
+                await self._rest()
+        finally:
+            unheard()
+            await _end(watcher)
+            self._machine.close()
+
+    def _fleet_changed(self) -> None:
+        """Look again when a handle or a row has come or gone: a session may be theirs."""
+        lines = (len(self._core.fleet.agents), len(self._core.fleet.rows))
+        if lines != self._lines:
+            self._lines = lines
+            self._hint.set()
+
+    def _look(self, fleet: Fleet) -> tuple[list[Session], dict[str, links.Link]]:
+        home, environ = self._core.home, self._core.environ
+        sessions = self._machine.look()
+        if fleet.stance is Stance.HOST:
+            now = {one.row: one.id for one in sessions if one.row in fleet.rows and _is_own(one, fleet)}
+            for row, conversation in now.items() - self._kept.items():
+                conversations.follow(home, paths.row_folder(environ, row), fleet.rows[row].agent, conversation)
+            self._kept = now
+        return sessions, links.read(home, environ, fleet.agents)
+
+    async def _rest(self) -> None:
+        loop, servers = asyncio.get_running_loop(), self._machine.descriptors
+        began = loop.time()
+        for descriptor in servers:
+            loop.add_reader(descriptor, self._hint.set)
+        try:
+            await until(self._hint, self._tick_s)
+        finally:
+            for descriptor in servers:
+                loop.remove_reader(descriptor)
+        await asyncio.sleep(max(0.0, began + PAUSE_SECS - loop.time()))
+
+    async def _watch(self, folders: set[str]) -> None:
+        from watchfiles import awatch  # noqa: PLC0415  (behind the first frame)
+
+        with suppress(
+            OSError, RuntimeError, ExceptionGroup
+        ):  # a folder went, or no watch is left: the tick is the truth
+            async for _ in awatch(*folders, watch_filter=None, step=STEP_MS, debounce=1, recursive=False):
+                self._hint.set()
+
+
+def _is_own(session: Session, fleet: Fleet) -> bool:
+    """Tell whether a session may be that of its row's own agent; a person's file may start one under another name."""
+    agent = fleet.rows[session.row].agent
+    return agent == session.agent or agent not in catalog.SHIPPED
+
+
+async def _end(watcher: asyncio.Task[None] | None) -> None:
+    if watcher is not None:
+        watcher.cancel()
+        await asyncio.wait({watcher})

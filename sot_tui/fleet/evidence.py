@@ -1,0 +1,157 @@
+"""A state is evidence, not a memory: `weigh` is the one function that says what a line's state is, and what spoke.
+
+The first of these that fits decides: the run is over; a dialog; a failure; work; an ended turn, of which the registry's
+facts say the rest; the registry's facts alone; a shell; nothing. What an agent tells its terminal comes before what it
+writes down, and that before the hints on its screen. Pure: the moment is an argument.
+"""
+
+from __future__ import annotations
+
+from sot_tui.agents.report import BLOCKED, DONE, ERROR, NOTHING, WORKING, Part, Report
+from sot_tui.agents.sessions.links import QUESTION_CHARS, Link
+from sot_tui.base.clock import seconds_of
+from sot_tui.base.light import NamedTuple
+from sot_tui.fleet.values import Agent, State
+
+COMMAND_SECS = 600.0
+"""Seconds for which a command in the background counts as work; an older one is a server, or hangs."""
+
+PROCESS, REGISTRY, NONE = "process", "registry", "none"
+"""What may speak, beside the ways of `agents.report`."""
+
+NO_STATUS = "no status reported yet"
+NO_LINK = Link()
+
+_ASKS = {"permission": "asks for a permission", "question": "asks a question"}
+
+
+class Evidence(NamedTuple):
+    """All that is known of one line."""
+
+    entry: Agent = Agent("")
+    """The contract's facts; there are none where its state is None."""
+    link: Link = NO_LINK
+    written: Report = NOTHING
+    """What its agent's own file or server says."""
+    report: Report = NOTHING
+    screen: Report = NOTHING
+    ended: str = ""
+    """How its row's run ended."""
+    running: str | None = None
+    since: float = 0.0
+    in_row: bool = False
+
+    @property
+    def spoken(self) -> Report:
+        """Return what the agent itself says, by the best way there is."""
+        if self.report.state or self.report.parts:
+            return self.report
+        return self.written if self.written.state else self.screen
+
+
+class Verdict(NamedTuple):
+    """What the evidence comes to."""
+
+    state: State
+    summary: str
+    source: str
+    since: float | None
+    says: str = ""
+    """The agent's own words in the summary, without what we add."""
+    fact: str = ""
+    """The fact of the registry that made the state."""
+    unsure: bool = False
+
+
+def weigh(known: Evidence, now: float) -> Verdict:
+    """Return the state of a line at `now`."""
+    entry, said = known.entry, known.spoken
+    if known.ended:
+        return Verdict(State.ENDED, known.ended, PROCESS, known.since or None)
+    if said.asks or known.screen.asks:
+        return _blocked(said, known.screen, entry)
+    if said.state == ERROR:
+        return Verdict(State.ERROR, said.says or _failure(known.written), said.source, said.since or None, said.says)
+    busy = at_work(said, now)
+    # Where the agent's file cannot tell work from a permission, its hook can.
+    if (said.state == WORKING and not (said.unsure and entry.fact == "dialog")) or busy:
+        return _working(said, busy, entry)
+    if said.state and said.state != WORKING:
+        return _over(known, said)
+    if known.link.gone:
+        return _gone(known)
+    if entry.state is not None:
+        return Verdict(entry.state, entry.summary, REGISTRY, seconds_of(entry.status_at), "", entry.fact, False)
+    return _without_facts(known)
+
+
+def main_turn(said: Report) -> State:
+    """Return the state of the main turn alone, which is all that holds a wake back."""
+    return weigh(Evidence(report=said._replace(parts=())), said.since).state
+
+
+def at_work(said: Report, now: float) -> list[Part]:
+    """Return the parts that count as work: sub-agents, and commands that are young."""
+    return [part for part in said.parts if not part.command or now - part.since < COMMAND_SECS]
+
+
+def _blocked(said: Report, screen: Report, entry: Agent) -> Verdict:
+    if not said.asks:
+        said = screen
+    asker = said if said.state == BLOCKED else next(part for part in said.parts if part.state == BLOCKED)
+    seen = screen.says if screen.asks else entry.summary if entry.state is State.BLOCKED else ""
+    words = (seen or asker.says) if asker is said and said.vague else (asker.says or seen)
+    words = words or _ASKS.get(said.kind, "waits for your answer")
+    return Verdict(State.BLOCKED, words, said.source, asker.since or None, asker.says)
+
+
+def _failure(written: Report) -> str:
+    return (written.says if written.state == ERROR else "") or "its turn failed; its terminal says why"
+
+
+def _working(said: Report, busy: list[Part], entry: Agent) -> Verdict:
+    if said.unsure:
+        words = f"running, or asking to run: {said.says}"
+    elif said.state == WORKING:
+        words = said.says or _named(busy) or entry.note
+    else:
+        words = ": ".join(filter(None, (said.says, _named(busy))))
+    since = said.since if said.state == WORKING else min(part.since for part in busy)
+    return Verdict(State.WORKING, words, said.source, since or None, said.says, unsure=said.unsure)
+
+
+def _over(known: Evidence, said: Report) -> Verdict:
+    """Return what an ended turn has left; without facts, the agent's own `done` or `idle` stands."""
+    state = State.DONE if said.state == DONE and known.entry.state is None else State.IDLE
+    words = ("" if said.parts else said.says) or known.entry.note
+    found = _left(known, said.source) or Verdict(state, words, said.source, said.since or None, said.says)
+    if not said.parts:
+        return found
+    return found._replace(summary=" · ".join(filter(None, (found.summary, f"still running: {_named(said.parts)}"))))
+
+
+def _left(known: Evidence, source: str) -> Verdict | None:
+    """Return the fact that outlasts a turn. A question that stood in a dialog is gone with it, answered or not."""
+    entry, since = known.entry, seconds_of(known.entry.status_at)
+    if entry.question is not None and (not known.link.asked or entry.question[:QUESTION_CHARS] != known.link.asked):
+        return Verdict(State.BLOCKED, entry.question, source, since, fact="question")
+    if entry.waiting is not None:
+        return Verdict(State.WAITING, entry.waiting, source, since, fact="waiting")
+    return Verdict(State.DONE, entry.note, source, since, fact="done") if entry.done else None
+
+
+def _gone(known: Evidence) -> Verdict:
+    """Return the state of a handle whose agent has ended outside a row, or in a row that runs on."""
+    ended = Verdict(State.ENDED, "its session has ended", PROCESS, seconds_of(known.entry.last_seen))
+    return _left(known, REGISTRY) or (_without_facts(known) if known.in_row else ended)
+
+
+def _without_facts(known: Evidence) -> Verdict:
+    if known.running is None:
+        return Verdict(State.SILENT, NO_STATUS, NONE, seconds_of(known.entry.joined))
+    words = f"running {known.running}" if known.running else "at its prompt"
+    return Verdict(State.SHELL, words, PROCESS, known.since or None)
+
+
+def _named(parts: list[Part] | tuple[Part, ...]) -> str:
+    return ", ".join(part.says or "work in the background" for part in parts)

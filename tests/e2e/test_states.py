@@ -1,0 +1,188 @@
+"""The list, with a real daemon and real terminals, in which a shell script does what an agent does."""
+
+from __future__ import annotations
+
+import base64
+import json
+import subprocess
+
+import pytest
+
+from tests.e2e.box import COMMAND
+from tests.machine import until
+from tests.notify import ntfy
+
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(120)]
+
+PUPPET = """#!/bin/bash
+stty -echo; echo "started with: $*"
+while read -r line; do eval "$line"; done
+"""
+"""Runs each line that is typed into it."""
+
+DIALOG = rf"{'─' * 120}\n Bash command\n  ls\n Do you want to proceed?\n ❯ 1. Yes\n   2. No\n\n esc to cancel"
+
+
+def report(state, words="", more=""):
+    return rf"printf '\e]7501;state={state}:app=claude-code:msg={base64.b64encode(words.encode()).decode()}{more}\a'"
+
+
+def hook(event, **said):
+    return f"echo '{json.dumps({'session_id': 'one', **said})}' | sot-tui hook {event} >/dev/null"
+
+
+def do(row, *lines):
+    row.type("; ".join(lines) + "\n")
+
+
+def started(machine, agent="claude"):
+    machine.write(f".local/bin/{agent}", PUPPET).chmod(0o755)
+    row = machine.row(agent)
+    row.shows("started with")
+    return row
+
+
+def test_report_when_it_comes_then_every_way_of_asking_says_it_also_after_a_restart(machine):
+    row = started(machine)
+    do(row, hook("session-start"), hook("prompt", prompt="go"), report("blocked", "approve Bash: pytest -q"))
+    line = row.becomes("blocked", "approve Bash: pytest -q", evidence="report", needs_you="blocked")
+    assert "[blocked] approve Bash: pytest -q" in machine.run("list")
+    assert "its agent reports that it waits for you" in machine.run("explain", "@Api-box")
+    assert machine.ask("tui.fleet")["counts"]["blocked"] == 1
+    machine.stop()
+    machine.start()
+    row.becomes("blocked", evidence="report", since=line["since"])
+    do(row, report("idle"))
+    row.becomes("idle", needs_you=None)
+    until(lambda: machine.ask("workspace.list")["workspaces"][0]["agent_state"] == "working")
+
+
+def test_question_when_declined_then_it_is_gone_and_one_that_a_turn_ends_with_holds(machine):
+    row = started(machine)
+    asks = hook("blocked", tool_input={"questions": [{"question": "which?"}]})
+    do(row, hook("session-start"), hook("prompt", prompt="go"), asks, report("idle"))
+    row.becomes("idle", evidence="report")
+    assert machine.entry()["question"] == "which?"
+    do(row, hook("prompt", prompt="go"), hook("stop", last_assistant_message="SITREP-QUESTION: which?"))
+    row.becomes("blocked", "which?")
+
+
+def test_done_when_only_reported_then_it_is_a_need_until_viewed_and_does_not_come_back(machine):
+    row = started(machine)
+    do(row, report("done"))
+    row.becomes("done", needs_you="done")
+    machine.do("clear_done", handle="Api-box")
+    machine.stop()
+    machine.start()
+    row.becomes("idle", evidence="report")
+    do(row, report("working"), report("done"))
+    row.becomes("done")
+
+
+def test_dialog_when_it_shows_and_goes_then_it_is_stamped_and_resumed_and_never_answered(machine):
+    row = started(machine)
+    do(row, hook("session-start"), hook("prompt", prompt="go"), rf"printf '\e[2J\e[H{DIALOG}'")
+    row.becomes("blocked", "Bash command", evidence="screen")
+    until(lambda: machine.entry().get("dialog") == "Bash command")
+    machine.mail()
+    until(lambda: "not woken: dialog open" in machine.run("explain", "@Api-box"))
+    do(row, r"printf '\e[2J\e[Hnothing came before'")
+    until(lambda: "dialog" not in machine.entry())
+    assert row.text().strip() == "nothing came before"
+
+
+def test_report_when_its_program_is_suspended_or_gone_then_it_does_not_count(machine):
+    script = machine.write("job", f"{report('working', 'Building')}; sleep 100")
+    row = machine.row("none")
+    row.becomes("shell", "at its prompt")
+    do(row, f"bash {script}")
+    row.becomes("working", "Building")
+    row.type("\x1a")
+    row.becomes("shell", "at its prompt")
+    do(row, "fg")
+    row.becomes("working", "Building")
+    row.type("\x03")
+    row.becomes("shell", "at its prompt")
+    do(row, "sleep 100")
+    row.becomes("shell", "running sleep")
+    row.type("\x03")
+    row.becomes("shell", "at its prompt")
+    do(row, "exit 3")
+    row.becomes("ended", needs_you=None)
+
+
+def test_agent_when_it_crashes_then_it_needs_you_and_is_pushed_once_and_one_that_is_ended_neither(machine, monkeypatch):
+    with ntfy.serving() as topic:
+        monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)
+        row = started(machine)
+        do(row, hook("session-start"), hook("prompt", prompt="go"), report("working"), "exit 134")
+        row.becomes("ended", "crashed: it exited with 134", needs_you="crashed")
+        until(lambda: topic.bodies)
+        machine.stop()
+        machine.start()
+        row.becomes("ended", needs_you="crashed")
+        assert machine.do("set_aside", handle="Api-box", aside=True)["good"]
+        row.becomes("ended", needs_you=None)
+        row.again()
+        row.shows("started with")
+        do(row, report("error", "API Error"))
+        until(lambda: "API Error" in topic.bodies)
+        machine.do("end_row", row=row.id, remove=False)
+        row.becomes("ended", needs_you=None)
+    assert topic.bodies == ["crashed: it exited with 134", "API Error"]
+
+
+def test_row_when_a_hook_reports_another_conversation_then_that_one_is_taken_up(machine):
+    row = started(machine)
+    for name in ("one", "two", "newest"):
+        machine.write(f".claude/projects/any/{name}.jsonl", "{}")
+    do(row, hook("session-start"), hook("session-start", session_id="two", source="clear"), "comm-poll.sh && echo read")
+    row.shows("read\n")
+    row.again()
+    row.shows("started with: --permission-mode auto --resume two")
+
+
+def test_agent_when_a_file_alone_describes_it_then_it_starts_shows_its_state_and_resumes(machine):
+    machine.write(".local/bin/rob", PUPPET).chmod(0o755)
+    machine.write(
+        "../config/sot/agents/robin.toml",
+        'name = "Robin"\nprogram = "rob"\nnew = ["--id", "{id}"]\nresume = ["--again", "{id}"]\n'
+        '[environment]\nMOOD = "fine"\n[titles]\nworking = "^busy"\nblocked = "^help"\n',
+    )
+    row = machine.row("robin")
+    assert ["robin", "Robin"] in machine.do("list_folders", prefix="")["agents"]
+    row.shows("started with: --id ")
+    chosen = row.text().partition("--id ")[2].split()[0]
+    row.becomes("no signal")
+    for title, state in (("busy", "working"), ("help", "blocked")):
+        do(row, rf"printf '\e]0;{title}\a'", "echo $MOOD")
+        row.becomes(state, evidence="title", handle="Api-box")
+    row.shows("fine")
+    machine.mail()
+    until(lambda: "robin: never typed into" in machine.run("explain", "@Api-box"))
+    assert row.again().endswith(f"--again {chosen}")
+
+
+@pytest.mark.parametrize("name", ["x;touch P", "two words", "it's $(touch P) `touch P`"])
+def test_context_when_a_shell_evaluates_it_then_a_folders_name_is_only_a_name(machine, name):
+    folder = machine.folder / name
+    folder.mkdir()
+    script = '"$0" join >/dev/null; eval "$("$0" context)"; printf %s "$REPO|$PROJECT_ROOT"'
+    ran = subprocess.run(["bash", "-c", script, COMMAND], cwd=folder, capture_output=True, text=True, check=True)
+    assert (ran.stdout, list(folder.iterdir())) == (f"{name}|{folder}", [])
+
+
+def test_stop_when_work_goes_on_then_no_push_until_only_an_old_command_is_left(machine):
+    def pushed(*kinds):
+        tasks = [{"id": kind, "type": kind, "status": "running"} for kind in kinds]
+        stop = {
+            "session_id": "s",
+            "hook_event_name": "Stop",
+            "last_assistant_message": "Built.",
+            "background_tasks": tasks,
+        }
+        return "Built." in machine.run("notify", "--dry-run", "--state-base", str(machine.home), given=json.dumps(stop))
+
+    assert [pushed(), pushed("subagent"), pushed("shell")] == [True, False, False]
+    machine.write("background/s", {"shell": 1.5, "subagent": 1.5})
+    assert [pushed("shell", "subagent"), pushed("shell")] == [False, True]

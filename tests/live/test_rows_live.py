@@ -1,0 +1,280 @@
+"""Real agents in rows, against a stand-in for their API; in each situation the list is asked."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import time
+
+import pytest
+
+from sot_tui.wake.prompt import WAKE_LINE
+from tests.live.stand_in import BADLY, REFUSAL, SLOWLY
+from tests.machine import until
+
+pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]
+quick = pytest.mark.quick
+ESC = "\x1b"
+
+
+both = pytest.mark.parametrize("agent", ["claude", "codex"])
+
+
+@pytest.fixture
+def ready(machine, set_up):
+    """Return what starts an agent with our hooks, up to its free prompt; the stand-in is the row's `api`."""
+
+    def start(agent, *, auto=False):
+        api = set_up(agent, hooks=True)
+        if not auto:
+            machine.write("../config/sot/agents/claude.toml", 'start = ["--permission-mode", "default"]')
+        row = machine.row(agent)
+        row.api = api
+        if agent == "codex":
+            row.becomes("blocked", "Hooks need review", needs_you="blocked")
+            row.answer("2")
+        row.becomes("idle" if agent == "codex" else "done", evidence="report")
+        return row
+
+    return start
+
+
+@quick
+@pytest.mark.parametrize(
+    ("agent", "words", "key"), [("claude", "trust this folder", "2"), ("codex", "Folder access", "1")]
+)
+def test_trust_when_asked_at_the_start_then_it_needs_you_gets_no_wake_and_is_answered(
+    machine, set_up, agent, words, key
+):
+    api = set_up(agent, trusted=False)
+    row = machine.row(agent)
+    row.becomes("blocked", words, needs_you="blocked")
+    assert f"[blocked] {words}" in machine.run("list")
+    machine.mail()
+    why = "dialog open" if agent == "claude" else "codex: never typed into"
+    until(lambda: f"not woken: {why}" in machine.run("explain", "@Api-box"))
+    assert not api.asked
+    row.answer(key)
+    until(lambda: row.line()["state"] in {"idle", "done", "working"}, row.text)
+
+
+def test_claude_when_it_ended_at_the_question_of_trust_then_it_begins_anew(machine, set_up):
+    set_up("claude", trusted=False)
+    row = machine.row("claude")
+    row.answer("1")
+    row.becomes("ended")
+    assert "--resume" not in row.again()
+    row.becomes("blocked", "trust this folder")
+
+
+@quick
+def test_permission_when_the_session_has_a_name_then_it_is_blocked_and_answered(machine, ready):
+    row = ready("claude")
+    row.say("/rename parser work")
+    row.shows("parser work ─")
+    row.say("please make one")
+    row.becomes("blocked", "approve Bash: touch one", needs_you="blocked")
+    row.answer("1")
+    row.becomes("done")
+    assert (machine.project / "one").exists()
+    machine.do("clear_done", handle="Api-box")
+    machine.stop()
+    machine.start()
+    row.becomes("idle", evidence="report")
+
+
+@quick
+def test_auto_mode_when_it_cannot_check_then_that_and_the_permission_without_numbers_are_answered(machine, ready):
+    row = ready("claude", auto=True)
+    row.say("please run the tests")
+    row.becomes("blocked", "Auto mode can't check actions", needs_you="blocked")
+    row.answer("1")
+    row.becomes("blocked", "approve Bash: python3")
+    assert row.dialog()["labels"] == ["No", "Yes"]
+    row.answer("2")
+    row.becomes("done")
+    assert (machine.project / "tested").exists()
+
+
+@quick
+@both
+def test_turn_when_interrupted_refused_or_declined_then_it_is_idle(machine, ready, agent):
+    row = ready(agent)
+    row.say("please make one")
+    row.becomes("blocked", "touch one")
+    row.answer(row.dialog()["keys"][-1])
+    row.becomes("idle", needs_you=None)
+    until(lambda: "dialog" not in machine.entry())
+    row.say("please ask me")
+    row.becomes("blocked", "Which colour shall it be?")
+    row.dialog()
+    row.type(ESC)
+    row.becomes("idle", needs_you=None)
+    row.say(SLOWLY)
+    until(row.api.streaming.is_set)
+    row.becomes("working")
+    row.type(ESC)
+    row.becomes("idle", needs_you=None)
+    assert not (machine.project / "one").exists()
+
+
+@both
+def test_question_when_answered_from_the_list_then_the_agent_has_that_answer(ready, agent):
+    row = ready(agent)
+    row.say("please ask me")
+    row.becomes("blocked", "Which colour shall it be?")
+    row.answer("2")
+    row.becomes("done")
+    row.shows("→ Blue" if agent == "claude" else "answer: Blue")
+
+
+@quick
+@both
+def test_turn_when_the_api_refuses_then_it_is_an_error_with_its_words_and_one_push(topic, ready, agent):
+    row = ready(agent)
+    row.say(BADLY)
+    row.becomes("error", REFUSAL, needs_you="error")
+    until(lambda: sum(REFUSAL in body for body in topic.bodies) == 1, lambda: topic.bodies)
+
+
+@pytest.mark.parametrize(
+    ("prompt", "words"), [("build it", "Build the site"), pytest.param("get a helper", "", marks=quick)]
+)
+def test_turn_when_work_goes_on_behind_it_then_it_works_is_woken_and_pushes_once_at_the_end(
+    machine, topic, ready, prompt, words
+):
+    row = ready("claude")
+    until(lambda: topic.bodies)
+    row.say(f"please {prompt}")
+    row.becomes("working", words)
+    row.becomes("working", words, done=True)
+    machine.mail()
+    until(
+        lambda: "numbers please" in json.dumps(row.api.asked), lambda: machine.run("explain", "@Api-box") + row.text()
+    )
+    row.becomes("working", turn_by=None)
+    assert len(topic.bodies) == 1
+    (machine.project / "go").touch()
+    row.becomes("done")
+    until(lambda: len(topic.bodies) == 2, lambda: topic.bodies)
+
+
+@quick
+def test_mail_when_it_comes_in_a_turn_then_nothing_is_typed_and_its_end_tells_it_as_no_problem(machine, ready):
+    row = ready("claude")
+    row.say("please wait for go")
+    row.becomes("working", "Running the test suite")
+    machine.mail()
+    until(lambda: "not woken" in machine.run("explain", "@Api-box"))
+    assert WAKE_LINE not in row.text()
+    (machine.project / "go").touch()
+    until(lambda: "New sot-comm mail" in json.dumps(row.api.asked), row.text)
+    row.becomes("done")
+    assert "reported a problem" not in row.text()
+
+
+def test_mail_when_an_answer_comes_slowly_then_nothing_is_typed_into_the_turn(machine, ready):
+    row = ready("claude")
+    row.say(SLOWLY)
+    until(row.api.streaming.is_set)
+    machine.mail()
+    while row.api.streaming.is_set():
+        assert WAKE_LINE not in row.text()
+        time.sleep(0.1)
+
+
+def test_codex_when_told_to_run_the_script_by_its_name_then_it_finds_it(machine, ready):
+    row = ready("codex")
+    machine.mail()
+    row.say("please run comm-poll.sh")
+    row.answer("1")
+    until(lambda: "numbers please" in json.dumps(row.api.asked), row.text)
+
+
+@quick
+@both
+def test_agent_when_killed_in_its_turn_then_it_has_crashed_and_takes_up_its_last_conversation(
+    machine, topic, ready, agent
+):
+    row = ready(agent)
+    row.say("before the clear")
+    until(lambda: "before the clear" in json.dumps(row.api.asked))
+    first = row.becomes("done")["session"]["session_id"]
+    row.say("/clear")
+    until(lambda: (row.line()["session"] or {}).get("session_id") not in {first, None}, row.text)
+    row.say(f"remember this and {SLOWLY}")
+    until(row.api.streaming.is_set)
+    session = row.becomes("working")["session"]
+    until(
+        lambda: any(
+            "remember this" in path.read_text() for path in machine.home.rglob(f"*{session['session_id']}.jsonl")
+        )
+    )
+    os.kill(session["pid"], signal.SIGKILL)
+    row.becomes("ended", "crashed", needs_you="crashed")
+    until(lambda: any("crashed" in body for body in topic.bodies))
+    machine.mail()
+    assert "1 unread, its reader has ended" in machine.run("explain", "@Api-box")
+    assert f"resume {session['session_id']}" in row.again()
+    row.shows("remember this")
+
+
+@both
+def test_dialog_when_taller_than_its_terminal_then_only_the_whole_of_it_is_answered(machine, ready, agent):
+    row = ready(agent)
+    row.say("please long one")
+    part = row.dialog()
+    assert part["cut"]
+    assert not machine.do("answer_dialog", row=row.id, key="1", seen=part["lines"])["good"]
+    whole = "\n".join(row.dialog("read_whole_dialog")["lines"])
+    assert all(f"echo line{number}\n" in whole for number in range(60))
+    row.answer("1")
+    until((machine.project / "big").exists, row.text)
+    assert row.text().count("\n") == 39
+
+
+def test_shell_when_an_agent_is_started_and_killed_in_it_then_it_is_a_shell_again(machine, set_up):
+    set_up("claude", hooks=True)
+    row = machine.row("none")
+    row.becomes("shell", "at its prompt")
+    row.say("claude --permission-mode default 'please make one'")
+    os.kill(row.becomes("blocked", "approve Bash: touch one")["session"]["pid"], signal.SIGKILL)
+    row.becomes("shell", "at its prompt", needs_you=None)
+
+
+def test_codex_when_a_plain_one_has_started_the_shared_server_then_its_row_starts(machine, set_up):
+    set_up("codex")
+    machine.plain("codex").becomes("idle", evidence="server")
+    row = machine.row("codex")
+    row.becomes("idle", evidence="report")
+    row.say("hello there")
+    row.becomes("done")
+
+
+@pytest.mark.parametrize("agent", ["gemini", "copilot", "opencode", "pi"])
+def test_other_agent_when_in_a_row_then_its_state_is_true_and_its_dialogs_are_answered(machine, set_up, agent):
+    set_up(agent)
+    row = machine.row(agent)
+    if agent in {"gemini", "copilot"}:
+        row.becomes("blocked", "trust")
+        row.answer("1" if agent == "gemini" else "2")
+        row.shows("Type your message" if agent == "gemini" else "/ commands")
+    row.becomes("idle")
+    row.say(SLOWLY)
+    row.becomes("working")
+    row.becomes("idle")
+    if agent != "pi":
+        row.say("please make one")
+        row.becomes("blocked", needs_you="blocked")
+        row.answer("1")
+        until((machine.project / "one").exists, row.text)
+        row.becomes("idle")
+    if agent in {"gemini", "opencode"}:
+        row.say("please ask me")
+        row.becomes("blocked", "Which colour")
+        row.answer("2")
+        row.becomes("idle")
+    if agent in {"gemini", "copilot"}:
+        assert "--resume" in row.again()
+        row.shows("touch one")

@@ -1,0 +1,197 @@
+"""A machine with a real daemon, rows and plain terminals, whose list is asked as a program asks it: `list --json`."""
+
+from __future__ import annotations
+
+import base64
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+
+from sot_tui.base import processes
+from sot_tui.comm.home import home_here
+from sot_tui.wire import client, endpoints
+from tests.e2e.box import COMMAND
+
+DEADLINE_SECS = 40.0
+
+
+def until(fact, what=str):
+    """Return a fact once it holds; `what` says how things stand when it never does."""
+    deadline = time.monotonic() + DEADLINE_SECS
+    while not (found := fact()):
+        assert time.monotonic() < deadline, what()
+        time.sleep(0.1)
+    return found
+
+
+class Machine:
+    """One project, and whatever is started for it."""
+
+    def __init__(self, folder):
+        self.folder, self.home, self.project = folder, folder / "home", folder / "Api"
+        subprocess.run(["git", "init", "-q", str(self.project)], check=True)
+        self.daemon = None
+
+    def run(self, *words, given=""):
+        done = subprocess.run(
+            [COMMAND, *words], cwd=self.project, input=given, capture_output=True, text=True, check=False
+        )
+        assert done.returncode == 0, done
+        return done.stdout
+
+    def write(self, name, text):
+        """Write a file below the home."""
+        path = self.home / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text if isinstance(text, str) else json.dumps(text))
+        return path
+
+    def start(self):
+        """Start the daemon, with the environment as it is now."""
+        if self.daemon is None:
+            self.daemon = subprocess.Popen([Path(sys.executable).with_name("sotd"), "run"], stderr=subprocess.DEVNULL)
+            until(lambda: self.ask("ping"))
+
+    def stop(self):
+        if self.daemon is not None:
+            self.daemon.terminate()
+            self.daemon.wait()
+            self.daemon = None
+
+    def ask(self, op, **payload):
+        home = home_here()
+        endpoint = f"unix:{endpoints.own_socket(home, os.environ)}"
+        answer = client.ask(home.clock, endpoint, client.caller({}, "box", "", home.path), op, payload, DEADLINE_SECS)
+        return getattr(answer, "payload", {})
+
+    def do(self, name, **fields):
+        return self.ask("tui.do", command=name, fields=fields)["outcome"]
+
+    def listed(self):
+        return json.loads(self.run("list", "--json"))
+
+    def entry(self, handle="Api-box"):
+        return json.loads((self.folder / "comm" / "registry.json").read_text())["agents"].get(handle, {})
+
+    def mail(self, handle="Api-box"):
+        until(lambda: self.entry(handle).get("last_seen"))
+        said = self.ask("comm.file", **{"from": "other-box", "to": handle, "text": "numbers please"})
+        assert said.get("ok"), said
+
+    def row(self, agent, *command):
+        self.start()
+        made = self.do("create_row", label="", root=str(self.project), agent=agent, command=command)
+        assert made["good"], made
+        return InRow(self, made["row"])
+
+    def plain(self, command):
+        return InTerminal(self, command)
+
+    def pids(self):
+        """Return the processes that have this machine's home."""
+        return [
+            pid for pid in processes.all_pids() if processes.variables_of(pid, ["HOME"]) == {"HOME": str(self.home)}
+        ]
+
+
+class Running:
+    """What is typed into and looked at, wherever it runs."""
+
+    def shows(self, words):
+        until(lambda: words in self.text(), lambda: f"it never showed {words!r}\n{self.text()}")
+
+    def say(self, words):
+        self.type(words)
+        self.shows(words[-20:])
+        time.sleep(0.3)  # to agents an Enter right behind a text is a line of a paste
+        self.type("\r")
+
+    def becomes(self, state, words="", **keys):
+        """Return its line of the list, once that says so."""
+
+        def fits():
+            line = self.line()
+            return line and line.items() >= {"state": state, **keys}.items() and words in line["summary"] and line
+
+        return until(fits, lambda: f"it never became {state} {words} {keys}\n{self.line()}\n{self.text()}")
+
+
+class InRow(Running):
+    def __init__(self, machine, row):
+        self.machine, self.id = machine, row
+
+    def line(self):
+        return next((one for one in self.machine.listed()["agents"] if one["row"] == self.id), None)
+
+    def text(self):
+        return "\n".join(self.machine.ask("pty.screen", workspace_id=self.id).get("lines", []))
+
+    def type(self, keys):
+        data = base64.b64encode(keys.encode()).decode()
+        until(lambda: self.machine.ask("pty.input", workspace_id=self.id, data_b64=data).get("ok"))
+
+    def dialog(self, command="read_dialog"):
+        return until(lambda: (found := self.machine.do(command, row=self.id))["lines"] and found, self.text)
+
+    def answer(self, key):
+        """Answer its dialog as the list does."""
+        self.dialog()
+        time.sleep(0.6)  # agents drop the keys of a dialog's first moment
+        said = self.machine.do("answer_dialog", row=self.id, key=key, seen=self.dialog("read_whole_dialog")["lines"])
+        assert said["good"], f"{said}\n{self.text()}"
+
+    def again(self):
+        """End it if it runs, run it again, and return the command line."""
+        assert self.machine.do("end_row", row=self.id, remove=False)["good"]
+        line = self.machine.do("resume_line", row=self.id)["text"]
+        assert self.machine.do("resume_row", row=self.id)["good"]
+        return line
+
+
+class InTerminal(Running):
+    def __init__(self, machine, command):
+        self.machine = machine
+        self.tmux(
+            "-f", "/dev/null", "new-session", "-d", "-x", "110", "-y", "35", "-c", machine.project, f"{command}; cat"
+        )
+
+    def tmux(self, *words):
+        command = ["tmux", "-u", "-S", self.machine.folder / "plain", *words]
+        return subprocess.run(command, capture_output=True, text=True, check=True).stdout
+
+    def line(self):
+        """Return the one line that it has: as the daemon knows it, where one runs."""
+        listed = self.machine.ask("tui.fleet") if self.machine.daemon else self.machine.listed()
+        lines = [one for one in (*listed["agents"], *listed["sessions"]) if one["state"] != "you"]
+        return lines[0] if len(lines) == 1 else None
+
+    def text(self):
+        return self.tmux("capture-pane", "-p")
+
+    def type(self, keys):
+        self.tmux("send-keys", "-l", keys)
+
+
+@pytest.fixture
+def machine(comm_home, monkeypatch):
+    for name, value in {
+        "SOT_SELF_HOST": "box",
+        "SOT_COMM_TEST_HOST": "box",
+        "SHELL": "/bin/bash",
+        "LANG": "C.UTF-8",
+    }.items():
+        monkeypatch.setenv(name, value)
+    made = Machine(comm_home.parent)
+    monkeypatch.setenv("PATH", f"{made.home}/.local/bin", prepend=":")
+    yield made
+    made.stop()
+    for pid in (*made.pids(), *made.pids()):
+        with suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)

@@ -1,0 +1,68 @@
+"""Install the agents below .venv, say which versions they are, and run the live tests with them.
+
+`python tools/live.py` takes the newest of each agent; `--pinned` takes the known versions of the two whose hooks we
+install, and runs the quick half. Other words go to pytest. Without npm, the agents on the search path are used.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from sot_tui.agents import catalog
+
+KNOWN = {
+    "claude": "2.1.358",
+    "codex": "0.177.3",
+    "gemini": "0.72.0",
+    "copilot": "1.0.102",
+    "opencode": "1.19.5",
+    "pi": "0.73.1",
+}
+"""The versions with which the tests last passed."""
+
+
+def main(words: list[str]) -> int:
+    """Return pytest's exit code; 1 when a pinned agent is not to be had."""
+    pinned = "--pinned" in words
+    folder = Path(sys.prefix, "agents-pinned" if pinned else "agents-newest")
+    tables = [catalog.SHIPPED[key] for key in (catalog.HOOKED if pinned else KNOWN)]
+    if shutil.which("npm"):
+        packages = [f"{table.package}@{KNOWN[table.key] if pinned else 'latest'}" for table in tables]
+        subprocess.run(
+            ["npm", "install", "--loglevel=error", "--no-audit", "--no-fund", "--prefix", folder, *packages],
+            check=False,
+        )
+    else:
+        print("npm is not here, so no agent was installed")
+    os.environ["PATH"] = f"{folder}/node_modules/.bin:{os.environ['PATH']}"
+    for table in tables:
+        version, known = _version(table.program), KNOWN[table.key]
+        remark = "" if version == known else f": NOT KNOWN, the tests last passed with {known}"
+        print(
+            f"{table.name} {version}{remark}" if version else f"{table.name}: NOT INSTALLED, so not tested", flush=True
+        )
+        if pinned and version != known:
+            return 1
+    more = [word for word in words if word != "--pinned"]
+    command = [sys.executable, "-m", "pytest", "-n", "2", "-m", "quick" if pinned else "live", "tests/live", *more]
+    return subprocess.run(command, check=False).returncode
+
+
+def _version(program: str) -> str:
+    if not shutil.which(program):
+        return ""
+    with tempfile.TemporaryDirectory() as home:
+        environ = {"PATH": os.environ["PATH"], "HOME": home}
+        said = subprocess.run([program, "--version"], env=environ, capture_output=True, text=True, check=False)
+    found = re.search(r"\d+\.\d+\.\d+", said.stdout + said.stderr)
+    return found[0] if found else "of no version"
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
