@@ -48,8 +48,8 @@ def _inbox(what: str, was: str, now: str) -> Mutation:
     return Mutation(what, "sot_tui/comm/inbox.py", was, now, f"tests/unit/test_inbox.py {FAULTS}_inbox_faults.py")
 
 
-def _comm(file: str, what: str, was: str, now: str) -> Mutation:
-    return Mutation(what, f"sot_tui/comm/{file}.py", was, now, f"tests/unit/test_{file}.py")
+def _comm(file: str, what: str, was: str, now: str, room: str = "comm") -> Mutation:
+    return Mutation(what, f"sot_tui/{room}/{file}.py", was, now, f"tests/unit/test_{file}.py")
 
 
 def _claims(what: str, was: str, now: str) -> Mutation:
@@ -124,7 +124,8 @@ MUTATIONS = (
              "tests/unit/test_lock_manager.py"),
     Mutation("another machine's record is replaced", "sot_tui/comm/mounts.py",
              "elif record.writer and record.writer == _writer(home):", "elif True:", "tests/unit/test_lock_manager.py"),
-    _comm("routes", "a stale session gets mail", "if not registry.is_live(entry, home.clock.now()):", "if False:"),
+    _comm("routes", "a stale session gets mail", "if not registry.is_live(entry, home.clock.now()):", "if False:",
+          "session"),
     _claims("a completion is claimed twice", "if key in self._held:", "if False:"),
     _claims("a claim of another is given back", " and claim.token == token", ""),
     _claims("claims never expire", "for old in _expired(self._held, now):", "for old in ():"),

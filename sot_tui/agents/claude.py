@@ -77,5 +77,11 @@ TABLE = Table(
         ),
         Entry("SessionEnd", "--harness claude-code", verb=NOTIFY),
     ),
+    newer_hooks=(
+        ("permission", ""),
+        ("failure", ""),
+        ("stop-gently", "stop"),
+        ("stop-gently --notify", "stop --notify"),
+    ),
     woken=True,
 )

@@ -28,5 +28,6 @@ TABLE = Table(
         Entry("Stop", "stop --agent codex", timeout_s=30),
         Entry("Interrupt", "interrupt --agent codex", timeout_s=3),
     ),
+    newer_hooks=(("interrupt --agent codex", ""),),
     after_install="Codex runs a hook that is new only after you trust it: type /hooks there.",
 )

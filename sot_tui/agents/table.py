@@ -89,6 +89,8 @@ class Table(NamedTuple):
     hooks: tuple[Entry, ...] = ()
     push_hooks: tuple[Entry, ...] = ()
     """Those that are added for a person who wants pushes."""
+    newer_hooks: Pairs = ()
+    """The words of entries that stored format 1 did not have, each with what it had in their place, if anything."""
     after_install: str = ""
     """What is left for the person to do when hooks were added."""
     woken: bool = False

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 from enum import Enum
+from functools import lru_cache
 from types import MappingProxyType
 
 from sot_tui.agents import catalog
@@ -35,6 +36,7 @@ OTHER_BOX = "done, its box clears it"
 """What a finished handle of another box says here (product, The nav)."""
 
 
+_MOST_ENTRIES = 8192
 _ORDER = "BLOCKED ERROR WORKING WAITING DONE IDLE SHELL SILENT YOU ELSEWHERE ENDED STALE"
 _RANK = {State[name]: rank for rank, name in enumerate(_ORDER.split())}
 
@@ -249,10 +251,19 @@ def evidence_of(fleet: Fleet, one: Agent) -> Evidence:
 
 def verdict(fleet: Fleet, one: Agent, now: float) -> Verdict:
     """Return what the evidence of a line comes to, whether its handle is live or not."""
+    has_more = one.workspace_id or one.handle in fleet.links or one.handle in fleet.sessions
+    if not has_more and (not fleet.rows or row_of(fleet, one) is None):
+        return _by_entry(one)
     if is_session(one) and (session := session_of(fleet, one)) is not None and session.elsewhere:
         words = f"last {session.report.state or 'seen'}, in a container or on another machine"
         return Verdict(State.ELSEWHERE, words, FILE, session.report.since or None)
     return weigh(evidence_of(fleet, one), now)
+
+
+@lru_cache(_MOST_ENTRIES)
+def _by_entry(one: Agent) -> Verdict:
+    """Return what an entry alone comes to, at any moment: each paint asks several times for each of a thousand."""
+    return weigh(Evidence(one), 0.0)
 
 
 def state_of(fleet: Fleet, one: Agent, now: float) -> State:

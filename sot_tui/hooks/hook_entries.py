@@ -87,8 +87,18 @@ def uninstalled(settings: Settings, *, only_notify: bool = False) -> Settings:
 
 def missing(settings: Settings, agent: str, program: str, *, notify: bool = False) -> list[Entry]:
     """Return the entries that are wanted and do not stand in the settings as an install would put them there."""
-    left = list(wanted(settings, agent, notify=notify))
+    return _lacking(settings, list(wanted(settings, agent, notify=notify)), program)
 
+
+def is_older_install(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
+    """Tell whether the settings hold a whole install of stored format 1, which still does all that it did."""
+    older = dict(HOOKED[agent].newer_hooks)
+    had = [one._replace(words=older.get(one.words, one.words)) for one in wanted(settings, agent, notify=notify)]
+    is_whole = not _lacking(settings, [entry for entry in had if entry.words], program)
+    return is_whole and bool(missing(settings, agent, program, notify=notify))
+
+
+def _lacking(settings: Settings, left: list[Entry], program: str) -> list[Entry]:
     def look(event: str, matcher: str, handler: Settings) -> Settings:
         for entry in left:
             if (entry.event, entry.matcher, _handler(entry, program)) == (event, matcher, handler):

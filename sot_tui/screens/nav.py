@@ -221,9 +221,9 @@ class NavScreen(Place[None]):
         self._go_along(fleet, lines, order)
         self._say_filter(fleet, everyone, order, now)
         if not self._settled and order:
-            # The first counts of mail may still bring somebody to the top, and nobody has chosen a line yet.
+            # Rows, sessions and counts of mail may still bring somebody to the top, and nobody has chosen a line.
             lines.select(order[0])
-            self._settled = not nobody and fleet.mail.keys() >= fleet.agents.keys()
+            self._settled = order[0] != fleet.operator and fleet.mail.keys() >= fleet.agents.keys()
         hides_all = not order and not nobody
         lines.set_class(nobody or hides_all, "few")
         empty.display = nobody or hides_all

@@ -41,7 +41,8 @@ runs a new hook once you trust it (/hooks). A file that is changed is kept besid
 Two skills go into the folder skills/ beside it, and tell the agent how to send, poll and declare.
 The hooks that push are Claude Code's; without --notify they are installed where a topic to push to is configured, or
 where they stand already. An event at which another entry pushes already (steward notify) gets none of ours.
-The exit code of status and diff is 1 when an install would change something.
+The exit code of status and diff is 1 when an install would change something; that of diff stays 0 for a whole install
+of an earlier release.
 """
 
 
@@ -182,7 +183,8 @@ def _diff(home: Home, agent: str, notify: bool) -> Exit:
     new = hook_settings.text_of(after, was.data).decode().splitlines(keepends=True)
     lines = unified_diff(old, new, path, f"{path} (after an install)")
     say("".join(line if line.endswith("\n") else f"{line}\n\\ No newline at end of file\n" for line in lines))
-    return Exit.FAILED
+    is_older = hook_entries.is_older_install(was.settings, agent, own_command(os.environ), notify=notify)
+    return Exit.OK if is_older else Exit.FAILED
 
 
 _DO: dict[str, Callable[[Home, str, bool], Exit]] = {

@@ -617,3 +617,14 @@ def test_program_when_it_is_on_the_search_path_then_its_name_is_installed_else_i
     (other / "sot-tui").write_text("#!/bin/sh\n")
     (other / "sot-tui").chmod(0o755)
     assert installed(f"{other}:{own}:{os.defpath}") == f"{COMMAND} hook stop-gently"
+
+
+def test_diff_when_a_whole_install_of_the_first_release_stands_then_it_shows_what_is_new_and_ends_with_0(box):
+    path = Path(os.environ["HOME"], ".codex", "hooks.json")
+    box.run("hooks", "install", "--agent", "codex")
+    for event, code in (("Interrupt", 0), ("Stop", 1)):
+        settings = json.loads(path.read_text())
+        del settings["hooks"][event]
+        path.write_text(json.dumps(settings))
+        ended, out, _ = box.run("hooks", "diff")
+        assert (ended, b"hook interrupt" in out) == (code, True)
