@@ -41,11 +41,12 @@ again: $(STAMP) ## run the tests that failed last, one after the other
 fast: $(STAMP) ## run what one runs between edits: no stress, no end-to-end
 	$(BIN)/python -m pytest -n auto --dist worksteal -q --snapshot-warn-unused -m "not (stress or e2e or torture or live)"
 
-check: $(STAMP) ## lint, format, types, arrows, weight, clauses, dependencies
+check: $(STAMP) ## lint, format, types, arrows, circles, weight, clauses, dependencies
 	$(BIN)/ruff check
 	$(BIN)/ruff format --check
 	$(BIN)/mypy
 	$(BIN)/lint-imports
+	$(BIN)/python tools/circles.py
 	$(BIN)/python -m pytest -q tests/test_imports.py
 	$(BIN)/python tools/clauses.py
 	$(BIN)/deptry .

@@ -22,7 +22,7 @@ from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox, mounts
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.engine.executors import Pool
-from sot_tui.engine.filer import Filed, Filer, Request
+from sot_tui.engine.mail.filer import Filed, Filer, Request
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

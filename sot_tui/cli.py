@@ -137,7 +137,7 @@ def _run(words: list[str]) -> int:
         # Called by name, so that nothing but the one verb is loaded.
         module = __import__(module_of(verb), fromlist=["main"])
         return int(module.main(words[1:]))
-    from sot_tui.verbs._session import say, tell
+    from sot_tui.verbs.shared.console import say, tell
 
     if verb in {"-h", "--help", "help"}:
         say(_HELP.format(verbs="\n".join(f"  {name:<16} {what}" for name, what in VERBS.items())))
@@ -159,7 +159,7 @@ def module_of(verb: str) -> str:
 
 def _dashboard(*, readonly: bool) -> int:
     if not (os.isatty(0) and os.isatty(1)) and not os.environ.get("TEXTUAL_DRIVER"):
-        from sot_tui.verbs._session import tell
+        from sot_tui.verbs.shared.console import tell
 
         tell("sot-tui: the dashboard needs a terminal; `sot-tui list` prints the handles, `sot-tui --help` says more")
         return 2
@@ -171,7 +171,7 @@ def _dashboard(*, readonly: bool) -> int:
 
 def _fault(error: Exception) -> int:
     from sot_tui.base.errors import Misuse, SotError, Unheard, told_by
-    from sot_tui.verbs._session import tell
+    from sot_tui.verbs.shared.console import tell
 
     if isinstance(error, Unheard) and error.quiet:
         return PIPE_CLOSED

@@ -14,7 +14,7 @@ from contextlib import suppress
 from sot_tui.base.errors import Misuse, SotError
 from sot_tui.comm import names
 from sot_tui.comm.home import home_here
-from sot_tui.verbs._session import named, say, tell
+from sot_tui.verbs.shared.console import named, say, tell
 from sot_tui.wire import endpoints, topology
 
 _CONNECT_SECS, _END_SECS, _POLL_SECS = 2.0, 15.0, 0.05

@@ -16,7 +16,7 @@ import sys
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import Exit
-from sot_tui.verbs._session import ask, misused, named, say, tell
+from sot_tui.verbs.shared.console import ask, misused, named, say, tell
 
 if TYPE_CHECKING:
     from aiohttp import web

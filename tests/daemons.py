@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sot_tui.engine.client import NotLive
-from sot_tui.engine.server import Server, Site
+from sot_tui.engine.control.server import Server, Site
 from sot_tui.fleet.values import Fleet
 from sot_tui.session import ancestry
 from tests.caller import DEADLINE_S
@@ -19,8 +19,8 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import Home
     from sot_tui.engine.client import Command
-    from sot_tui.engine.filer import Offers
-    from sot_tui.engine.ops.asked import Rows
+    from sot_tui.engine.mail.filer import Offers
+    from sot_tui.engine.ops.request import Rows
 
 
 class Desk:

@@ -367,7 +367,7 @@ def main(words: list[str]) -> int:
 
 def _files(path: str) -> list[str]:
     full = ROOT / path
-    found = sorted(full.glob("*.py")) if full.is_dir() else [full]
+    found = sorted(full.rglob("*.py")) if full.is_dir() else [full]
     return [str(one.relative_to(ROOT)) for one in found]
 
 

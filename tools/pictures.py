@@ -33,8 +33,8 @@ from sot_tui.comm.home import Home, ensure_home
 from sot_tui.engine.client import Kind
 from sot_tui.engine.service import Engine
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.mail import MailScreen
-from sot_tui.screens.recover import RecoverDialog
+from sot_tui.screens.dialogs.recover import RecoverDialog
+from sot_tui.screens.messages.mail import MailScreen
 from sot_tui.screens.widgets.lines import Lines
 from tests.seams import JumpingClock, MountedDisk
 

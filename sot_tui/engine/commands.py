@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar, cast
 
 from sot_tui.base import paths
 from sot_tui.comm import registry
-from sot_tui.engine import journal, operator, search
+from sot_tui.engine import journal, operator
 from sot_tui.engine.client import (
     AnswerDialog,
     Broadcast,
@@ -47,9 +47,10 @@ from sot_tui.engine.client import (
     TakeUp,
     What,
 )
-from sot_tui.engine.elsewhere import Elsewhere
 from sot_tui.engine.fold import AsideIs, Happened, LockLooked
 from sot_tui.engine.hosting import refusal
+from sot_tui.engine.mail import search
+from sot_tui.engine.remote_rows import Elsewhere
 from sot_tui.fleet import set_aside, state as rules
 from sot_tui.fleet.values import Fleet, MailCount, Stance
 
@@ -60,11 +61,11 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import Core
     from sot_tui.engine.desk_store import DeskStore
     from sot_tui.engine.executors import InThread
-    from sot_tui.engine.mailroom import Mailroom
+    from sot_tui.engine.mail.mailroom import Mailroom
     from sot_tui.engine.observe import Observer
     from sot_tui.engine.row_commands import RowCommands
     from sot_tui.engine.rows.supervisor import Rows
-    from sot_tui.engine.ticks import Wakes
+    from sot_tui.engine.waking import Wakes
     from sot_tui.fleet.values import RowSeen
 
 T = TypeVar("T")

@@ -18,11 +18,12 @@ from typing import TYPE_CHECKING
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import visible
-from sot_tui.engine import journal, listener
+from sot_tui.engine import journal
 from sot_tui.engine.client import ReadEvents
+from sot_tui.engine.control import listener
 from sot_tui.engine.executors import Executor
+from sot_tui.engine.hand_over import running_rows
 from sot_tui.engine.hosting import Hosting
-from sot_tui.engine.leaving import running_rows
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import Stance
 

@@ -19,8 +19,8 @@ from sot_tui.base import jsonline
 from sot_tui.base.clock import stamp
 from sot_tui.base.jsonline import NotStrict
 from sot_tui.engine.client import Body, Drafts, KeptDraft, Kind, Sheet
-from sot_tui.fleet import waiting
-from sot_tui.fleet.waiting import Waits
+from sot_tui.fleet import unopened_mail
+from sot_tui.fleet.unopened_mail import Waits
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -115,15 +115,15 @@ class DeskStore:
         if rows.keys() == was.keys():
             return ""
         whole[handle] = dict(sorted(rows.items()))
-        fault = waiting.write(self._home, self._base, {name: list(each.values()) for name, each in whole.items()})
-        self._waiting_stamp = self._stamp_of(f"{self._base}/{waiting.FILE}")
+        fault = unopened_mail.write(self._home, self._base, {name: list(each.values()) for name, each in whole.items()})
+        self._waiting_stamp = self._stamp_of(f"{self._base}/{unopened_mail.FILE}")
         return f"which messages you have not opened could not be kept: {fault}" if fault else ""
 
     def _loaded_waiting(self) -> dict[str, dict[tuple[int, str], Waits]]:
         """Return what waits; when another dashboard has written it since, as it stands now."""
-        found = self._stamp_of(f"{self._base}/{waiting.FILE}")
+        found = self._stamp_of(f"{self._base}/{unopened_mail.FILE}")
         if self._waiting is None or found != self._waiting_stamp:
-            kept = waiting.read(self._home, self._base)
+            kept = unopened_mail.read(self._home, self._base)
             self._waiting = {name: {(row.line, row.mark): row for row in rows} for name, rows in kept.items()}
             self._waiting_stamp = found
         return self._waiting

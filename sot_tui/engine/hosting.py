@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import Refused, SotError
 from sot_tui.base.text import visible
 from sot_tui.comm import names
-from sot_tui.engine import listener
 from sot_tui.engine.client import (
     AnswerDialog,
     Body,
@@ -44,6 +43,7 @@ from sot_tui.engine.client import (
     Sheet,
     TakeUp,
 )
+from sot_tui.engine.control import listener
 from sot_tui.engine.fold import StanceIs
 from sot_tui.fleet.values import Stance
 from sot_tui.session import ancestry

@@ -2,8 +2,8 @@
 
 Contract, Acknowledgements: "Only accepted and duplicate transfer responsibility to the daemon", so nothing is listened
 on unless a sender is configured, and never beside a `notifyd`. What the engine itself has to say is decided by
-`notify.own` and sent as a finished notification, never as a frame: the claim is on disk before the push goes out. One
-sender serves all, so a topic that asked for patience gets it from each. Everything that waits runs in a thread.
+`notify.engine_pushes` and sent as a finished notification, never as a frame: the claim is on disk before the push
+goes out. One sender serves all, so a topic that asked for patience gets it from each. What waits runs in a thread.
 """
 
 from __future__ import annotations
@@ -18,14 +18,14 @@ from sot_tui.base.errors import Unreadable
 from sot_tui.comm import cursor, inbox, peeks
 from sot_tui.engine.executors import Executor
 from sot_tui.fleet.values import MailCount
-from sot_tui.notify import decision_log, delivery, held, own, sender, server, settings, unhooked
+from sot_tui.notify import decision_log, delivery, engine_pushes, quiet_queue, sender, server, settings, unhooked_needs
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from sot_tui.comm.home import Home
     from sot_tui.fleet.values import Fleet
-    from sot_tui.notify.own import Book, Found
+    from sot_tui.notify.engine_pushes import Book, Found
     from sot_tui.notify.server import Listening
 
 DRAIN_SECS = 6.0
@@ -64,7 +64,7 @@ class Pusher:
         told: Callable[[str, bool], None],
         stands: Callable[[str], None],
         tick_s: float = TICK_SECS,
-        wedged_s: float = own.WEDGED_SECS,
+        wedged_s: float = engine_pushes.WEDGED_SECS,
     ) -> None:
         """`what` serves, a `dashboard` or a `daemon`; `told` makes a line about a push, `stands` about the engine."""
         self._home, self._environ, self._what = home, environ, what
@@ -72,7 +72,7 @@ class Pusher:
         self._tick_s, self._wedged_s = tick_s, wedged_s
         self._host, self._base = settings.host(home), settings.state_base(environ)
         self._path = settings.socket_path(environ)
-        self._gate = held.gate_of(home, environ, self._base)
+        self._gate = quiet_queue.gate_of(home, environ, self._base)
         self._sender = sender.Sender(target, self._host, home.clock)
         self._listens, self._works, self._disk = Executor("notify"), Executor("push"), Executor("notify-disk")
         self._book: Book | None = None
@@ -159,7 +159,7 @@ class Pusher:
                 if said:
                     self._told(said, False)
             if self._home.clock.monotonic() >= self._release_at:
-                self._release_at = self._home.clock.monotonic() + held.RELEASE_SECS
+                self._release_at = self._home.clock.monotonic() + quiet_queue.RELEASE_SECS
                 await self._under_way(self._release)
             well()
             with suppress(TimeoutError):
@@ -184,7 +184,9 @@ class Pusher:
             return []
         said = self._whole().get(self._key())
         try:
-            self._book, lost = own.cut_short(own.decode(said) if said is not None else own.Book())
+            self._book, lost = engine_pushes.cut_short(
+                engine_pushes.decode(said) if said is not None else engine_pushes.Book()
+            )
         except jsonline.NotStrict as error:
             raise Unreadable(f"{self._book_path()} cannot be used ({error.sentence}); move it aside") from error
         return [f"{lost} of our own pushes were under way when the engine ended; none is sent twice"] if lost else []
@@ -196,21 +198,21 @@ class Pusher:
         counted = bool(handle) and mail.trust is MailCount.COUNTED
         if counted and (handle, mail) != self._seen:
             new, marks = self._new_lines(book, handle, mail.total)
-            book = own.with_mail(book, handle, new, marks, self._host, now)
-        book = own.with_lock(book, fleet.lock, self._host, now, self._wedged_s)
-        book = own.with_needs(book, unhooked.pushes(fleet, self._host, now))
+            book = engine_pushes.with_mail(book, handle, new, marks, self._host, now)
+        book = engine_pushes.with_lock(book, fleet.lock, self._host, now, self._wedged_s)
+        book = engine_pushes.with_needs(book, unhooked_needs.pushes(fleet, self._host, now))
         if book != self._book:
             self._keep(book)
         if counted:
             self._seen = (handle, mail)
 
-    def _new_lines(self, book: Book, handle: str, total: int) -> tuple[list[Found], list[own.Mark]]:
+    def _new_lines(self, book: Book, handle: str, total: int) -> tuple[list[Found], list[engine_pushes.Mark]]:
         """Return the lines that no look has seen, and the marks to remember; `total` are whole and counted."""
         seen = book.mail.get(handle, ())
         first = seen[0].line if seen else 0
         back = total - first + 1 if first <= total else total
-        found = self._lines(handle, total, back if handle in book.mail else own.MARKS)
-        new = own.unseen(seen, found)
+        found = self._lines(handle, total, back if handle in book.mail else engine_pushes.MARKS)
+        new = engine_pushes.unseen(seen, found)
         if new is None:  # it was cut back, or is another one
             found = new = self._lines(handle, total, total)
         return new, [one.at for one in found]
@@ -222,27 +224,30 @@ class Pusher:
         peeked = peeks.peek(self._home, handle, newest, total + 1)
         if isinstance(peeked, inbox.Failed):
             raise Unreadable(f"the inbox of @{handle} could not be read: {peeked.why}")
-        return [own.Found(own.Mark(one.number, cursor.line_hash(one.line)), one.line, one.read) for one in peeked.lines]
+        return [
+            engine_pushes.Found(engine_pushes.Mark(one.number, cursor.line_hash(one.line)), one.line, one.read)
+            for one in peeked.lines
+        ]
 
     def _push_one(self) -> str | None:
         """Send the next push of our own, and return what is to be said of its record; None when none is due."""
         book = self._opened()
-        push = own.due(book, self._home.clock.now())
+        push = engine_pushes.due(book, self._home.clock.now())
         if push is None or self._over:
             return None
-        self._keep(own.begun(book, push))
+        self._keep(engine_pushes.begun(book, push))
         came = decision_log.HELD_BACK
         if not self._gate.keep(push.notice):
             came = "" if self._sender.delivers(push.notice) else decision_log.NOT_SENT
         if came == decision_log.NOT_SENT:
-            after = own.failed(self._opened(), push, self._home.clock.now())
+            after = engine_pushes.failed(self._opened(), push, self._home.clock.now())
         else:
-            after = own.settled(self._opened(), push)
+            after = engine_pushes.settled(self._opened(), push)
         logged = decision_log.append_own(self._home, self._base, push.about, push.notice, came, push.key)
         self._book = after  # in any case: what was sent is not sent again while the disk fails
         if not self._over:
             self._keep(after)
-        return "" if logged else f"{own.REASONS[push.about]}{came}: the decision log could not be written"
+        return "" if logged else f"{engine_pushes.REASONS[push.about]}{came}: the decision log could not be written"
 
     def _release(self) -> None:
         try:
@@ -250,7 +255,7 @@ class Pusher:
         except OSError as error:
             raise Unreadable(f"{self._gate.path} could not be read: {error.strerror}") from error
         if released is not None and not released.delivered:
-            self._release_at = self._home.clock.monotonic() + own.pause(self._refused)
+            self._release_at = self._home.clock.monotonic() + engine_pushes.pause(self._refused)
         self._refused = self._refused + 1 if released is not None and not released.delivered else 0
 
     # -- the book ----------------------------------------------------------------------------------------------------
@@ -280,7 +285,7 @@ class Pusher:
     def _keep(self, book: Book) -> None:
         """Write the book, and go by it once it is written; a home's own part is all that changes."""
         path, whole = self._book_path(), self._whole()
-        whole[self._key()] = own.encode(book)
+        whole[self._key()] = engine_pushes.encode(book)
         draft = f"{path}.tmp.{self._home.procs.pid()}.{self._home.procs.serial()}"
         try:
             paths.make_own_state(self._home.disk, self._environ)

@@ -31,7 +31,7 @@ from sot_tui.engine.client import (
     Send,
 )
 from sot_tui.engine.hosting import refusal
-from sot_tui.engine.mailroom import ALL
+from sot_tui.engine.mail.mailroom import ALL
 from sot_tui.engine.ops import deltas, values
 from sot_tui.engine.rows.viewing import viewer_of
 from sot_tui.fleet.values import Fleet, Stance

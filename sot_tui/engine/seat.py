@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Self, TypeVar
 from sot_tui.base.errors import Refused
 from sot_tui.engine import remote
 from sot_tui.engine.executors import Pool
+from sot_tui.engine.hand_over import Leaving
 from sot_tui.engine.hosting import Hosting, why_only_look
-from sot_tui.engine.leaving import Leaving
 from sot_tui.fleet.values import Fleet, Stance
 from sot_tui.session import ancestry
 

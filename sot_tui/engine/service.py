@@ -38,7 +38,7 @@ from sot_tui.engine.fold import (
     WakesAre,
 )
 from sot_tui.engine.hosting import HOST_TRY_SECS, Hosting
-from sot_tui.engine.mailroom import Mailroom
+from sot_tui.engine.mail.mailroom import Mailroom
 from sot_tui.engine.observe import Observer
 from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.row import BOOT_AT_ONCE
@@ -56,12 +56,12 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import Home
     from sot_tui.engine.client import NotLive, Viewer
-    from sot_tui.engine.links import Link
+    from sot_tui.engine.control.server import Server
+    from sot_tui.engine.mail.links import Link
     from sot_tui.engine.pushing import Pusher
     from sot_tui.engine.rows.supervisor import Rows
-    from sot_tui.engine.server import Server
-    from sot_tui.engine.ticks import Wakes
-    from sot_tui.notify.following import News
+    from sot_tui.engine.waking import Wakes
+    from sot_tui.notify.decision_feed import News
 
 T = TypeVar("T")
 
@@ -469,7 +469,7 @@ class Engine:
     async def _wake(self, well: Callable[[], None]) -> None:
         """Wake the rows with unread mail; say why the others are not (contract, Waking)."""
         await self._rows_are.wait()
-        from sot_tui.engine.ticks import Wakes  # noqa: PLC0415  (behind the first handles on the screen)
+        from sot_tui.engine.waking import Wakes  # noqa: PLC0415  (behind the first handles on the screen)
 
         if self.rows is None:
             raise Unreadable("the rows are not known yet")
@@ -501,7 +501,7 @@ class Engine:
     async def _serve(self, well: Callable[[], None]) -> None:
         """Let this daemon be asked, once it knows its rows: from then on it rules on handles."""
         await self._rows_are.wait()
-        from sot_tui.engine.server import Server, Site  # noqa: PLC0415  (as above; nobody asks before)
+        from sot_tui.engine.control.server import Server, Site  # noqa: PLC0415  (as above; nobody asks before)
 
         if self.rows is None:
             raise Unreadable("the rows are not known yet")
@@ -535,7 +535,7 @@ class Engine:
         """Hold this box's link to its hub, where it has to have one, and file what is offered over it."""
         await self._made.wait()
         await until(self._looked, self._tick_s)
-        from sot_tui.engine.links import Link  # noqa: PLC0415  (behind the first handles on the screen)
+        from sot_tui.engine.mail.links import Link  # noqa: PLC0415  (behind the first handles on the screen)
 
         if self._link is None:
             self._link = Link(
@@ -550,10 +550,10 @@ class Engine:
     async def _pushes(self) -> Pusher:
         """Return the notifier of this engine, once there is something on the screen and somebody to send to."""
         await self._looked.wait()
-        from sot_tui.notify import serving  # noqa: PLC0415  (behind the first handles on the screen)
+        from sot_tui.notify import running_senders  # noqa: PLC0415  (behind the first handles on the screen)
 
         what = "dashboard" if self._window else "daemon"
-        target = partial(serving.engines_target, self._home, self._environ, what)
+        target = partial(running_senders.engines_target, self._home, self._environ, what)
         while (found := await self.core.run("desk", target)) is None:  # noqa: ASYNC110  (of files nobody tells of)
             await asyncio.sleep(SENDER_SECS)
         from sot_tui.engine.pushing import Pusher  # noqa: PLC0415  (most people push nothing)
@@ -573,7 +573,7 @@ class Engine:
     async def _follow(self, well: Callable[[], None]) -> None:
         """Tell each decision of the notifier, whoever made it."""
         await self._looked.wait()
-        from sot_tui.engine import decisions  # noqa: PLC0415  (behind the first handles on the screen)
+        from sot_tui.engine import push_events  # noqa: PLC0415  (behind the first handles on the screen)
 
         def told(one: News) -> None:
             # By its own moment it is known again in the log of another engine.
@@ -585,7 +585,7 @@ class Engine:
             self.decisions.set()
             well()
 
-        await decisions.follow(self._home, self._environ, partial(self.core.run, "log"), told, looked)
+        await push_events.follow(self._home, self._environ, partial(self.core.run, "log"), told, looked)
 
     async def _notify(self, well: Callable[[], None]) -> None:
         """Take the hooks' events, where a sender is configured and nobody else takes them."""

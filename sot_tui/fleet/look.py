@@ -19,7 +19,7 @@ from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import inbox, names, registry, registry_lock
 from sot_tui.comm.registry import Registry, Unread
 from sot_tui.comm.registry_lock import LockIs
-from sot_tui.fleet import entries, matching, set_aside, waiting, wakes
+from sot_tui.fleet import entries, matching, set_aside, unopened_mail, wake_reasons
 from sot_tui.fleet.values import (
     WEDGED_SECS,
     Agent,
@@ -124,13 +124,13 @@ def fleet(home: Home, environ: Mapping[str, str], settings: Config) -> Fleet | U
     book = registry.read(home)
     if isinstance(book, Unread):
         return book
-    seen, kept = states(home, environ, settings, book), waiting.read(home, paths.own_state(environ))
+    seen, kept = states(home, environ, settings, book), unopened_mail.read(home, paths.own_state(environ))
     handles = filter(names.is_file_safe, seen.agents)
     return seen._replace(
-        mail=MappingProxyType({name: waiting.counted(mail(home, name), kept.get(name, ())) for name in handles}),
+        mail=MappingProxyType({name: unopened_mail.counted(mail(home, name), kept.get(name, ())) for name in handles}),
         lock=_lock_seen_twice(home),
         aside=set_aside.read(home, environ).by_handle,
-        unwoken=MappingProxyType(wakes.read(home, environ)),
+        unwoken=MappingProxyType(wake_reasons.read(home, environ)),
     )
 
 

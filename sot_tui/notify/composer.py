@@ -17,9 +17,9 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base import jsonline
-from sot_tui.notify import event as events, generated, text
-from sot_tui.notify.delivery import BAD_CONFIGURATION, NO_HELPER, Words
+from sot_tui.notify import event as events, generated_text, text
 from sot_tui.notify.labels import Plan, Unavailable
+from sot_tui.notify.wording import BAD_CONFIGURATION, NO_HELPER, Words
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -125,7 +125,7 @@ def answer(data: bytes, status: int, label: str = "", *, refresh: bool = False) 
     body, given = said["body"], said.get("label", "")
     if not isinstance(body, str) or not isinstance(given, str):
         return Composed(error=NO_PROTOCOL)
-    if not generated.is_body(body) or ("label" in said and not generated.is_label(given)):
+    if not generated_text.is_body(body) or ("label" in said and not generated_text.is_label(given)):
         return Composed(error=NO_RESULT)
     return Composed(body, given)
 

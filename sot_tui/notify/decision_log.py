@@ -69,10 +69,12 @@ def append(home: Home, base: str, event: Event, entry: Entry) -> bool:
 
 def append_own(home: Home, base: str, about: str, notice: Notice, came: str = "", key: str = "") -> bool:
     """Append what came of a push that no hook asked for, and tell whether that was possible."""
-    from sot_tui.notify import decide, own  # noqa: PLC0415  (a hook has none of its own)
+    from sot_tui.notify import decide, engine_pushes  # noqa: PLC0415  (a hook has none of its own)
 
-    entry = Entry(decide.SEND, own.REASONS[about] + came, notice.urgency or decide.INFO, notice.title, notice.body)
-    return append(home, base, own.as_event(about, key), entry)
+    entry = Entry(
+        decide.SEND, engine_pushes.REASONS[about] + came, notice.urgency or decide.INFO, notice.title, notice.body
+    )
+    return append(home, base, engine_pushes.as_event(about, key), entry)
 
 
 def _line(home: Home, event: Event, entry: Entry) -> bytes:

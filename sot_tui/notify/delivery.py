@@ -10,6 +10,7 @@ from __future__ import annotations
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import decide, decision_log, event as events
 from sot_tui.notify.decision_log import HELD_BACK, NOT_SENT, REHEARSAL, Entry
+from sot_tui.notify.wording import BAD_CONFIGURATION, NO_COMPOSER, Words
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -18,33 +19,17 @@ if TYPE_CHECKING:
     from sot_tui.notify.decide import Decision, Notice
     from sot_tui.notify.event import Event
     from sot_tui.notify.frame import Frame
-    from sot_tui.notify.held import Gate
+    from sot_tui.notify.quiet_queue import Gate
 
 FALLBACK = "fallback"
 """The body is the captured text."""
 COMPOSED = "composed"
 """The body was made for this push."""
 NO_IDENTITY = "completion identity unavailable"
-NO_COMPOSER = "composer unavailable"
-NO_HELPER = "helper unavailable"
-BAD_CONFIGURATION = "invalid configuration"
 NO_LABELS = "labels unavailable"
 
 _SKIPPED = frozenset({REHEARSAL, NO_IDENTITY})
 _DISABLED = frozenset({NO_COMPOSER, BAD_CONFIGURATION})
-
-
-class Words(NamedTuple):
-    """What was found or made for one event beyond what it says itself."""
-
-    label: str = ""
-    """The session's name; empty for none."""
-    body: str = ""
-    """A composed body; empty when nobody composed one."""
-    error: str = ""
-    """Why not, as one of the fixed categories."""
-    labels_failed: bool = False
-    """Whether the store of labels could not be read or written."""
 
 
 class Channel(NamedTuple):

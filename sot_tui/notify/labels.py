@@ -17,7 +17,7 @@ from threading import Lock
 from sot_tui.base import jsonline, paths
 from sot_tui.base.errors import Refused
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
-from sot_tui.notify import event as events, generated, text
+from sot_tui.notify import event as events, generated_text, text
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
@@ -235,5 +235,5 @@ def _is_sound(record: Record) -> bool:
         and len(tried) == 64
         and _HEX.issuperset(tried)
         and bool(record.label) == bool(given)
-        and (not record.label or generated.is_label(record.label))
+        and (not record.label or generated_text.is_label(record.label))
     )

@@ -13,7 +13,6 @@ import os
 import signal
 import sys
 from contextlib import suppress
-from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
@@ -30,16 +29,16 @@ from sot_tui.comm.home import home_here
 from sot_tui.engine.client import Outcome
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import Fleet
-from sot_tui.screens import alerts, themes
+from sot_tui.screens import alerts, places, themes
 from sot_tui.screens.actions import Where, bindings
-from sot_tui.screens.coming import ComingClient
 from sot_tui.screens.desk import Desk
-from sot_tui.screens.eventlog import EventLog
+from sot_tui.screens.dialogs.palette import Everything
+from sot_tui.screens.early_client import ComingClient
+from sot_tui.screens.event_reader import EventLog
 from sot_tui.screens.glyphs import AsciiSigns
-from sot_tui.screens.nav import NavScreen
-from sot_tui.screens.palette import Everything
+from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.place import Place, fault_words
-from sot_tui.screens.terminal import TerminalDriver
+from sot_tui.screens.terminal_driver import TerminalDriver
 from sot_tui.screens.widgets.cells import UnderlineKinds
 
 if TYPE_CHECKING:
@@ -57,10 +56,7 @@ _SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 """What ends the dashboard; Ctrl+C is a key like any other while it runs."""
 _GONE_SECS = 1.0
 """Seconds between two looks at whether there still is a terminal."""
-_FIRST_SHEETS = ("app", "nav")
-_FURTHER_SHEETS = ("mail", "compose", "row", "confirm", "spawn", "recover", "help", "locks", "events", "far")
-_FURTHER_SCREENS = (*_FURTHER_SHEETS, "found", "unsent", "whole_dialog")
-"""What is loaded behind the first frame, and not when it is opened: what a dashboard shows is of one version."""
+_FIRST_SHEETS = ("app", "list/nav")
 _FURTHER_AFTER_SECS = 0.5
 """Seconds after the engine has come; by then the handles are drawn."""
 _TOAST_SECS = 6.0
@@ -159,7 +155,8 @@ class SotApp(App[None]):
     def on_ready(self) -> None:
         """Let what was waiting for the first frame be loaded."""
         here = Path(__file__).parent
-        self.stylesheet.read_all([here / f"{name}.tcss" for name in _FURTHER_SHEETS])
+        sheets = (here / f"{module.replace('.', '/')}.tcss" for module in dict(places.PLACES.values()))
+        self.stylesheet.read_all([sheet for sheet in sheets if sheet.exists()])
         self.shown.set()
 
     def _handle_exception(self, error: Exception) -> None:
@@ -275,11 +272,11 @@ class SotApp(App[None]):
 
     def action_keys(self) -> None:
         """Show the keys that work here."""
-        from sot_tui.screens.help import HelpScreen
-
         screen = self.screen
-        if isinstance(screen, Place) and not isinstance(screen, HelpScreen):
-            self.push_screen(HelpScreen(self.desk, screen.WHERE, screen.signs(), states=screen.shows_handles()))
+        if isinstance(screen, Place) and screen.WHERE is not Where.HELP:
+            self.push_screen(
+                places.make("help", self.desk, screen.WHERE, screen.signs(), states=screen.shows_handles())
+            )
 
 
 def main(*, readonly: bool = False) -> int:
@@ -343,8 +340,8 @@ async def _host(home: Home, app: SotApp, client: ComingClient, ended: asyncio.Ev
             client.come(seat)
             with suppress(TimeoutError):
                 await asyncio.wait_for(ended.wait(), _FURTHER_AFTER_SECS)
-            for name in () if ended.is_set() else _FURTHER_SCREENS:
-                import_module(f"sot_tui.screens.{name}")
+            for name in () if ended.is_set() else places.PLACES:
+                places.load(name)  # now, and not when it is opened: what a dashboard shows is of one version
                 await asyncio.sleep(0)
             # What is loaded stays; to look through it again and again would hold up a key now and then.
             gc.freeze()

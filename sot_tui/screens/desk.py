@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.client import Outcome
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import State
-from sot_tui.screens.drafts import DraftBox
+from sot_tui.screens.messages.drafts import DraftBox
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.client import Client
     from sot_tui.fleet.values import Fleet
-    from sot_tui.screens.spawn import Form
+    from sot_tui.screens.dialogs.spawn import Form
 
 SAID_FOR_SECS = 8.0
 """Seconds that an outcome stays on the message line: read twice over, and gone before it is taken for news."""

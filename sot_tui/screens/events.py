@@ -16,7 +16,7 @@ from sot_tui.engine.client import Outcome
 from sot_tui.fleet import filters
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where, bindings
-from sot_tui.screens.eventlog import EventLog
+from sot_tui.screens.event_reader import EventLog
 from sot_tui.screens.place import MEDIUM_FROM, Place
 from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
 from sot_tui.screens.widgets.filter import FilterLine

@@ -17,7 +17,7 @@ from textual.widgets import Input
 from textual.worker import Worker, WorkerState
 
 from sot_tui.fleet.values import LockPhase, Stance
-from sot_tui.screens import actions
+from sot_tui.screens import actions, places
 from sot_tui.screens.actions import Where
 from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
 from sot_tui.screens.widgets.filter import FILTER_WORDS, FilterLine
@@ -120,9 +120,7 @@ class Place(Screen[T]):
 
     def action_recover(self) -> None:
         """Look at the registry lock, to recover it."""
-        from sot_tui.screens.recover import RecoverDialog  # noqa: PLC0415  (it is a place itself)
-
-        self.app.push_screen(RecoverDialog(self.desk, self.desk.fleet.lock))
+        self.app.push_screen(places.make("recover", self.desk, self.desk.fleet.lock))
 
     @on(Lines.Missed)
     def _clicked_what_moved(self) -> None:

@@ -6,7 +6,7 @@ import shlex
 
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
-from sot_tui.verbs._session import ask, misused, say, say_json, tell, who_am_i
+from sot_tui.verbs.shared.console import ask, misused, say, say_json, tell, who_am_i
 
 USAGE = """\
 Examples:

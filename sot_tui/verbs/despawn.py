@@ -7,7 +7,7 @@ import os
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.session import spawning
-from sot_tui.verbs._session import ask, misused, named, who_am_i
+from sot_tui.verbs.shared.console import ask, misused, named, who_am_i
 from sot_tui.verbs.spawn import told
 
 USAGE = """\

@@ -25,8 +25,8 @@ from sot_tui.hooks import hook_entries, settings as hook_settings
 from sot_tui.notify import settings as notifier
 from sot_tui.setup import doctor, scripts, services
 from sot_tui.setup.doctor import Finding, Hooks, Level, Seen, Terminal
-from sot_tui.verbs import _setup
-from sot_tui.verbs._session import ask, misused, say, say_json
+from sot_tui.verbs.shared import setup_look
+from sot_tui.verbs.shared.console import ask, misused, say, say_json
 from sot_tui.wire import daemon_lock, endpoints, topology
 
 if TYPE_CHECKING:
@@ -98,8 +98,8 @@ def _count(findings: list[Finding], level: Level) -> int:
 
 def _findings(home: Home) -> list[Finding]:
     settings = config.read(os.environ, home.disk)
-    host, fault = _setup.host_of(home)
-    found = _setup.entry_at(home, home.path)
+    host, fault = setup_look.host_of(home)
+    found = setup_look.entry_at(home, home.path)
     is_folder = found.mode is not None and stat.S_ISDIR(found.mode)
     findings = [doctor.of_home(home.path, found, os.geteuid(), anothers=is_folder and _is_anothers(home))]
     if found.mode is not None and stat.S_ISDIR(found.mode) and found.mode & FOLDER_MODE == FOLDER_MODE:
@@ -115,7 +115,7 @@ def _findings(home: Home) -> list[Finding]:
     findings.append(doctor.of_command(*run, program.own_path(), link))
     findings += _settings(home, settings)
     root = paths.state_root(os.environ)
-    findings.append(doctor.of_state_root(root, mounts.mount_under(home, root), _setup.entry_at(home, root)))
+    findings.append(doctor.of_state_root(root, mounts.mount_under(home, root), setup_look.entry_at(home, root)))
     room = doctor.of_room(root, _room(home, root), "state root")
     if os.path.isdir(root) and room.level is not doctor.Level.OK:
         findings.append(room)
@@ -138,7 +138,7 @@ def _in_home(home: Home, host: str) -> list[Finding]:
         doctor.of_mount(home.path, mount, linux=linux),
         doctor.of_proof(me, mount, fresh=fresh),
         doctor.of_room(home.path, _room(home, home.path)),
-        doctor.of_registry(home, book, dangling=_setup.entry_at(home, home.registry).dangling),
+        doctor.of_registry(home, book, dangling=setup_look.entry_at(home, home.registry).dangling),
     ]
     if isinstance(book, Registry):
         findings.append(doctor.of_version(book.version))
@@ -149,7 +149,7 @@ def _in_home(home: Home, host: str) -> list[Finding]:
     if isinstance(book, Registry):
         findings.append(doctor.of_inboxes(home, _unread(home, book)))
         findings += doctor.of_cursors(home, _odd_cursors(home, book))
-    findings.append(doctor.of_scripts(scripts.standing(home, _setup.release())))
+    findings.append(doctor.of_scripts(scripts.standing(home, setup_look.release())))
     findings.append(doctor.of_clock(home.clock.now(), _stamps(home, book)))
     return findings
 
@@ -159,7 +159,7 @@ def _ways(home: Home, host: str) -> list[Finding]:
     boxes = topology.read(os.environ, home.disk)
     findings = list(doctor.of_topology(paths.topology_file(os.environ), host, boxes))
     own = endpoints.of_this_box(home, os.environ)
-    socket, silence = endpoints.own_socket(home, os.environ), _setup.silence_of(home, host, own.endpoint)
+    socket, silence = endpoints.own_socket(home, os.environ), setup_look.silence_of(home, host, own.endpoint)
     pid = daemon_lock.last_holder(home, os.environ).pid if silence else ""
     findings.append(doctor.of_daemon(socket, own.endpoint, own.notes, silence, pid))
     if all(one.level is not Level.FAULT for one in findings):  # else its fault is told already
@@ -169,7 +169,7 @@ def _ways(home: Home, host: str) -> list[Finding]:
             path = way.endpoint.removeprefix("unix:")
             gone = "" if os.path.exists(path) else path
         findings.append(doctor.of_relay(way.endpoint, way.notes, gone, hub))
-        found = _setup.links_of(home, host)
+        found = setup_look.links_of(home, host)
         if found is not None:
             log = paths.events_log(os.environ)
             holder = daemon_lock.last_holder(home, os.environ)
@@ -275,10 +275,10 @@ def _stamps(home: Home, book: Registry | registry.Unread) -> list[Seen]:
 
 
 def _settings(home: Home, settings: Config) -> list[Finding]:
-    there = _setup.entry_at(home, settings.path).mode is not None
+    there = setup_look.entry_at(home, settings.path).mode is not None
     findings = list(doctor.of_settings(settings.path, settings.warnings, there=there))
-    for variable in _setup.VARIABLES:
-        fault = _setup.fault_of(variable)
+    for variable in setup_look.VARIABLES:
+        fault = setup_look.fault_of(variable)
         if fault:
             findings.append(doctor.of_variable(fault, variable.name))
     return findings
@@ -287,7 +287,7 @@ def _settings(home: Home, settings: Config) -> list[Finding]:
 def _hooks(home: Home, agent: str) -> Hooks:
     """Return how an agent's settings stand to our hooks, by the table and the reader that an install goes by."""
     path, total = hook_settings.place(os.environ, agent), len(HOOKED[agent].hooks)
-    found = Hooks(agent, path, _setup.entry_at(home, os.path.dirname(path)).mode is not None, total=total)
+    found = Hooks(agent, path, setup_look.entry_at(home, os.path.dirname(path)).mode is not None, total=total)
     if not found.here:
         return found
     notify = notifier.target(home, os.environ) is not None
@@ -302,11 +302,11 @@ def _hooks(home: Home, agent: str) -> Hooks:
 
 def _notifier(home: Home, settings: Config) -> doctor.Notifier:
     """Return how the pushes stand; nobody is dialled and nothing is sent."""
-    from sot_tui.notify import standing  # noqa: PLC0415  (what serves is heavy, and a usage error needs none)
-    from sot_tui.notify.decided import Came  # noqa: PLC0415
-    from sot_tui.notify.serving import Sends  # noqa: PLC0415
+    from sot_tui.notify import notifier_status  # noqa: PLC0415  (what serves is heavy, and a usage error needs none)
+    from sot_tui.notify.decision_outcome import Came  # noqa: PLC0415
+    from sot_tui.notify.running_senders import Sends  # noqa: PLC0415
 
-    found = standing.standing(home, os.environ, settings)
+    found = notifier_status.standing(home, os.environ, settings)
     serves, last = found.server, found.last
     return doctor.Notifier(
         found.sender,

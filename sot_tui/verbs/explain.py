@@ -8,8 +8,8 @@ from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.base.text import visible
 from sot_tui.comm.home import home_here
 from sot_tui.fleet import as_json, explanation, state as rules
-from sot_tui.verbs import _fleet
-from sot_tui.verbs._session import ask, misused, say, say_json, tell
+from sot_tui.verbs.shared import fleet_look
+from sot_tui.verbs.shared.console import ask, misused, say, say_json, tell
 
 if TYPE_CHECKING:
     from sot_tui.fleet.values import Agent, Fleet
@@ -33,7 +33,7 @@ def main(argv: list[str]) -> int:
     if wrong or len(words) != 1:
         return misused(USAGE, f"sot-tui explain: {f'unknown option {wrong}' if wrong else 'one handle is needed'}")
     home = home_here()
-    fleet = _fleet.read(home)
+    fleet = fleet_look.read(home)
     if fleet is None:
         return Exit.FAILED
     handle = words[0].removeprefix("@")

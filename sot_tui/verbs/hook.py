@@ -17,7 +17,7 @@ from sot_tui.comm.home import home_here
 from sot_tui.hooks import hook_input
 from sot_tui.hooks.hook_input import Unfit
 from sot_tui.session import scratch
-from sot_tui.verbs._session import ask, named, say, tell
+from sot_tui.verbs.shared.console import ask, named, say, tell
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

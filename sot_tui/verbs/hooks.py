@@ -18,7 +18,7 @@ from sot_tui.hooks import hook_entries, settings as hook_settings, skills
 from sot_tui.hooks.settings import Changed
 from sot_tui.hooks.skills import Skill
 from sot_tui.notify import settings
-from sot_tui.verbs._session import answer, ask, misused, named, say, say_json, tell
+from sot_tui.verbs.shared.console import answer, ask, misused, named, say, say_json, tell
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -19,8 +19,8 @@ from sot_tui.comm import mounts
 from sot_tui.comm.home import PROTOCOL_VERSION, home_here
 from sot_tui.fleet import look
 from sot_tui.setup import doctor, scripts
-from sot_tui.verbs import _setup
-from sot_tui.verbs._session import ask, misused, say, say_json, tell
+from sot_tui.verbs.shared import setup_look
+from sot_tui.verbs.shared.console import ask, misused, say, say_json, tell
 from sot_tui.wire import endpoints, topology
 
 if TYPE_CHECKING:
@@ -59,7 +59,7 @@ def main(argv: list[str]) -> int:
 
 
 def _facts(home: Home, settings: Config) -> dict[str, Any]:
-    host, fault = _setup.host_of(home)
+    host, fault = setup_look.host_of(home)
     return {
         "versions": _versions(),
         "host": host or None,
@@ -70,7 +70,7 @@ def _facts(home: Home, settings: Config) -> dict[str, Any]:
             {"key": key.name, "value": settings.values[key.name], "source": settings.sources[key.name].value}
             for key in config.KEYS
         ],
-        "variables": [_variable(variable) for variable in _setup.VARIABLES],
+        "variables": [_variable(variable) for variable in setup_look.VARIABLES],
         "topology": _topology(home, host),
         "endpoints": _endpoints(home, host),
         "links": _links(home, host),
@@ -114,14 +114,14 @@ def _paths(home: Home, settings: Config) -> list[dict[str, Any]]:
     }
     found = []
     for name, path in named.items():
-        entry = _setup.entry_at(home, path)
+        entry = setup_look.entry_at(home, path)
         there = None if entry.fault else entry.mode is not None
         found.append({"name": name, "path": path, "there": there})
     return found
 
 
-def _variable(variable: _setup.Variable) -> dict[str, Any]:
-    fault = _setup.fault_of(variable)
+def _variable(variable: setup_look.Variable) -> dict[str, Any]:
+    fault = setup_look.fault_of(variable)
     source = Source.ENVIRONMENT if os.environ.get(variable.name) else Source.DEFAULT
     return {
         "name": variable.name,
@@ -155,7 +155,7 @@ def _endpoints(home: Home, host: str) -> dict[str, Any]:
 
 
 def _links(home: Home, host: str) -> dict[str, Any] | None:
-    found = _setup.links_of(home, host)
+    found = setup_look.links_of(home, host)
     if found is None:
         return None
     stands = found.standing._asdict() if found.standing is not None else None
@@ -168,7 +168,7 @@ def _links(home: Home, host: str) -> dict[str, Any] | None:
 
 
 def _scripts(home: Home) -> dict[str, Any]:
-    found = scripts.standing(home, _setup.release())
+    found = scripts.standing(home, setup_look.release())
     return {
         "folder": found.folder,
         "state": found.stand.value,
@@ -179,7 +179,7 @@ def _scripts(home: Home) -> dict[str, Any]:
 
 
 def _notifier(home: Home, settings: Config) -> dict[str, Any]:
-    from sot_tui.notify.standing import standing  # noqa: PLC0415  (what serves is heavy, and a usage error needs none)
+    from sot_tui.notify.notifier_status import standing  # noqa: PLC0415  (what serves is heavy, and a usage error needs none)
 
     found = standing(home, os.environ, settings)
     serves, last = found.server, found.last

@@ -11,8 +11,8 @@ from sot_tui.base import program
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.comm.home import home_here
 from sot_tui.setup import scripts
-from sot_tui.verbs import _setup
-from sot_tui.verbs._session import answer, ask, misused, tell
+from sot_tui.verbs.shared import setup_look
+from sot_tui.verbs.shared.console import answer, ask, misused, tell
 
 USAGE = """\
 Examples:
@@ -45,7 +45,7 @@ def main(argv: list[str]) -> int:
         tell(f"sot-tui install: {other} is another program of that name, and nothing was written; it stays the one")
         return Exit.FAILED
     try:
-        done = scripts.install(home, _setup.release(), force="--force" in argv, steward=steward)
+        done = scripts.install(home, setup_look.release(), force="--force" in argv, steward=steward)
     except SotError as error:
         tell(f"sot-tui install: {error.sentence}")
         return Exit.FAILED

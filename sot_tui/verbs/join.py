@@ -7,7 +7,7 @@ import os
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.session import identity, joining
-from sot_tui.verbs._session import answer, ask, misused, named, tell
+from sot_tui.verbs.shared.console import answer, ask, misused, named, tell
 
 USAGE = """\
 Examples:

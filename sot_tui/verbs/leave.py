@@ -5,7 +5,7 @@ from __future__ import annotations
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.session import joining
-from sot_tui.verbs._session import answer, ask, misused, named, tell, who_am_i
+from sot_tui.verbs.shared.console import answer, ask, misused, named, tell, who_am_i
 
 USAGE = """\
 Examples:

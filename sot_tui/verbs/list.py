@@ -16,7 +16,7 @@ from sot_tui.fleet import look, state as rules
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.values import State
 from sot_tui.session import identity
-from sot_tui.verbs._session import ask, misused, say, say_json, tell
+from sot_tui.verbs.shared.console import ask, misused, say, say_json, tell
 
 if TYPE_CHECKING:
     from typing import Any
@@ -56,9 +56,9 @@ def main(argv: list[str]) -> int:
 def _as_json(home: Home, me: str) -> Exit:
     """Print the whole fleet as the nav has it, in its order."""
     from sot_tui.fleet import as_json  # noqa: PLC0415  (the listing in words needs none of it)
-    from sot_tui.verbs import _fleet  # noqa: PLC0415  (as above)
+    from sot_tui.verbs.shared import fleet_look  # noqa: PLC0415  (as above)
 
-    seen = _fleet.read(home)
+    seen = fleet_look.read(home)
     if seen is None:
         return Exit.FAILED
     say_json({"me": me or None, **as_json.fleet_object(seen, home.clock.now())})

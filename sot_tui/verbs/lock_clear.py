@@ -8,7 +8,7 @@ from __future__ import annotations
 from sot_tui.base.errors import Exit
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import home_here
-from sot_tui.verbs._session import answer, ask, misused, tell
+from sot_tui.verbs.shared.console import answer, ask, misused, tell
 
 USAGE = """\
 Examples:

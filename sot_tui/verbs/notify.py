@@ -14,7 +14,7 @@ from sot_tui.base.errors import Exit
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm.home import Home, home_here
 from sot_tui.notify import event as events, hook, settings
-from sot_tui.verbs._session import ask, misused, say, tell
+from sot_tui.verbs.shared.console import ask, misused, say, tell
 
 if TYPE_CHECKING:
     from sot_tui.notify.frame import Frame
@@ -179,11 +179,11 @@ def _deliver_here(home: Home, options: Options, target: Target | None, frame: Fr
     if target is None:
         deliver(Channel(home, base, host, None, say, tell), frame)
         return
-    from sot_tui.notify import held  # noqa: PLC0415  (a rehearsal holds nothing back)
+    from sot_tui.notify import quiet_queue  # noqa: PLC0415  (a rehearsal holds nothing back)
     from sot_tui.notify.sender import Sender  # noqa: PLC0415
 
     send = Sender(target, host, home.clock).delivers
-    gate = held.gate_of(home, os.environ, base)
+    gate = quiet_queue.gate_of(home, os.environ, base)
     deliver(Channel(home, base, host, send, say, tell, keep=gate.keep), frame)
     with suppress(OSError):  # what cannot be read now is told by whoever can
         gate.release(host, send)
@@ -195,7 +195,7 @@ def _test(home: Home) -> int:
     if target is None:
         tell("sot-tui notify: no ntfy URL configured: set STEWARD_NTFY_URL, or STEWARD_NTFY_URL_FILE to a file with it")
         return Exit.FAILED
-    from sot_tui.notify import decision_log, own  # noqa: PLC0415  (a hook does not need it here)
+    from sot_tui.notify import decision_log, engine_pushes  # noqa: PLC0415  (a hook does not need it here)
     from sot_tui.notify.decide import INFO, Notice  # noqa: PLC0415
     from sot_tui.notify.sender import Sender  # noqa: PLC0415
 
@@ -205,7 +205,7 @@ def _test(home: Home) -> int:
     notice = Notice(f"sot-tui · {host}", "A push for a test.", INFO)
     sent = Sender(target, host, home.clock).send(notice)
     came = "" if sent.delivered else decision_log.NOT_SENT
-    if not decision_log.append_own(home, settings.state_base(os.environ), own.TEST, notice, came):
+    if not decision_log.append_own(home, settings.state_base(os.environ), engine_pushes.TEST, notice, came):
         tell("sot-tui notify: the decision log could not be written")
     if sent.delivered:
         say(f"delivered: the server answered {sent.status}\n")

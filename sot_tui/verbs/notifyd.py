@@ -12,15 +12,15 @@ from sot_tui.base.errors import Exit
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm.home import Home, home_here
 from sot_tui.notify import settings
-from sot_tui.verbs._session import ask, misused, say, tell
 from sot_tui.verbs.notify import options_of
+from sot_tui.verbs.shared.console import ask, misused, say, tell
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from threading import Event
 
     from sot_tui.notify.decide import Notice
-    from sot_tui.notify.held import Gate
+    from sot_tui.notify.quiet_queue import Gate
     from sot_tui.notify.settings import Target
 
 USAGE = """\
@@ -55,12 +55,12 @@ def _serve(home: Home, base: str, target: Target | None) -> int:
     import signal  # noqa: PLC0415  (only what serves needs these)
     from threading import Event as Flag, Thread  # noqa: PLC0415
 
-    from sot_tui.notify import delivery, held, server, serving as records  # noqa: PLC0415
+    from sot_tui.notify import delivery, quiet_queue, running_senders as records, server  # noqa: PLC0415
     from sot_tui.notify.sender import Sender  # noqa: PLC0415
 
     host = settings.host(home)
     send = None if target is None else Sender(target, host, home.clock).delivers
-    gate = held.gate_of(home, os.environ, base)
+    gate = quiet_queue.gate_of(home, os.environ, base)
     served = delivery.served(home, os.environ, base, host, send, gate, say=say, warn=tell)
     serving = server.Server(served.channel, tell, cancel=served.cancel)
     for number in (signal.SIGTERM, signal.SIGINT):
@@ -87,11 +87,11 @@ def _serve(home: Home, base: str, target: Target | None) -> int:
 
 def _release(gate: Gate, host: str, send: Callable[[Notice], bool], over: Event) -> None:
     """Send the digest of what quiet hours held back, each time they are over, until this daemon is."""
-    from sot_tui.notify import held, own  # noqa: PLC0415  (as above)
+    from sot_tui.notify import engine_pushes, quiet_queue  # noqa: PLC0415  (as above)
 
     pause, refused = 0.0, 0
     while not over.wait(pause):
-        pause = held.RELEASE_SECS
+        pause = quiet_queue.RELEASE_SECS
         try:
             released = gate.release(host, send)
         except OSError:
@@ -100,4 +100,4 @@ def _release(gate: Gate, host: str, send: Callable[[Notice], bool], over: Event)
         if released is None or released.delivered:
             refused = 0
         else:
-            pause, refused = own.pause(refused), refused + 1
+            pause, refused = engine_pushes.pause(refused), refused + 1

@@ -12,7 +12,7 @@ from sot_tui.base.text import printable_entry
 from sot_tui.comm import frames, inbox, registry
 from sot_tui.comm.home import home_here
 from sot_tui.comm.registry import Unread
-from sot_tui.verbs._session import answer, ask, misused, say, tell, who_am_i
+from sot_tui.verbs.shared.console import answer, ask, misused, say, tell, who_am_i
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home

@@ -13,8 +13,8 @@ from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm import names
 from sot_tui.comm.home import home_here
 from sot_tui.session import routes
-from sot_tui.verbs._session import answer, ask, tell, who_am_i
 from sot_tui.verbs.send import deliver
+from sot_tui.verbs.shared.console import answer, ask, tell, who_am_i
 from sot_tui.wire import client as wire, endpoints
 
 if TYPE_CHECKING:

@@ -6,7 +6,7 @@ from sot_tui.base.errors import Exit
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm.home import home_here
 from sot_tui.session.slots import Finding, audit
-from sot_tui.verbs._session import ask, say, say_json, tell
+from sot_tui.verbs.shared.console import ask, say, say_json, tell
 
 if TYPE_CHECKING:
     from sot_tui.session.slots import Slot

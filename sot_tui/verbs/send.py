@@ -8,7 +8,7 @@ from sot_tui.comm import names, registry
 from sot_tui.comm.home import home_here
 from sot_tui.comm.registry import Registry, Unread
 from sot_tui.session import identity, routes
-from sot_tui.verbs._session import answer, ask, misused, tell, who_am_i
+from sot_tui.verbs.shared.console import answer, ask, misused, tell, who_am_i
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home

@@ -12,7 +12,7 @@ from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm.home import home_here
 from sot_tui.setup import services
 from sot_tui.setup.services import Manager, Stand
-from sot_tui.verbs._session import answer, ask, misused, tell
+from sot_tui.verbs.shared.console import answer, ask, misused, tell
 from sot_tui.wire import daemon_lock
 
 if TYPE_CHECKING:

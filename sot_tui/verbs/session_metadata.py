@@ -12,7 +12,7 @@ import os
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.notify import event as events, hook, labels, settings
-from sot_tui.verbs._session import ask, say
+from sot_tui.verbs.shared.console import ask, say
 
 USAGE = """\
 Examples:

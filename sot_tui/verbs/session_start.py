@@ -7,7 +7,7 @@ import os
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.session import identity, joining, start as session_start
-from sot_tui.verbs._session import answer, ask, tell
+from sot_tui.verbs.shared.console import answer, ask, tell
 
 USAGE = """\
 Examples:

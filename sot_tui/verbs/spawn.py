@@ -9,7 +9,7 @@ from sot_tui.base.errors import Exit
 from sot_tui.comm import names
 from sot_tui.comm.home import home_here
 from sot_tui.session import spawning
-from sot_tui.verbs._session import answer, ask, misused, named, tell, who_am_i
+from sot_tui.verbs.shared.console import answer, ask, misused, named, tell, who_am_i
 
 USAGE = """\
 Examples:

@@ -18,7 +18,7 @@ from sot_tui.comm.registry import NotWritten, Unread
 from sot_tui.comm.registry_lock import Wait
 from sot_tui.session import ancestry, identity, scratch, stamping, turns
 from sot_tui.session.stamping import Discarded, Said
-from sot_tui.verbs._session import ask, tell
+from sot_tui.verbs.shared.console import ask, tell
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home

@@ -14,7 +14,7 @@ from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm import names
 from sot_tui.comm.home import home_here
 from sot_tui.session import identity, spawning
-from sot_tui.verbs._session import answer, ask, misused, named, tell, who_am_i
+from sot_tui.verbs.shared.console import answer, ask, misused, named, tell, who_am_i
 from sot_tui.verbs.spawn import told
 from sot_tui.wire import endpoints
 from sot_tui.work import git, worktrees

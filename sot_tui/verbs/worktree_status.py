@@ -11,7 +11,7 @@ from sot_tui.comm import registry
 from sot_tui.comm.home import home_here
 from sot_tui.comm.registry import Unread
 from sot_tui.session import identity
-from sot_tui.verbs._session import ask, misused, say, say_json, tell
+from sot_tui.verbs.shared.console import ask, misused, say, say_json, tell
 from sot_tui.work import git, worktrees
 
 if TYPE_CHECKING:

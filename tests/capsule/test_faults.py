@@ -98,7 +98,7 @@ import os, sys, time
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
 from sot_tui.engine.rows import lane_server
-from sot_tui.engine.rows.answers import Place
+from sot_tui.engine.rows.lane_answers import Place
 from sot_tui.engine.rows.child import Child
 from sot_tui.engine.rows.emulation import Emulation
 from sot_tui.engine.rows.run import Loop, Run

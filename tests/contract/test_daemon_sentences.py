@@ -20,8 +20,8 @@ import pytest
 from sot_tui.base.clock import SystemClock, stamp
 from sot_tui.comm import inbox_lock, mounts
 from sot_tui.comm.inbox_lock import Grip, Held
-from sot_tui.engine import admission
-from sot_tui.engine.filer import Filed, Filer, NotFiled, Request
+from sot_tui.engine.control import admission
+from sot_tui.engine.mail.filer import Filed, Filer, NotFiled, Request
 from sot_tui.engine.rows.row import Phase, Refused
 from sot_tui.wire import client as wire
 from tests.caller import Caller, burst, hello, request

@@ -359,7 +359,7 @@ async def test_link_when_it_pings_and_then_is_silent_then_it_is_linked_no_more(
     one: Daemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As a frontend that pings (daemon wire 2.1); one that never pings is left alone."""
-    monkeypatch.setattr("sot_tui.engine.server.SILENCE_SECS", 0.3)
+    monkeypatch.setattr("sot_tui.engine.control.server.SILENCE_SECS", 0.3)
     async with linked(one, "quiet", "lab") as (quiet, lab):
         assert await lab.ask("ping", {}) == OK
         assert await lab.ends() == b""

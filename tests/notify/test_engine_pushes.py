@@ -22,7 +22,15 @@ from sot_tui.engine.client import ReadEvents, What
 from sot_tui.engine.pushing import Pusher
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import Fleet, LockPhase, LockState, Mail, MailCount, Stance
-from sot_tui.notify import decided as decisions, decision_log, event as events, held, own, server, settings
+from sot_tui.notify import (
+    decision_log,
+    decision_outcome as decisions,
+    engine_pushes,
+    event as events,
+    quiet_queue,
+    server,
+    settings,
+)
 from sot_tui.notify.decide import Notice
 from tests.e2e.box import COMMAND
 from tests.notify.pieces import PI_TURN, fields, line
@@ -332,7 +340,7 @@ async def test_mail_when_the_topic_fails_then_the_push_waits_and_survives_a_rest
         await until_said(one, "was not delivered (mail to the operator); it is tried again")
     (waits,) = book(home)["waiting"]
     assert (waits["tries"], waits["begun"]) == (1, False)
-    monkeypatch.setattr(own, "due", lambda book, _now: next(iter(book.waiting), None))  # its pause is over
+    monkeypatch.setattr(engine_pushes, "due", lambda book, _now: next(iter(book.waiting), None))  # its pause is over
     async with engine(home, topic):
         await until(lambda: book(home)["waiting"] == [], "it is sent")
     assert topic.bodies == ["please look"] * 2
@@ -399,7 +407,9 @@ async def test_mail_when_it_comes_in_quiet_hours_then_one_digest_after_them(comm
         await until_said(one, "the hooks' pushes are taken at")
         mail(home, "please look")
         assert await asked(line(fields(PI_TURN))) == ACCEPTED
-        await until(lambda: held.gate_of(home, os.environ, settings.state_base(os.environ)).count() == 2, "both held")
+        await until(
+            lambda: quiet_queue.gate_of(home, os.environ, settings.state_base(os.environ)).count() == 2, "both held"
+        )
         await until(lambda: book(home)["waiting"] == [], "it is settled")
     assert topic.got == []
     set_up("")
@@ -415,7 +425,7 @@ async def test_mail_when_it_comes_in_quiet_hours_then_one_digest_after_them(comm
 async def test_quiet_hours_when_the_settings_change_then_they_count_without_a_restart(
     comm_home: Path, topic: Ntfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(held, "RELEASE_SECS", 0.05)
+    monkeypatch.setattr(quiet_queue, "RELEASE_SECS", 0.05)
     home = put(comm_home)
     async with engine(home, topic) as one:
         await until_said(one, "the hooks' pushes are taken at")
@@ -452,7 +462,7 @@ async def test_decisions_when_the_engine_only_looks_then_they_are_told_there_too
         await until(one.decisions.is_set, "the first look at the log")
         assert one.fleet.stance is not Stance.HOST
         notice = Notice("T", "b", "info")
-        assert decision_log.append_own(home, base, own.MAIL, notice)
+        assert decision_log.append_own(home, base, engine_pushes.MAIL, notice)
         await until_said(one, "“T” was sent (mail to the operator)")
 
 

@@ -10,12 +10,12 @@ import pytest
 
 from sot_tui.base.errors import Unreadable
 from sot_tui.comm.home import Home
-from sot_tui.notify import decision_log, event as events, own
+from sot_tui.notify import decision_log, engine_pushes, event as events
 from sot_tui.notify.decide import SEND, SILENT
-from sot_tui.notify.following import LOOK_BYTES, LOST, Following, of_line
+from sot_tui.notify.decision_feed import LOOK_BYTES, LOST, Following, of_line
 
 if TYPE_CHECKING:
-    from sot_tui.notify.following import News
+    from sot_tui.notify.decision_feed import News
 
 EVENT = events.Event(1, "claude-code", "s", events.IGNORED, "Stop", "", "c", "", "", "", "", "", "", goal_active=False)
 
@@ -203,16 +203,25 @@ def line(**said: object) -> bytes:
             ("pi stop was sent (r; in the agent's own words, not in one sentence: helper timed out)", True, True),
         ),
         (line(outcome=SEND, title="a\x1b]0;b\x07"), ("“a␛]0;b␇” was sent (r)", True, True)),
-        (line(harness=own.HARNESS, event=own.MAIL, outcome=SEND, title="T"), ("“T” was sent (r)", True, True)),
+        (
+            line(harness=engine_pushes.HARNESS, event=engine_pushes.MAIL, outcome=SEND, title="T"),
+            ("“T” was sent (r)", True, True),
+        ),
         *(
             (
-                line(harness=own.HARNESS, event=event, outcome=SEND, title="T", reason="r (send failed)"),
+                line(harness=engine_pushes.HARNESS, event=event, outcome=SEND, title="T", reason="r (send failed)"),
                 ("“T” was not delivered (r); it is tried again", False, True),
             )
-            for event in (own.MAIL, own.LOCK, own.DIGEST)
+            for event in (engine_pushes.MAIL, engine_pushes.LOCK, engine_pushes.DIGEST)
         ),
         (
-            line(harness=own.HARNESS, event=own.TEST, outcome=SEND, title="T", reason="r (send failed)"),
+            line(
+                harness=engine_pushes.HARNESS,
+                event=engine_pushes.TEST,
+                outcome=SEND,
+                title="T",
+                reason="r (send failed)",
+            ),
             ("“T” was not delivered (r)", False, True),
         ),
         (

@@ -10,9 +10,9 @@ from sot_tui.base import jsonline
 from sot_tui.comm import frames
 from sot_tui.comm.cursor import line_hash
 from sot_tui.fleet.values import LockPhase, LockState
-from sot_tui.notify import own
+from sot_tui.notify import engine_pushes
 from sot_tui.notify.decide import INFO
-from sot_tui.notify.own import Book, Found, Mark
+from sot_tui.notify.engine_pushes import Book, Found, Mark
 
 NOW = 1_780_000_000.0
 DEAD = LockState(
@@ -35,8 +35,8 @@ def found(number: int, text: str = "hello", to: str = "me", sender: str = "anna"
 def after(book: Book, *lines: Found) -> Book:
     """Return the book after a look that found an inbox with these lines."""
     seen = book.mail.get("me", ())
-    new = own.unseen(seen, lines)
-    return own.with_mail(book, "me", lines if new is None else new, [one.at for one in lines], "box", NOW)
+    new = engine_pushes.unseen(seen, lines)
+    return engine_pushes.with_mail(book, "me", lines if new is None else new, [one.at for one in lines], "box", NOW)
 
 
 def test_mail_when_it_was_there_at_the_first_look_then_nothing_is_pushed() -> None:
@@ -76,15 +76,16 @@ def test_mail_when_the_last_line_was_cut_back_then_the_others_are_not_told_again
 
 def test_mail_when_the_inbox_is_another_one_then_its_mail_is_new() -> None:
     book = after(after(Book()), found(1), found(2))._replace(waiting=())
-    assert own.unseen(book.mail["me"], [found(1, "else")]) is None  # so all of it has to be looked at
+    assert engine_pushes.unseen(book.mail["me"], [found(1, "else")]) is None  # so all of it has to be looked at
     assert [push.body for push in after(book, found(1, "else")).waiting] == ["else 1"]
 
 
 def test_marks_when_an_inbox_grows_then_a_bounded_number_is_kept() -> None:
     book = after(Book(), *(found(number) for number in range(1, 200)))
-    assert [mark.line for mark in book.mail["me"]] == list(range(200 - own.MARKS, 200))
+    assert [mark.line for mark in book.mail["me"]] == list(range(200 - engine_pushes.MARKS, 200))
     assert [
-        one.at.line for one in own.unseen(book.mail["me"], [found(number) for number in range(190, 203)]) or ()
+        one.at.line
+        for one in engine_pushes.unseen(book.mail["me"], [found(number) for number in range(190, 203)]) or ()
     ] == [
         200,
         201,
@@ -93,52 +94,55 @@ def test_marks_when_an_inbox_grows_then_a_bounded_number_is_kept() -> None:
 
 
 def test_lock_when_it_stands_too_long_then_one_push_until_it_was_free() -> None:
-    book = own.with_lock(Book(), DEAD._replace(age_s=89), "box", NOW)
+    book = engine_pushes.with_lock(Book(), DEAD._replace(age_s=89), "box", NOW)
     assert book == Book()
-    book = own.with_lock(book, DEAD, "box", NOW)
+    book = engine_pushes.with_lock(book, DEAD, "box", NOW)
     assert [(push.title, push.body) for push in book.waiting] == [
         ("registry lock wedged · box", "Held by lab pid 7 start 9 for 1m: it is dead")
     ]
-    assert own.with_lock(book, DEAD._replace(age_s=5000), "box", NOW + 4900) == book
-    assert own.with_lock(book, LockState(), "box", NOW) == book
-    free = own.with_lock(book, LockState(LockPhase.FREE), "box", NOW)
-    assert len(own.with_lock(free, DEAD, "box", NOW).waiting) == 2
+    assert engine_pushes.with_lock(book, DEAD._replace(age_s=5000), "box", NOW + 4900) == book
+    assert engine_pushes.with_lock(book, LockState(), "box", NOW) == book
+    free = engine_pushes.with_lock(book, LockState(LockPhase.FREE), "box", NOW)
+    assert len(engine_pushes.with_lock(free, DEAD, "box", NOW).waiting) == 2
 
 
 @pytest.mark.parametrize("phase", [LockPhase.UNPARSABLE, LockPhase.OLDER_VERSION, LockPhase.UNREADABLE])
 def test_lock_when_nobody_can_say_whose_it_is_then_a_push_too(phase: LockPhase) -> None:
     strange = LockState(phase, age_s=100, looks=2, looked_at=NOW)
     grip = "Unreadable" if phase is LockPhase.UNREADABLE else "Held"
-    assert own.with_lock(Book(), strange, "box", NOW).waiting[0].body == f"{grip} for 1m: its holder is not known"
+    assert (
+        engine_pushes.with_lock(Book(), strange, "box", NOW).waiting[0].body
+        == f"{grip} for 1m: its holder is not known"
+    )
 
 
 def test_push_when_it_fails_then_tried_again_after_pauses_that_grow_and_given_up_after_a_day() -> None:
     book = after(after(Book()), found(1))
     now, pauses = NOW, []
-    while (push := own.due(book, now)) is not None:
-        assert own.due(own.begun(book, push), now) is None
-        book = own.failed(own.begun(book, push), push, now)
+    while (push := engine_pushes.due(book, now)) is not None:
+        assert engine_pushes.due(engine_pushes.begun(book, push), now) is None
+        book = engine_pushes.failed(engine_pushes.begun(book, push), push, now)
         if book.waiting:
-            assert own.due(book, book.waiting[0].after - 0.001) is None
+            assert engine_pushes.due(book, book.waiting[0].after - 0.001) is None
             pauses.append(book.waiting[0].after - now)
             now = book.waiting[0].after
     assert pauses[:6] == [30, 60, 120, 240, 480, 900]
     assert set(pauses[6:]) == {900}
     assert book.waiting == ()
-    assert now - NOW >= own.LIFE_SECS
+    assert now - NOW >= engine_pushes.LIFE_SECS
 
 
 def test_push_when_it_is_delivered_then_gone_and_one_that_was_cut_short_is_not_sent_again() -> None:
     book = after(after(Book()), found(1), found(2))
     first, second = book.waiting
-    assert own.settled(own.begun(book, first), first).waiting == (second,)
-    assert own.cut_short(own.begun(book, first)) == (book._replace(waiting=(second,)), 1)
-    assert own.cut_short(book) == (book, 0)
+    assert engine_pushes.settled(engine_pushes.begun(book, first), first).waiting == (second,)
+    assert engine_pushes.cut_short(engine_pushes.begun(book, first)) == (book._replace(waiting=(second,)), 1)
+    assert engine_pushes.cut_short(book) == (book, 0)
 
 
 def test_book_when_kept_and_read_then_the_same() -> None:
-    book = own.with_lock(after(after(Book()), found(1)), DEAD, "box", NOW)
-    assert own.decode(json.loads(json.dumps(own.encode(book)))) == book
+    book = engine_pushes.with_lock(after(after(Book()), found(1)), DEAD, "box", NOW)
+    assert engine_pushes.decode(json.loads(json.dumps(engine_pushes.encode(book)))) == book
 
 
 @pytest.mark.parametrize(
@@ -156,18 +160,18 @@ def test_book_when_kept_and_read_then_the_same() -> None:
 )
 def test_book_when_it_is_none_then_refused(said: object) -> None:
     with pytest.raises(jsonline.NotStrict):
-        own.decode(said)
+        engine_pushes.decode(said)
 
 
 def test_waiting_when_the_topic_is_away_for_long_then_bounded() -> None:
     book = after(Book())
     for number in range(1, 300):
         book = after(book, *(found(each) for each in range(max(1, number - 5), number + 1)))
-    assert len(book.waiting) == own.WAITING
+    assert len(book.waiting) == engine_pushes.WAITING
     assert book.waiting[-1].body == "hello 299"
 
 
 def test_push_when_it_is_logged_then_no_frame_would_take_its_event() -> None:
-    event = own.as_event(own.MAIL, "k")
+    event = engine_pushes.as_event(engine_pushes.MAIL, "k")
     assert (event.harness, event.source_event) == ("sot-tui", "Mail")
     assert event.user == event.assistant == event.message == ""

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, cast
 import pytest
 
 from sot_tui.comm.home import Home, home_here
-from sot_tui.notify import decision_log, delivery, held, quiet
+from sot_tui.notify import decision_log, delivery, quiet, quiet_queue
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, Notice
 from sot_tui.notify.frame import Frame
 from sot_tui.notify.quiet import Hours
@@ -115,12 +115,12 @@ def test_kept_when_the_hours_end_then_one_digest_tells_all_and_nothing_is_left(r
     home = Home(str(room / "comm"), clock=clock)
     minute = quiet.minute_of(clock.now())
     hours = Hours(minute, (minute + 10) % 1440, blocked_passes=False)
-    gate = held.Gate(home, str(room / "base"), hours)
+    gate = quiet_queue.Gate(home, str(room / "base"), hours)
     sent: list[Notice] = []
     assert gate.keep(TURN)
     assert gate.keep(NEED)
     assert gate.release("box", taking(sent)) is None
-    again = held.Gate(home, str(room / "base"), hours)  # as after a restart
+    again = quiet_queue.Gate(home, str(room / "base"), hours)  # as after a restart
     assert again.count() == 2
     clock.sleep(600)
     assert not again.keep(TURN)
@@ -136,12 +136,12 @@ def test_kept_when_the_digest_is_not_delivered_then_it_stays_and_a_torn_line_spo
     home = Home(str(room / "comm"))
     minute = quiet.minute_of(time.time())
     folder = str(room / "base")
-    keeping = held.Gate(home, folder, Hours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False))
+    keeping = quiet_queue.Gate(home, folder, Hours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False))
     assert keeping.keep(TURN)
     with open(keeping.path, "ab") as file:
         file.write(b'{"title":"torn')
     assert keeping.keep(NEED)
-    telling = held.Gate(home, folder, None)
+    telling = quiet_queue.Gate(home, folder, None)
     refused = telling.release("box", lambda _notice: False)
     assert refused is not None
     assert not refused.delivered
@@ -154,20 +154,22 @@ def test_kept_when_the_digest_is_not_delivered_then_it_stays_and_a_torn_line_spo
 def test_digest_when_two_tell_at_once_then_one_does(room: Path) -> None:
     home, folder = Home(str(room / "comm")), str(room / "base")
     minute = quiet.minute_of(time.time())
-    assert held.Gate(home, folder, Hours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)).keep(TURN)
+    assert quiet_queue.Gate(home, folder, Hours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)).keep(
+        TURN
+    )
     sending, may_end = threading.Event(), threading.Event()
 
     def slow(_notice: Notice) -> bool:
         sending.set()
         return may_end.wait(DEADLINE_SECS)
 
-    first = threading.Thread(target=held.Gate(home, folder, None).release, args=("box", slow))
+    first = threading.Thread(target=quiet_queue.Gate(home, folder, None).release, args=("box", slow))
     first.start()
     assert sending.wait(DEADLINE_SECS)
-    assert held.Gate(home, folder, None).release("box", lambda _notice: True) is None
+    assert quiet_queue.Gate(home, folder, None).release("box", lambda _notice: True) is None
     may_end.set()
     first.join()
-    assert held.Gate(home, folder, None).count() == 0
+    assert quiet_queue.Gate(home, folder, None).count() == 0
 
 
 def test_push_when_it_cannot_be_kept_then_it_is_sent(room: Path) -> None:
@@ -175,7 +177,9 @@ def test_push_when_it_cannot_be_kept_then_it_is_sent(room: Path) -> None:
     home = Home(str(room / "comm"))
     minute = quiet.minute_of(time.time())
     (room / "base").write_text("no folder")
-    gate = held.Gate(home, str(room / "base"), Hours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False))
+    gate = quiet_queue.Gate(
+        home, str(room / "base"), Hours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
+    )
     sent: list[Notice] = []
     channel = delivery.Channel(home, str(room / "state"), "box", taking(sent), print, print, keep=gate.keep)
     assert delivery.deliver(channel, Frame(PI_TURN, "earth:3", False))
@@ -252,12 +256,12 @@ def test_digest_when_the_topic_refuses_it_then_a_daemon_asks_ever_more_rarely_un
     home, folder, minute = home_here(), str(room / "base"), quiet.minute_of(home_here().clock.now())
     hours = Hours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
     answers = [False, False, False, True]
-    assert held.Gate(home, folder, hours).keep(TURN)
+    assert quiet_queue.Gate(home, folder, hours).keep(TURN)
     over = Waits(6)
-    notifyd._release(held.Gate(home, folder, None), "box", lambda _: answers.pop(0), cast("Event", over))
-    assert over.pauses == [0.0, 30.0, 60.0, 120.0, *[held.RELEASE_SECS] * 3]
+    notifyd._release(quiet_queue.Gate(home, folder, None), "box", lambda _: answers.pop(0), cast("Event", over))
+    assert over.pauses == [0.0, 30.0, 60.0, 120.0, *[quiet_queue.RELEASE_SECS] * 3]
     assert answers == []
 
 
 def test_home_when_it_has_no_held_file_then_count_is_nothing() -> None:
-    assert held.gate_of(home_here(), os.environ, base()).count() == 0
+    assert quiet_queue.gate_of(home_here(), os.environ, base()).count() == 0

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.comm.home import home_here
-from sot_tui.notify import serving, settings
-from sot_tui.notify.serving import Sends, Serves
+from sot_tui.notify import running_senders, settings
+from sot_tui.notify.running_senders import Sends, Serves
 from sot_tui.notify.settings import Target
 from sot_tui.setup import doctor
 from sot_tui.setup.doctor import Level, Unlike
@@ -38,7 +38,7 @@ def url(topic: Ntfy, name: str = SECRET) -> str:
 
 
 def all_here(**more: str) -> tuple[Serves, ...]:
-    return serving.all_here(home_here(), {**os.environ, **more})
+    return running_senders.all_here(home_here(), {**os.environ, **more})
 
 
 @contextmanager
@@ -111,13 +111,13 @@ def test_daemon_when_its_topic_comes_later_then_its_word_follows(comm_home: Path
     secret = comm_home.parent / "topic"
     environ = {**os.environ, "STEWARD_NTFY_URL_FILE": str(secret)}
     home = put(comm_home)
-    assert serving.engines_target(home, environ, "daemon") is None
+    assert running_senders.engines_target(home, environ, "daemon") is None
     assert [one.sends for one in all_here(STEWARD_NTFY_URL=url(topic))] == [Sends.NOWHERE]
     secret.write_text(url(topic))
-    assert serving.engines_target(home, environ, "daemon") == Target(url(topic), "")
+    assert running_senders.engines_target(home, environ, "daemon") == Target(url(topic), "")
     (record,) = Path(os.environ["XDG_STATE_HOME"]).rglob("notifier.json")
     written = record.stat().st_ino
-    assert serving.engines_target(home, environ, "daemon") == Target(url(topic), "")
+    assert running_senders.engines_target(home, environ, "daemon") == Target(url(topic), "")
     assert record.stat().st_ino == written  # it is asked for again and again, and says the same
     assert [one.sends for one in all_here(STEWARD_NTFY_URL=url(topic))] == [Sends.AS_HERE]
 
@@ -146,7 +146,7 @@ def test_daemon_when_a_service_manager_started_it_then_it_says_so_and_nothing_be
     home = home_here()
     for pid, managed in ((os.getpid(), True), (1, False)):
         environ = {**os.environ, "SYSTEMD_EXEC_PID": str(pid)}
-        serving.engines_target(home, environ, "daemon")
+        running_senders.engines_target(home, environ, "daemon")
         assert [one.managed for one in all_here()] == [managed]
 
 

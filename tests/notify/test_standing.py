@@ -11,9 +11,17 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.comm.home import home_here
-from sot_tui.notify import decided, decision_log, frame as frames, own, server, settings as configured, standing
-from sot_tui.notify.decided import Came, Decided
+from sot_tui.notify import (
+    decision_log,
+    decision_outcome,
+    engine_pushes,
+    frame as frames,
+    notifier_status,
+    server,
+    settings as configured,
+)
 from sot_tui.notify.decision_log import Entry
+from sot_tui.notify.decision_outcome import Came, Decided
 from sot_tui.setup import doctor
 from sot_tui.setup.doctor import Level, Notifier
 from tests.e2e.box import COMMAND
@@ -94,10 +102,10 @@ def test_last_push_when_the_log_ends_in_others_then_the_last_one_that_was_decide
 
     def log(outcome: str, reason: str, error: str = "", *, dry_run: bool = False) -> None:
         entry = Entry(outcome, reason, composition_error=error, dry_run=dry_run)
-        assert decision_log.append(home, base(), own.as_event(own.MAIL, "k"), entry)
+        assert decision_log.append(home, base(), engine_pushes.as_event(engine_pushes.MAIL, "k"), entry)
 
     def last() -> tuple[str, str] | None:
-        found = standing._last(home, f"{base()}/{decision_log.NAME}")
+        found = notifier_status._last(home, f"{base()}/{decision_log.NAME}")
         return None if found is None else (found.result, found.reason)
 
     assert last() is None
@@ -137,7 +145,7 @@ def hooked(payload: dict[str, str], *words: str, **more: str) -> None:
 
 def decisions() -> list[Decided]:
     lines = Path(base(), decision_log.NAME).read_bytes().splitlines()
-    return [one for line in lines if (one := decided.of_line(line))]
+    return [one for line in lines if (one := decision_outcome.of_line(line))]
 
 
 @pytest.mark.parametrize("payload", [PERMISSION, TURN, WITHIN], ids=["need", "turn", "agent"])
@@ -205,7 +213,7 @@ def test_pushes_when_they_stand_so_then_this(found: Notifier, expected: list[tup
 
 def test_frame_when_it_claims_to_be_the_engines_own_then_it_is_none() -> None:
     """The engine's own events are no frames, so a frame cannot be one of them."""
-    own_event = own.as_event(own.MAIL, "k")
+    own_event = engine_pushes.as_event(engine_pushes.MAIL, "k")
     with pytest.raises(frames.InvalidFrame):
         frames.decode(line(fields(own_event)))
 

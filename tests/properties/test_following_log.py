@@ -10,7 +10,7 @@ from hypothesis import given, settings, strategies as st
 
 from sot_tui.comm.home import Home
 from sot_tui.notify import decision_log, event as events
-from sot_tui.notify.following import LOST, Following
+from sot_tui.notify.decision_feed import LOST, Following
 
 EVENT = events.Event(1, "pi", "s", events.IGNORED, "Stop", "", "c", "", "", "", "", "", "", goal_active=False)
 STEPS = st.lists(st.sampled_from(["line", "line", "line", "put aside", "look"]), max_size=40)

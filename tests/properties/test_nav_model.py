@@ -28,10 +28,10 @@ from sot_tui.base.disk import Disk
 from sot_tui.comm import mounts
 from sot_tui.comm.home import Home
 from sot_tui.engine.service import Engine
-from sot_tui.screens import letters
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.mail import MailScreen
-from sot_tui.screens.nav import NavScreen
+from sot_tui.screens.list.nav import NavScreen
+from sot_tui.screens.messages import letters
+from sot_tui.screens.messages.mail import MailScreen
 from sot_tui.screens.show import Words
 from sot_tui.screens.widgets import lines
 from sot_tui.screens.widgets.lines import Lines

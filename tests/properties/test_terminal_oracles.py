@@ -15,8 +15,10 @@ import pytest
 from sot_tui.wake.terminal import Terminal
 from tests.mixes import COLUMNS, KINDS, LINES, MEANT, mix
 from tests.oracles import AFRESH, Ghostty, Seen, Tmux, seen, text
-from tests.unit.test_terminal_recordings import CUT_BY_TMUX, FOLDER, INDEX
+from tests.unit.test_terminal_recordings import FOLDER, INDEX
 
+CUT_BY_TMUX = "👨\u200d👩\u200d👧\u200d👦"
+"""tmux keeps 21 bytes of a cell, so it is no oracle for a line that holds this."""
 if TYPE_CHECKING:
     from pathlib import Path
 
@@ -139,7 +141,7 @@ def test_recording_when_tmux_is_given_the_same_bytes_then_every_cell_has_the_sam
     ours = seen(screen.rows, screen.cursor_x, screen.cursor_y)
     assert ours.cursor == shown.cursor
     for row, there in zip(ours.rows, shown.rows, strict=True):
-        if CUT_BY_TMUX.get(entry["file"], ("\0", ""))[0] not in "".join(cell.data for cell in row):
+        if CUT_BY_TMUX not in "".join(cell.data for cell in row):
             assert row == there
 
 

@@ -12,9 +12,9 @@ from textual import events
 from sot_tui.engine.client import NotLive
 from sot_tui.engine.rows.row import Row, Wanted
 from sot_tui.fleet.state import row_key
-from sot_tui.screens.nav import NavScreen
-from sot_tui.screens.row import RowScreen
+from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.show import Words
+from sot_tui.screens.terminal.row import RowScreen
 from tests.screens.real import Opened, joined, put
 
 if TYPE_CHECKING:

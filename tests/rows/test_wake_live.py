@@ -25,11 +25,11 @@ from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox, mounts, registry
 from sot_tui.comm.home import Home
 from sot_tui.comm.registry_lock import Wait
-from sot_tui.engine import ticks
+from sot_tui.engine import waking
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.rows.row import Phase, Row, Wanted
 from sot_tui.engine.rows.values import Key
-from sot_tui.engine.ticks import Wakes
+from sot_tui.engine.waking import Wakes
 from sot_tui.wake import policy
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.rows.supervised import scripted, until
@@ -312,7 +312,7 @@ async def test_row_when_nothing_hints_then_it_is_looked_at_every_two_seconds(awa
     await asyncio.sleep(0.1)
     awake.mail("alpha", hint=False)
     await _woken(awake, row, "alpha")
-    assert ticks.TICK_SECS == 2.0
+    assert waking.TICK_SECS == 2.0
 
 
 async def test_inbox_when_it_is_being_written_then_the_wake_checks_again_at_its_next_tick(awake: Awake) -> None:

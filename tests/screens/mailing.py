@@ -9,9 +9,9 @@ from textual.widgets import TextArea
 
 from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox
-from sot_tui.screens.compose import ComposeScreen
-from sot_tui.screens.letters import LettersScreen
-from sot_tui.screens.mail import MailScreen
+from sot_tui.screens.messages.compose import ComposeScreen
+from sot_tui.screens.messages.letters import LettersScreen
+from sot_tui.screens.messages.mail import MailScreen
 from sot_tui.screens.widgets.lines import Lines
 from sot_tui.screens.widgets.reader import Reader
 

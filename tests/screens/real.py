@@ -17,7 +17,7 @@ from sot_tui.engine.rows.row import Row
 from sot_tui.engine.rows.store import Store
 from sot_tui.engine.service import STAMP_SECS, TICK_SECS, Engine
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.nav import NavScreen
+from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.show import Words
 from sot_tui.screens.widgets.lines import Lines
 

@@ -7,9 +7,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, cast
 
 from sot_tui.engine.client import Command, OpenMail, Page
-from sot_tui.screens import letters
-from sot_tui.screens.mail import MailScreen
-from sot_tui.screens.recover import RecoverDialog
+from sot_tui.screens.dialogs.recover import RecoverDialog
+from sot_tui.screens.messages import letters
+from sot_tui.screens.messages.mail import MailScreen
 from sot_tui.screens.widgets.lines import Lines
 from sot_tui.screens.widgets.reader import Reader
 from tests.screens.fleets import DEAD, FakeClient, fleet, letter

@@ -22,12 +22,12 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.values import Stance
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.compose import ComposeScreen, completions, quoted
-from sot_tui.screens.confirm import Confirm
-from sot_tui.screens.drafts import Draft, DraftBox
-from sot_tui.screens.found import SearchScreen
-from sot_tui.screens.mail import MailScreen
-from sot_tui.screens.unsent import UnsentScreen
+from sot_tui.screens.dialogs.confirm import Confirm
+from sot_tui.screens.messages.compose import ComposeScreen, completions, quoted
+from sot_tui.screens.messages.drafts import Draft, DraftBox
+from sot_tui.screens.messages.mail import MailScreen
+from sot_tui.screens.messages.mail_search import SearchScreen
+from sot_tui.screens.messages.unsent import UnsentScreen
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import NOW, FakeClient, fleet, letter
 from tests.screens.mailing import IDLE, ME, STALE, index, lines_of, mail_to, open_mail, until_on, writing

@@ -9,7 +9,7 @@ from sot_tui.agents.report import Report
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import AnswerDialog, ReadDialog, RowDialog
 from sot_tui.fleet.values import RowSeen
-from sot_tui.screens import nav_words
+from sot_tui.screens.list import nav_words
 from tests.screens.fleets import NOW, fleet, with_rows
 from tests.screens.pictures import SIZES, check, opened
 from tests.screens.test_nav_row_pictures import select

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.engine.client import FarScreen, LookElsewhere
-from sot_tui.screens import far
+from sot_tui.screens.terminal import remote_row
 from tests.screens.fleets import FakeClient, with_rows
 from tests.screens.pictures import SIZES, THEMES, Size, check, opened
 
@@ -65,7 +65,7 @@ async def test_silent_after_a_while(
     svg: SnapshotAssertion, txt: SnapshotAssertion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The last picture stays, and is said to be old."""
-    monkeypatch.setattr(far, "AGAIN_SECS", 0.0)
+    monkeypatch.setattr(remote_row, "AGAIN_SECS", 0.0)
     async with opened((80, 24), over_there(), *TO_IT, "enter", laid_out=laid_out(SHOWN, SILENT)) as pilot:
         check(pilot, svg, txt)
 

@@ -11,12 +11,12 @@ import pytest
 from textual.widgets import Input
 
 from sot_tui.engine.client import Body, Found, Kind, Known, OpenMail, Page, ReadLetter, Search, Spot
-from sot_tui.screens import letters
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.compose import ComposeScreen
-from sot_tui.screens.found import HITS_LIMIT, SearchScreen, SentScreen, ThreadScreen, ThreadsScreen
-from sot_tui.screens.letters import COPY_BYTES, known
-from sot_tui.screens.mail import MailScreen
+from sot_tui.screens.messages import letters
+from sot_tui.screens.messages.compose import ComposeScreen
+from sot_tui.screens.messages.letters import COPY_BYTES, known
+from sot_tui.screens.messages.mail import MailScreen
+from sot_tui.screens.messages.mail_search import HITS_LIMIT, SearchScreen, SentScreen, ThreadScreen, ThreadsScreen
 from sot_tui.screens.widgets.lines import Lines
 from sot_tui.screens.widgets.reader import Reader
 from tests.screens.fleets import FakeClient, fleet, letter
@@ -169,7 +169,7 @@ async def test_search_when_it_goes_on_in_parts_then_hits_come_in_and_leaving_end
 
 async def test_search_when_too_much_is_found_then_it_stops_and_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
     assert HITS_LIMIT >= 1000
-    monkeypatch.setattr("sot_tui.screens.found.HITS_LIMIT", 3)
+    monkeypatch.setattr("sot_tui.screens.messages.mail_search.HITS_LIMIT", 3)
     client = FakeClient(fleet())
     many = tuple(letter(at, "Docs-box", "hit", at, inbox="Docs-box") for at in range(1, 5))
     client.answers[Search] = Found(many, Spot(("Docs-box",), 5), ("@x: only the newest 500 are shown",))

@@ -11,7 +11,7 @@ from sot_tui.engine.client import Broadcast, BroadcastDone, Outcome, Send
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import Fault, State
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.compose import ComposeScreen
+from sot_tui.screens.messages.compose import ComposeScreen
 from sot_tui.screens.show import Words
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import ENTRIES, NOW, FakeClient, agents, counted, entry, fleet

@@ -12,8 +12,8 @@ from textual.widgets import Button, Input
 from sot_tui.comm import registry
 from sot_tui.fleet import set_aside
 from sot_tui.fleet.values import Mail, MailCount
-from sot_tui.screens.confirm import Confirm
-from sot_tui.screens.handles import columns, line
+from sot_tui.screens.dialogs.confirm import Confirm
+from sot_tui.screens.list.handles import columns, line
 from tests.screens.fleets import NOW, fleet
 from tests.screens.real import dashboard, entry, joined, put
 

@@ -30,8 +30,8 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.values import Fault, Fleet, LockPhase, LockState, Mail, MailCount, Reading, RegistryState
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.found import SearchScreen
-from sot_tui.screens.nav import NavScreen
+from sot_tui.screens.list.nav import NavScreen
+from sot_tui.screens.messages.mail_search import SearchScreen
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import NOW, FakeClient, agents, entry, fleet
 from tests.unit.test_show import HOSTILE

@@ -11,8 +11,8 @@ from sot_tui.comm.registry_lock import Markers
 from sot_tui.engine.client import Locks
 from sot_tui.fleet.proc_locks import InboxLocks
 from sot_tui.screens.app import SotApp
+from sot_tui.screens.dialogs.recover import RecoverDialog
 from sot_tui.screens.locks import LocksScreen
-from sot_tui.screens.recover import RecoverDialog
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import FREE, FakeClient, fleet
 from tests.screens.real import Opened, hold_lock, joined, kill, put

@@ -11,8 +11,8 @@ from textual.events import MouseScrollDown
 
 from sot_tui.comm import frames, inbox
 from sot_tui.engine.client import ReadLetter
-from sot_tui.screens import letters
-from sot_tui.screens.mail import KEPT_LETTERS, PAGE_LETTERS
+from sot_tui.screens.messages import letters
+from sot_tui.screens.messages.mail import KEPT_LETTERS, PAGE_LETTERS
 from sot_tui.screens.widgets.reader import Reader
 from tests.mailbox import TS
 from tests.screens.mailing import IDLE, ME, MailScreen, body, index, listed, mail_to, open_mail
@@ -225,7 +225,7 @@ async def test_inbox_when_more_is_looked_at_than_is_held_then_the_rest_is_read_a
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert KEPT_LETTERS > 50 * PAGE_LETTERS
-    monkeypatch.setattr("sot_tui.screens.mail.KEPT_LETTERS", 600)
+    monkeypatch.setattr("sot_tui.screens.messages.mail.KEPT_LETTERS", 600)
     home = put(comm_home, anna=IDLE, bob=IDLE)
     fill(home, "bob", 3000)
     async with joined(comm_home) as opened:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base import config
 from sot_tui.fleet import as_json, look, state as rules
 from sot_tui.fleet.values import Fleet
-from sot_tui.screens import letters
+from sot_tui.screens.messages import letters
 from tests.screens.mailing import IDLE, ME, body, index, mail_to, open_mail
 from tests.screens.real import HOST, joined, put
 

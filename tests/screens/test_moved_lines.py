@@ -9,12 +9,12 @@ import pytest
 from sot_tui.engine.client import ClearDone
 from sot_tui.fleet.values import LockState
 from sot_tui.screens.app import SotApp
+from sot_tui.screens.dialogs.recover import RecoverDialog
 from sot_tui.screens.events import EventsScreen
-from sot_tui.screens.found import SearchScreen, SentScreen, ThreadsScreen
-from sot_tui.screens.mail import MailScreen
-from sot_tui.screens.recover import RecoverDialog
+from sot_tui.screens.messages.mail import MailScreen
+from sot_tui.screens.messages.mail_search import SearchScreen, SentScreen, ThreadsScreen
+from sot_tui.screens.messages.unsent import UnsentScreen
 from sot_tui.screens.show import Words
-from sot_tui.screens.unsent import UnsentScreen
 from sot_tui.screens.widgets import lines as the_lines
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import DEAD, ENTRIES, FREE, FakeClient, agents, entry, fleet

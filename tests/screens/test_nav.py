@@ -12,7 +12,7 @@ from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.fleet.values import State
-from sot_tui.screens.mail import MailScreen
+from sot_tui.screens.messages.mail import MailScreen
 from tests.screens.real import dashboard, entry, joined, put, put_row
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}

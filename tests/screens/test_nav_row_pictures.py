@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.engine.client import CreateRow, RowDone
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.spawn import Form
+from sot_tui.screens.dialogs.spawn import Form
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import FakeClient, with_rows
 from tests.screens.pictures import SIZES, THEMES, Size, check, opened

@@ -14,10 +14,10 @@ import pytest
 from sot_tui.engine.client import AnswerDialog, CreateRow, EndRow, Line, ReadDialog, ResumeLine, ResumeRow, RowDialog
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import State
-from sot_tui.screens import nav_words
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.confirm import Confirm
-from sot_tui.screens.nav import NavScreen
+from sot_tui.screens.dialogs.confirm import Confirm
+from sot_tui.screens.list import nav_words
+from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.show import Words
 from sot_tui.screens.widgets.lines import Lines
 from tests.rows.supervised import capsules_below

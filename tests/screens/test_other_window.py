@@ -12,7 +12,7 @@ from sot_tui.engine.seat import Seat
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import LockPhase, Stance
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.recover import RecoverDialog
+from sot_tui.screens.dialogs.recover import RecoverDialog
 from tests.screens.real import Opened, entry, hold_lock, kill, put
 from tests.unit.test_clients import DONE, engine_at, environ, served
 

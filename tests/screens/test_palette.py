@@ -12,16 +12,16 @@ from sot_tui.comm import registry
 from sot_tui.screens import actions
 from sot_tui.screens.actions import TABLE, Where
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.compose import ComposeScreen
-from sot_tui.screens.confirm import Confirm
+from sot_tui.screens.dialogs.confirm import Confirm
+from sot_tui.screens.dialogs.help import HelpScreen
+from sot_tui.screens.dialogs.recover import RecoverDialog
 from sot_tui.screens.events import EventsScreen
-from sot_tui.screens.far import FarPlace
-from sot_tui.screens.help import HelpScreen
+from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.locks import LocksScreen
-from sot_tui.screens.mail import MailScreen
-from sot_tui.screens.nav import NavScreen
-from sot_tui.screens.recover import RecoverDialog
-from sot_tui.screens.unsent import UnsentScreen
+from sot_tui.screens.messages.compose import ComposeScreen
+from sot_tui.screens.messages.mail import MailScreen
+from sot_tui.screens.messages.unsent import UnsentScreen
+from sot_tui.screens.terminal.remote_row import FarPlace
 from tests.screens.real import Opened, dashboard, joined, put
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ import pytest
 from textual.widgets import Button
 
 from sot_tui.comm import registry, registry_lock
-from sot_tui.screens.recover import RecoverDialog
+from sot_tui.screens.dialogs.recover import RecoverDialog
 from tests.screens.real import Opened, hold_lock, joined, kill, put
 
 if TYPE_CHECKING:

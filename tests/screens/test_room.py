@@ -9,8 +9,8 @@ from textual.strip import Strip
 
 from sot_tui.fleet.values import Reading, RegistryState
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.mail import MailScreen
-from sot_tui.screens.nav import NavScreen
+from sot_tui.screens.list.nav import NavScreen
+from sot_tui.screens.messages.mail import MailScreen
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import ALIEN, NOW, FakeClient, fleet
 

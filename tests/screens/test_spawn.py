@@ -15,10 +15,10 @@ from textual.widgets import Input, TextArea
 from sot_tui.engine.client import CreateRow, Folders, KeepDraft, ListFolders, Outcome, RowDone, Send
 from sot_tui.fleet import state as rules
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.help import HelpScreen
-from sot_tui.screens.nav import NavScreen
+from sot_tui.screens.dialogs.help import HelpScreen
+from sot_tui.screens.dialogs.spawn import Form, SpawnScreen
+from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.show import Words
-from sot_tui.screens.spawn import Form, SpawnScreen
 from sot_tui.screens.widgets.lines import Lines
 from sot_tui.screens.widgets.pick import Pick
 from tests.rows.supervised import capsules_below

@@ -15,8 +15,8 @@ from sot_tui.comm.home import Home
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import Stance
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.mail import MailScreen
-from sot_tui.screens.recover import RecoverDialog
+from sot_tui.screens.dialogs.recover import RecoverDialog
+from sot_tui.screens.messages.mail import MailScreen
 from tests.screens.real import HOST, Opened, entry, hold_lock, kill, put
 
 if TYPE_CHECKING:

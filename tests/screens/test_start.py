@@ -13,10 +13,10 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.engine.client import ClearDone, Outcome
 from sot_tui.fleet.values import Fleet, Reading
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.coming import ComingClient
+from sot_tui.screens.early_client import ComingClient
 from tests.screens.fleets import FakeClient, fleet
 
-BEHIND = ("sot_tui.engine.service", "sot_tui.screens.mail", "sot_tui.screens.compose", "watchfiles")
+BEHIND = ("sot_tui.engine.service", "sot_tui.screens.messages.mail", "sot_tui.screens.messages.compose", "watchfiles")
 """What no first frame needs."""
 
 

@@ -12,10 +12,10 @@ from textual.command import CommandPalette
 from sot_tui.comm.home import Home
 from sot_tui.engine.service import Engine
 from sot_tui.screens.app import SotApp
+from sot_tui.screens.dialogs.help import HelpScreen
 from sot_tui.screens.events import EventsScreen
-from sot_tui.screens.help import HelpScreen
 from sot_tui.screens.locks import LocksScreen
-from sot_tui.screens.mail import MailScreen
+from sot_tui.screens.messages.mail import MailScreen
 from tests.screens.mailing import STALE, index, mail_to, until_on
 from tests.screens.real import HOST, Opened, dashboard, entry, joined, put, put_row
 

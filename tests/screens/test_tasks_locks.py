@@ -11,8 +11,8 @@ from textual.widgets import Button
 
 from sot_tui.engine.client import LookAtLocks, ReadEvents
 from sot_tui.screens.app import SotApp
+from sot_tui.screens.dialogs.recover import RecoverDialog
 from sot_tui.screens.locks import LocksScreen
-from sot_tui.screens.recover import RecoverDialog
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import FakeClient, fleet
 from tests.screens.mailing import IDLE, until_on

@@ -10,12 +10,12 @@ from textual.widgets import Input
 
 from sot_tui.comm import inbox
 from sot_tui.engine.client import OpenMail
-from sot_tui.screens import letters
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.compose import ComposeScreen
-from sot_tui.screens.confirm import Confirm
-from sot_tui.screens.found import SearchScreen, SentScreen, ThreadScreen, ThreadsScreen
-from sot_tui.screens.unsent import UnsentScreen
+from sot_tui.screens.dialogs.confirm import Confirm
+from sot_tui.screens.messages import letters
+from sot_tui.screens.messages.compose import ComposeScreen
+from sot_tui.screens.messages.mail_search import SearchScreen, SentScreen, ThreadScreen, ThreadsScreen
+from sot_tui.screens.messages.unsent import UnsentScreen
 from sot_tui.screens.widgets.lines import Lines
 from sot_tui.screens.widgets.reader import Reader
 from tests.screens.fleets import FakeClient, fleet

@@ -12,12 +12,12 @@ from textual.widgets import Button, Input
 
 from sot_tui.comm import registry
 from sot_tui.fleet import explanation, set_aside
-from sot_tui.screens.compose import ComposeScreen
-from sot_tui.screens.confirm import Confirm
+from sot_tui.screens.dialogs.confirm import Confirm
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.locks import LocksScreen
-from sot_tui.screens.mail import MailScreen
-from sot_tui.screens.unsent import UnsentScreen
+from sot_tui.screens.messages.compose import ComposeScreen
+from sot_tui.screens.messages.mail import MailScreen
+from sot_tui.screens.messages.unsent import UnsentScreen
 from tests.screens.mailing import STALE, until_on
 from tests.screens.real import entry, joined, put
 

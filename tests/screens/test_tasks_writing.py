@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 import pytest
 from textual.widgets import Button, Input
 
-from sot_tui.screens.confirm import Confirm
-from sot_tui.screens.unsent import UnsentScreen
+from sot_tui.screens.dialogs.confirm import Confirm
+from sot_tui.screens.messages.unsent import UnsentScreen
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.mailing import IDLE, ME, STALE, ComposeScreen, index, lines_of, until_on, writing
 from tests.screens.real import joined, put

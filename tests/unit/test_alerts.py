@@ -12,7 +12,7 @@ from sot_tui.engine.client import Events, Happening, What
 from sot_tui.fleet.state import Need, Why
 from sot_tui.fleet.values import Reading
 from sot_tui.screens import alerts
-from sot_tui.screens.eventlog import EventLog
+from sot_tui.screens.event_reader import EventLog
 from tests.screens.fleets import NOW, agents, counted, entry, fleet
 
 if TYPE_CHECKING:

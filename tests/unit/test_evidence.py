@@ -17,7 +17,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.fleet import entries
 from sot_tui.fleet.evidence import Evidence, main_turn, weigh
 from sot_tui.fleet.values import Fleet, RowSeen, State
-from sot_tui.notify import unhooked
+from sot_tui.notify import unhooked_needs
 
 SESSIONS = Path(__file__).parents[1] / "data" / "sessions"
 REPORTS = json.loads((SESSIONS / "reports.json").read_text())
@@ -152,7 +152,7 @@ def test_need_when_no_hook_has_pushed_it_then_the_engine_does(agent, reported, e
     fleet = Fleet(
         host="box", agents={"h": entry}, rows={"r": RowSeen("r", "r", "r", "/", agent, "ready", report=reported)}
     )
-    assert len(list(unhooked.pushes(fleet, "box", NOW))) == pushed
+    assert len(list(unhooked_needs.pushes(fleet, "box", NOW))) == pushed
 
 
 @pytest.mark.parametrize(

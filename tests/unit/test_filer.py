@@ -16,7 +16,7 @@ from sot_tui.base.clock import SystemClock, stamp
 from sot_tui.comm import inbox_lock
 from sot_tui.comm.inbox_lock import Grip, Held
 from sot_tui.engine.executors import Pool
-from sot_tui.engine.filer import Filed, Filer, NotFiled, Request
+from sot_tui.engine.mail.filer import Filed, Filer, NotFiled, Request
 from tests.faults.disks import Counting, Step
 from tests.mailbox import mail_home
 

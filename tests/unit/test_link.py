@@ -19,8 +19,8 @@ import pytest
 
 from sot_tui.comm import inbox_lock
 from sot_tui.comm.inbox_lock import Grip, Held
-from sot_tui.engine import links
-from sot_tui.engine.links import Link
+from sot_tui.engine.mail import links
+from sot_tui.engine.mail.links import Link
 from sot_tui.wire.links import LinkStanding
 from tests.caller import burst
 from tests.contract.test_daemon_sentences import boxes, home_at, live

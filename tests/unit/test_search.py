@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.comm import cursor, frames
-from sot_tui.engine import search
 from sot_tui.engine.client import HEAD_CHARS, Kind, Letter, Search
 from sot_tui.engine.desk_store import DeskStore
+from sot_tui.engine.mail import search
 from tests.mailbox import TS, mail_home
 
 if TYPE_CHECKING:

@@ -20,7 +20,7 @@ from sot_tui.engine import fold
 from sot_tui.engine.client import ClearDone, Outcome, ReadEvents, SetAside, What
 from sot_tui.engine.daemon import until_needless
 from sot_tui.engine.executors import Pool
-from sot_tui.engine.leaving import Leaving
+from sot_tui.engine.hand_over import Leaving
 from sot_tui.engine.seat import Seat
 from sot_tui.fleet.values import Fleet, RowSeen, Stance
 from sot_tui.session import ancestry

@@ -16,7 +16,7 @@ import pytest
 
 from sot_tui.base.errors import Refused
 from sot_tui.comm.home import Home
-from sot_tui.engine import connection, listener, server
+from sot_tui.engine.control import connection, listener, server
 from sot_tui.engine.rows.row import Phase
 from tests.caller import DEADLINE_S, Caller, burst, hello, request
 from tests.daemons import Daemon, daemon

@@ -11,8 +11,8 @@ from textual import events
 from sot_tui.engine.client import Key
 from sot_tui.engine.rows import keys
 from sot_tui.engine.rows.values import Modes
-from sot_tui.screens import typed
-from sot_tui.screens.terminal import KeyParser, pressed
+from sot_tui.screens.terminal import key_values
+from sot_tui.screens.terminal_driver import KeyParser, pressed
 
 if TYPE_CHECKING:
     from textual.message import Message
@@ -37,7 +37,7 @@ def parsed(data: str) -> list[Message]:
 
 def got(data: str) -> list[Key | None]:
     """Return the keys of the terminal's bytes."""
-    return [typed.named(one.key, one.character) for one in parsed(data) if isinstance(one, events.Key)]
+    return [key_values.named(one.key, one.character) for one in parsed(data) if isinstance(one, events.Key)]
 
 
 @pytest.mark.parametrize("cursor", [False, True])

@@ -7,8 +7,8 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
-from sot_tui.engine.admission import Role
-from sot_tui.engine.ops.asked import Asked, BadPayload, Control, Reply
+from sot_tui.engine.control.admission import Role
+from sot_tui.engine.ops.request import Asked, BadPayload, Control, Reply
 from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.lane_wire import LANE
 from sot_tui.wire.client import PROTOCOL
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from sot_tui.comm.home import Home
-    from sot_tui.engine.ops.asked import Peer
+    from sot_tui.engine.ops.request import Peer
 
 TOPOLOGY_BYTES = 1 << 20
 """Bytes of hosts.toml that are hashed."""

@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import stamp
 from sot_tui.base.text import visible
-from sot_tui.engine.filer import NotFiled, Request
-from sot_tui.engine.ops.asked import Asked, Control, Reply, refused, switch_in, text_in
+from sot_tui.engine.mail.filer import NotFiled, Request
+from sot_tui.engine.ops.request import Asked, Control, Reply, refused, switch_in, text_in
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.engine.filer import Filed
+    from sot_tui.engine.mail.filer import Filed
 
 NOTICE_CHARS = 300
 """Characters of a notice that a window shows, and of who sent it."""

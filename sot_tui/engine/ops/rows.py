@@ -15,7 +15,7 @@ from weakref import WeakValueDictionary
 from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.comm import names, registry
-from sot_tui.engine.ops.asked import Asked, Control, Reply, refusal, refused
+from sot_tui.engine.ops.request import Asked, Control, Reply, refusal, refused
 from sot_tui.engine.rows.row import Phase, Refused, Row, Wanted
 
 if TYPE_CHECKING:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.ops import about, mail, ours, rows
+from sot_tui.engine.ops import about, mail, rows, window_ops
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
-    from sot_tui.engine.ops.asked import Asked, Control, Reply
+    from sot_tui.engine.ops.request import Asked, Control, Reply
 
     Op = Callable[[Control, Asked], Awaitable[Reply]]
 
@@ -32,10 +32,10 @@ def ops() -> Mapping[str, Op]:
         "fe.command.send": about.command,
         "fe.presence": about.presence,
         "fe.sessions": about.sessions,
-        "tui.fleet": ours.fleet,
-        "tui.rows": ours.rows,
-        "tui.window": ours.window,
-        "tui.state": ours.state,
-        "tui.do": ours.do,
-        "tui.more": ours.more,
+        "tui.fleet": window_ops.fleet,
+        "tui.rows": window_ops.rows,
+        "tui.window": window_ops.window,
+        "tui.state": window_ops.state,
+        "tui.do": window_ops.do,
+        "tui.more": window_ops.more,
     }

@@ -22,9 +22,9 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
 from sot_tui.base.proof import UNREAD, SystemProcs
 from sot_tui.engine.rows import lane_server, lane_wire, voyage
-from sot_tui.engine.rows.answers import Place
 from sot_tui.engine.rows.child import Child, program_path
 from sot_tui.engine.rows.emulation import Emulation
+from sot_tui.engine.rows.lane_answers import Place
 from sot_tui.engine.rows.orphans import end_orphan
 from sot_tui.engine.rows.run import Loop, Run
 from sot_tui.engine.rows.voyage import Record, Voyage

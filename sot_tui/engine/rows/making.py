@@ -16,7 +16,7 @@ from sot_tui.agents.table import expanded
 from sot_tui.base.disk import Disk
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import FOLDERS_LIMIT, CreateRow, Folders
-from sot_tui.engine.rows import launch, wishes
+from sot_tui.engine.rows import launch, start_checks
 from sot_tui.engine.rows.row import Refused, Wanted
 from sot_tui.session import identity, spawning
 
@@ -39,7 +39,7 @@ TASK_CHARS = 200
 def plan(home: Home, environ: Mapping[str, str], asked: CreateRow) -> spawning.Plan | Refused:
     """Return the row to make for what a person asks for, or the first thing against it."""
     folder = expanded(asked.root.strip(), environ)
-    if refused := wishes.no_folder(folder):
+    if refused := start_checks.no_folder(folder):
         return refused
     project = identity.project_of(home, {}, folder)
     if fault := spawning.label_fault(asked.label, project.repo):

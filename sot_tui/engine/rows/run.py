@@ -13,8 +13,8 @@ import signal
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.rows.answers import Answers, Place
 from sot_tui.engine.rows.foreground import Foreground
+from sot_tui.engine.rows.lane_answers import Answers, Place
 from sot_tui.engine.rows.lane_server import LaneServer
 
 if TYPE_CHECKING:

@@ -26,7 +26,7 @@ from sot_tui.base.errors import SotError, Unreadable
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry_lock import Wait
 from sot_tui.comm.registry_text import Registry
-from sot_tui.engine.rows import capsules, launch, orphans, voyage, wishes
+from sot_tui.engine.rows import capsules, launch, orphans, start_checks, voyage
 from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone
 from sot_tui.engine.rows.row import BOOT_AT_ONCE, LATCHED, RUNS, Phase, Refused, Row, Wanted, run_id
 from sot_tui.engine.rows.store import Store, one_holder
@@ -232,7 +232,9 @@ class Rows:
         """Make a row and start its agent; a refusal leaves everything as it was (daemon wire 3.8)."""
         async with self._makes:
             present = self.listed()
-            checked = await self._blocking(lambda: wishes.check(self._home, self._environ, self.here, present, wanted))
+            checked = await self._blocking(
+                lambda: start_checks.check(self._home, self._environ, self.here, present, wanted)
+            )
             if isinstance(checked, Refused):
                 return checked
             before = self._rows.get(checked.id)

@@ -18,8 +18,9 @@ from textual.widget import Widget
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import Key, Mouse
-from sot_tui.screens import actions, typed
-from sot_tui.screens.terminal import TerminalDriver
+from sot_tui.screens import actions
+from sot_tui.screens.terminal import key_values
+from sot_tui.screens.terminal_driver import TerminalDriver
 from sot_tui.screens.widgets import cells
 
 if TYPE_CHECKING:
@@ -460,7 +461,7 @@ class TerminalView(Widget, can_focus=True):
             return
         event.stop()
         event.prevent_default()
-        key = typed.named(event.key, event.character)
+        key = key_values.named(event.key, event.character)
         if key == LEAVE:
             self.post_message(self.Left())
         elif key is not None:

@@ -1,0 +1,1 @@
+"""Mail in the engine: filing it for others, the links between machines, the person's own."""

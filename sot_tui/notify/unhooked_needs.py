@@ -1,0 +1,54 @@
+"""The needs of which no hook tells, so that the engine pushes them: one need, one push. Pure.
+
+They are a crash, a failed turn, a dialog in a row whose agent has no hook for it, and a finished turn whose push was
+held back for a background command that does not end.
+"""
+
+from __future__ import annotations
+
+from sot_tui.agents import catalog
+from sot_tui.agents.report import ERROR
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.evidence import COMMAND_SECS
+from sot_tui.fleet.state import Why
+from sot_tui.notify import engine_pushes, text
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from sot_tui.fleet.state import Need
+    from sot_tui.fleet.values import Agent, Fleet
+
+DIALOG_SECS = 6.0
+"""Seconds for which a dialog stands before it is pushed, as in Claude Code: who sits there answers sooner."""
+
+NEWS_SECS = 3600.0
+"""Seconds after which a need that no engine has seen is no news any more."""
+
+
+def pushes(fleet: Fleet, host: str, now: float) -> Iterator[engine_pushes.Push]:
+    """Yield a push for each such need there is; the same need has the same key."""
+    for key in (*map(rules.row_key, fleet.rows), *(key for key in fleet.sessions if key in fleet.agents)):
+        one = rules.line_of(fleet, key)
+        need = one and rules.need(fleet, one, now)
+        if one and need and need.since and now - need.since < NEWS_SECS and _is_untold(fleet, one, need, now):
+            words = rules.derive(fleet, one, now).summary or need.why.value
+            title = f"{text.head(text.plain(rules.called(one)), 64)} · {host}"
+            about = engine_pushes.FINISHED if need.why is Why.DONE else engine_pushes.NEED
+            body = text.head(text.plain(words), text.COMPOSED_BYTES)
+            yield engine_pushes.Push(f"{about}:{key}:{need.since:.3f}", about, title, body, now)
+
+
+def _is_untold(fleet: Fleet, one: Agent, need: Need, now: float) -> bool:
+    known, row, since = rules.evidence_of(fleet, one), rules.row_of(fleet, one), need.since or now
+    if need.why is Why.DONE:
+        return any(since - part.since < COMMAND_SECS for part in known.spoken.parts)
+    if need.why is Why.BLOCKED and row is not None and (known.spoken.asks or known.screen.asks):
+        table = catalog.reporting(known.report.app) or catalog.table_of(row.agent)
+        return now - since >= DIALOG_SECS and (
+            not table.push_hooks or known.screen.kind in {"trust", "api-key", "login"}
+        )
+    if need.why is Why.ERROR:  # Codex reports a failure first, and writes its words down after
+        return bool(known.spoken.says) or known.written.state == ERROR or now - since >= DIALOG_SECS
+    return need.why is Why.CRASHED

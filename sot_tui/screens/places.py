@@ -1,0 +1,50 @@
+"""The table of places: every screen that another one opens, by its name.
+
+No screen imports the one that it opens, so there is no circle, and the first frame waits for none of them.
+"""
+
+from __future__ import annotations
+
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from textual.screen import Screen
+
+PLACES = {
+    "row": ("terminal.row", "RowScreen"),
+    "remote row": ("terminal.remote_row", "FarPlace"),
+    "mail": ("messages.mail", "MailScreen"),
+    "search": ("messages.mail_search", "SearchScreen"),
+    "threads": ("messages.mail_search", "ThreadsScreen"),
+    "sent": ("messages.mail_search", "SentScreen"),
+    "unsent": ("messages.unsent", "UnsentScreen"),
+    "write": ("messages.compose", "anew"),
+    "write to": ("messages.compose", "write_to"),
+    "write to all": ("messages.compose", "to_all"),
+    "reply": ("messages.compose", "reply"),
+    "answer": ("messages.compose", "answer"),
+    "draft": ("messages.compose", "ComposeScreen"),
+    "confirm": ("dialogs.confirm", "Confirm"),
+    "new row": ("dialogs.spawn", "SpawnScreen"),
+    "whole dialog": ("dialogs.whole_dialog", "WholeDialog"),
+    "recover": ("dialogs.recover", "RecoverDialog"),
+    "help": ("dialogs.help", "HelpScreen"),
+    "locks": ("locks", "LocksScreen"),
+    "events": ("events", "EventsScreen"),
+}
+"""The module of each below `screens`, and what makes it there. A style sheet of the module's name is read with it."""
+
+
+def load(name: str) -> Callable[..., Screen[Any]]:
+    """Return what makes a place."""
+    module, maker = PLACES[name]
+    found: Callable[..., Screen[Any]] = getattr(import_module(f"sot_tui.screens.{module}"), maker)
+    return found
+
+
+def make(name: str, *given: object, **named: object) -> Screen[Any]:
+    """Return a place, ready to be pushed; each takes the desk first."""
+    return load(name)(*given, **named)
