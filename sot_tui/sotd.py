@@ -1,4 +1,4 @@
-"""The door of the daemon, under the name by which clients look for it (daemon wire 1.5).
+"""The daemon's entry point, under the name by which clients look for it (docs/wire.md).
 
 Scripts start it for one line or one exchange, so the light commands load nothing but what they need; only `run` loads
 the engine. Standard output carries the answer alone, and what went wrong is one line on standard error.
@@ -209,7 +209,7 @@ def _bridge_path(values: dict[str, str]) -> str:
 
 
 def _relay_endpoint() -> str:
-    """Return where this box reaches its hub; raises Unlisted's reason as a refusal (daemon wire 1.7)."""
+    """Return where this box reaches its hub; raises Unlisted's reason as a refusal."""
     home = home_here()
     way = endpoints.way_to_hub(home, os.environ, names.declared_host(os.environ, home.procs))
     if isinstance(way, topology.Unlisted):

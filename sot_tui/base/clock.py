@@ -1,7 +1,7 @@
-"""Time, as one object that is passed in, and the contract's stamps.
+"""Time, as one object that is passed in, and the protocol's stamps.
 
-A stamp is `YYYY-MM-DDTHH:MM:SSZ`, UTC, whole seconds. Ages are taken against the reader's clock (contract,
-registry.json); waits are taken against a clock that no person can set. Nothing here sleeps by itself.
+A stamp is `YYYY-MM-DDTHH:MM:SSZ`, UTC, whole seconds. Ages are taken against the reader's clock (LIV-08); waits are
+taken against a clock that no person can set. Nothing here sleeps by itself.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ CLOCK_SLACK_SECS = 5
 _STAMP_CHARS = len("YYYY-MM-DDTHH:MM:SSZ")
 
 Stamp = NewType("Stamp", str)
-"""A moment as the contract writes it, `2026-05-29T18:04:00Z`."""
+"""A moment in the protocol's format, `2026-05-29T18:04:00Z`."""
 
 
 class Clock(Protocol):

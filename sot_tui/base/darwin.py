@@ -1,8 +1,8 @@
 """What macOS knows and Python does not say: a mount's flags, the machine's and the boot's id, a process's start.
 
-Contract, The registry lock: on macOS a holder is known by "the host UUID, the boot session UUID, darwin, the pid and
-its start in whole seconds since the epoch", and a death is proved only on the Mac's own disk (MNT_LOCAL). The system
-calls stand in one place, each beside a decoder of plain bytes. What a call refuses is unread, never a guess.
+A Mac identifies a lock's holder by two UUIDs (host and boot session), the word `darwin`, the pid and the process's
+start time (LCK-03). It can prove a death only on a local disk, MNT_LOCAL (PRF-06). The system calls stand in one place,
+each beside a decoder of plain bytes. What a call refuses is unread, never a guess.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ def boot_session() -> str:
 
 
 def start_of(pid: int) -> str | None:
-    """Return a process's start in whole seconds since the epoch, None when there is no such process.
+    """Return when a process started, in whole epoch seconds; None when there is no such process.
 
     Raises OSError when it cannot be read.
     """

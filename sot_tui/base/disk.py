@@ -2,8 +2,8 @@
 
 Every step that another process could see, or that a crash could cut, is one method of `Disk`: a test fails or crashes
 after any single one of them. Nothing here decides anything; each method raises the `OSError` the kernel gave. Files are
-made 0600 and folders 0700 by every writer (contract, Layout). Descriptors are close-on-exec (Python's default). What
-lies at a path may be anybody's doing, so no open and no read here waits for another process or goes on for ever.
+made 0600 and folders 0700 by every writer (LAY-18). Descriptors are close-on-exec (Python's default). What lies at a
+path may be anybody's doing, so no open and no read here waits for another process or goes on for ever.
 """
 
 from __future__ import annotations
@@ -15,9 +15,9 @@ import sys
 from contextlib import suppress
 
 FILE_MODE = 0o600
-"""Mode of every file of the comm home (contract, Layout)."""
+"""Mode of every file of the comm home (LAY-18)."""
 FOLDER_MODE = 0o700
-"""Mode of every folder of the comm home (contract, Layout)."""
+"""Mode of every folder of the comm home (LAY-18)."""
 
 MOUNTINFO = "/proc/self/mountinfo"
 """Linux: the mounts this process sees, one a line (proc_pid_mountinfo(5))."""
@@ -107,7 +107,7 @@ class Disk:
         return os.pread(descriptor, count, offset)
 
     def size(self, descriptor: int) -> int:
-        """Return the file's length by a seek to its end, never from a cached size (contract, Delivery)."""
+        """Return the file's length by a seek to its end, never from a cached size (RT1-05)."""
         return os.lseek(descriptor, 0, os.SEEK_END)
 
     def stat(self, path: str) -> os.stat_result:

@@ -11,7 +11,7 @@ from enum import IntEnum
 
 
 class Exit(IntEnum):
-    """The exit codes of every command (product: "0, 1 failed, 2 usage, 3 refused identity, 75 busy, try again")."""
+    """The exit codes that all commands share."""
 
     OK = 0
     """Done, or nothing was to be done."""
@@ -20,9 +20,9 @@ class Exit(IntEnum):
     USAGE = 2
     """The words of the command were not understood."""
     REFUSED = 3
-    """The identity slot is claimed for a different project (contract, join)."""
+    """The identity slot belongs to another project (VRB-04)."""
     BUSY = 75
-    """The inbox is being written; try again (contract, poll)."""
+    """A writer holds the inbox; try again (RDR-04)."""
 
 
 class SotError(Exception):

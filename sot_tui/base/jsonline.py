@@ -1,10 +1,10 @@
 """One JSON value from bytes, read strictly or as jq reads it.
 
-Contract, Message frame: a line that is not strict JSON (invalid UTF-8, a byte-order mark, NaN, a number out of range,
-nesting past 127) may be counted by the shell and not by the wake. `decode` is the strict reader, the one that counts;
-`decode_like_jq` is the one that shows, so that no line the shell would show stays unseen. No JSON library refuses a
-duplicate key, and the standard one takes a byte-order mark, NaN and lone surrogates, so the strict reader is built
-here. It must never take bytes that a second reader could read otherwise, nor raise anything but `NotStrict`.
+Only strict JSON counts as mail (FRM-14), though jq accepts more: NaN, out-of-range numbers, over 127 levels of nesting,
+a leading byte-order mark, broken UTF-8. `decode` is the strict reader, the one that counts; `decode_like_jq` is the one
+that shows, so that no line the shell would show stays unseen. No JSON library refuses a duplicate key, and the standard
+one takes a byte-order mark, NaN and lone surrogates, so the strict reader is built here. It must never take bytes that
+a second reader could read otherwise, nor raise anything but `NotStrict`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from typing import Any, NoReturn
 
 DEPTH_LIMIT = 127
-"""Arrays and objects within one another, at most (contract, Message frame: "nesting past 127")."""
+"""The deepest nesting of arrays and objects allowed (FRM-14)."""
 
 SHOWN_DEPTH_LIMIT = 256
 """The same of a line that is shown; jq reads so many, and a reader that counted on its stack would take another number

@@ -1,9 +1,9 @@
 """Where our own files are: the folders that are no part of the comm home.
 
-Daemon wire 1.6: the config folder is `$XDG_CONFIG_HOME/sot`, else `~/.config/sot`; the state root is
-`$XDG_STATE_HOME/sot`, else `~/.local/state/sot`. What is ours alone lies in `tui/` below the state root; nothing of
-ours enters the comm home but what the contract lists. A variable that is no absolute path counts as unset (XDG Base
-Directory Specification). Only the functions whose names say so make a folder.
+The config folder is `$XDG_CONFIG_HOME/sot`, else `~/.config/sot`; the state root is `$XDG_STATE_HOME/sot`, else
+`~/.local/state/sot`. Our own files go in `tui/` under the state root; the comm home gets only the files that the
+protocol defines. A variable that is no absolute path counts as unset (XDG Base Directory Specification). Only the
+functions whose names say so make a folder.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
 
 SOCKET_PATH_BYTES = 100
-"""Bytes of a socket's path at most; the systems take 103 or more (dependencies, Locks, threads, sockets)."""
+"""Bytes of a socket's path at most; the systems take 103 or more."""
 
 
 def config_folder(environ: Mapping[str, str]) -> str:
@@ -63,12 +63,12 @@ def wakes_file(environ: Mapping[str, str]) -> str:
 
 
 def daemon_lock(environ: Mapping[str, str]) -> str:
-    """Return the path of the lock that says that an engine runs on this box (daemon wire 1.2)."""
+    """Return the path of the lock that says that an engine runs on this box."""
     return f"{state_root(environ)}/daemon.lock"
 
 
 def daemon_log(environ: Mapping[str, str]) -> str:
-    """Return the path of the log of a daemon without a window (daemon wire 1.6)."""
+    """Return the path of the log of a daemon without a window."""
     return f"{state_root(environ)}/sotd.log"
 
 
@@ -96,7 +96,7 @@ def make_folder(disk: Disk, path: str) -> None:
 
 
 def row_folder(environ: Mapping[str, str], row_id: str) -> str:
-    """Return the folder of one row's runs (daemon wire 4.4)."""
+    """Return the folder of one row's runs."""
     return f"{state_root(environ)}/workspaces/{row_id}"
 
 

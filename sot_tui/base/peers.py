@@ -1,8 +1,8 @@
 """Who is at the other end of a Unix socket, as the kernel has it.
 
-Daemon wire 2.1 and 1.5: a peer of another OS account is dropped before a byte is read, and a client sends nothing to a
-listener of another account. The kernel keeps the account from the moment of the connect or the listen, so nothing that
-the peer says or does later changes the answer.
+A peer of another OS account is dropped before a byte is read, and a client sends nothing to a listener of another
+account. The kernel keeps the account from the moment of the connect or the listen, so nothing that the peer says or
+does later changes the answer.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """This program's own command: where it lies, and how it can be typed here.
 
-Product, The habits people bring: each next step is a command that works as it is shown. The hooks that an install puts
-into an agent's settings, the doctor's steps and the first commands of an empty dashboard go by this one rule. It only
-looks: what has to change so that the name alone is found is a person's to do.
+Every next step we suggest is a command that works exactly as shown. The hooks that an install puts into an agent's
+settings, the doctor's steps and the first commands of an empty dashboard go by this one rule. It only looks: what has
+to change so that the name alone is found is a person's to do.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 NAME = "sot-tui"
 NAMED_BY = "SOT_TUI_BIN"
-"""The variable by which the scripts of the comm home are told of another command (contract, Layout: `bin/`)."""
+"""The variable that points the scripts in the comm home's `bin/` at another command."""
 LINKS = ".local/bin"
 """The folder below HOME in which a person's own commands are linked."""
 

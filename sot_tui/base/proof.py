@@ -1,9 +1,9 @@
 """Who this process is, and whether another one is proved dead.
 
-Contract, The registry lock: a holder's record is `name:machine:boot:pidns:pid:start`. A field that cannot be read is
-`-`, which never equals anything. A death is proved only from the holder's own machine: the same boot and pid namespace,
-with the pid gone or its start changed; or the same machine and host name with another boot. No timeout proves
-anything, so a frozen holder and whatever cannot be judged from here count as alive.
+A holder's record is `name:machine:boot:pidns:pid:start` (LCK-01). An unreadable field is written `-` and matches
+nothing (LCK-04). Only the machine a holder ran on can prove it dead: within one boot and pid namespace, the pid has
+vanished or has a new start time (PRF-01); or machine id and host name match but the boot differs (PRF-02). Elapsed time
+is no evidence, so a holder that is frozen or cannot be judged from here counts as alive (PRF-07).
 """
 
 from __future__ import annotations
@@ -131,7 +131,7 @@ class Record(NamedTuple):
 
     @property
     def id(self) -> str:
-        """The record in file names: ':' is written '.' (contract)."""
+        """The record in a file name, with dots for colons (LCK-06)."""
         return ".".join(self)
 
     @property
@@ -171,9 +171,9 @@ class Verdict(NamedTuple):
 
     proof: Proof
     why: str
-    """The reason in the FAILED line (contract: `<why>`)."""
+    """The `<why>` of the FAILED line (FLD-01)."""
     words: str
-    """The verdict in plain words (product, Locks)."""
+    """The verdict in plain words, for the locks screen."""
 
     @property
     def dead(self) -> bool:
@@ -182,7 +182,7 @@ class Verdict(NamedTuple):
 
 
 def own_record(procs: Procs, *, fresh_reads: bool) -> Record:
-    """Return this process's record; without fresh reads on the comm home it has no proof fields (contract)."""
+    """Return this process's record; without fresh reads on the comm home it has no proof fields (LCK-05)."""
     name, pid = procs.host_name(), procs.pid()
     if not fresh_reads:
         return _record(name, UNREAD, UNREAD, UNREAD, pid, UNREAD)

@@ -1,8 +1,8 @@
 """Foreign text made fit to be shown.
 
-Any file, socket, screen or variable can hold control bytes, direction overrides and ten thousand characters. Whatever
-a person is shown passes through here first: nothing in it can act on a terminal, and its length has a bound. What is
-written to a pipe or to a file is the contract's bytes and does not pass through here.
+Any file, socket, screen or variable can hold control bytes, direction overrides and ten thousand characters. Whatever a
+person is shown passes through here first: nothing in it can act on a terminal, and its length has a bound. Output to a
+pipe or a file keeps the protocol's exact bytes and does not pass through here.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ def speaks_utf8(environ: Mapping[str, str]) -> bool:
 def printable(text: str) -> str:
     """Return what a command writes to stdout: `text` as it is for a pipe, made visible for a terminal.
 
-    The contract's bytes go to programs; a person's terminal never gets a foreign control byte.
+    Programs get the exact bytes; a person's terminal never gets a foreign control byte.
     """
     return _unbounded(text) if _is_terminal(1) else text
 

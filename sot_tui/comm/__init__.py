@@ -1,1 +1,1 @@
-"""The contract's data at rest: registry, locks, inboxes, cursors, identity. Standard library only, synchronous."""
+"""The protocol's files: registry, locks, inboxes, cursors, identity. Standard library only, synchronous."""

@@ -1,9 +1,9 @@
 """The read cursor: how many lines of an inbox were shown, in every form it was ever written.
 
-Contract, Message frame: the cursor is `<count> <crc>-<len>`, the count, then the cksum of line <count> without its
-newline and NUL bytes. If that line no longer hashes so, a cut-back removed it, and the reader steps back one line and
-says so. A count-only cursor still works; a legacy timestamp cursor is read as the number of lines before the first line
-whose ts is later. Only newline-terminated lines are ever counted. Pure: nothing here opens a file. A count never skips
+A cursor reads `<count> <crc>-<len>`: how many lines were shown, and the cksum of the last one, newline and NULs
+excluded (FRM-06). A mismatch means that line was truncated away, so the reader rewinds by one and reports it (FRM-07).
+Two older forms are accepted: a bare count (FRM-08), and a timestamp, which covers the inbox up to the first line with a
+later ts (FRM-04). A line counts once it has its newline (FRM-10). Pure: nothing here opens a file. A count never skips
 a line that was not shown.
 """
 
@@ -28,7 +28,7 @@ class Offset(NamedTuple):
     total: int
     """Whole lines in the inbox."""
     stepped_back: bool = False
-    """A cut-back removed the last line that was shown; the reader says so."""
+    """The last line shown has since been truncated away; the reader reports it."""
 
 
 def offset(cursor: bytes, inbox: bytes) -> Offset:

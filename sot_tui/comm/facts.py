@@ -1,7 +1,7 @@
 """Work state: the facts of a registry entry, what derives from them, and what each status verb does to them.
 
-Contract, registry.json: a row keeps facts (floor, dialog, question, waiting, done and note), and `state` and `summary`
-are recomputed from them on every write, by priority. Everything here is pure and merge-only: a key that is no fact of
+Each write derives an entry's `state` and `summary` afresh, by priority, from its six facts: `floor`, `dialog`,
+`question`, `waiting`, `done`, `note` (WRK-02, WRK-03). Everything here is pure and merge-only: a key that is no fact of
 the verb stays as it is. Whether a process may say a verb is not decided here.
 """
 
@@ -37,7 +37,7 @@ class Verb(Enum):
     STOP = "stop"
     """A turn ends."""
     DIALOG = "dialog"
-    """The agent shows a dialog that waits on a person."""
+    """A dialog on the agent's screen needs an answer."""
     RESUMED = "resumed"
     """That dialog is gone."""
     JOIN = "join"
@@ -45,7 +45,7 @@ class Verb(Enum):
     WORKING = "working"
     IDLE = "idle"
     BLOCKED = "blocked"
-    """A question to the user is open."""
+    """The user has a question to answer."""
     WAITING = "waiting"
     """The session waits on something."""
     DONE = "done"
@@ -54,7 +54,7 @@ class Verb(Enum):
 EVENTS = frozenset({Verb.PROMPT, Verb.STOP, Verb.DIALOG, Verb.RESUMED, Verb.JOIN})
 """What happens to a session. The other verbs are declarations, the session's own word."""
 ROW_EVENTS = frozenset({Verb.DIALOG, Verb.RESUMED})
-"""The two verbs that a daemon sends for a row (contract, `SOT_COMM_ROW_HANDLE`)."""
+"""The two verbs that a daemon sends for a row (`SOT_COMM_ROW_HANDLE`, WRK-12)."""
 
 USER = "user"
 """The floor, or the origin of a prompt, when a person started the turn."""
@@ -63,7 +63,7 @@ MACHINE = "machine"
 
 
 def derive(entry: dict[str, Any]) -> State:
-    """Return the work state of an entry's facts, by the contract's table, first match first."""
+    """Return the work state of an entry's facts; the first matching rule wins (WRK-04)."""
     if _is_set(entry, "dialog"):
         return State("blocked", _text(entry, "dialog"))
     if _is_set(entry, "question") and not _is_set(entry, "floor"):

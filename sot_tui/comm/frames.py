@@ -1,9 +1,8 @@
 """The message frame: written as `jq -c` writes it, read for display, and counted by the one rule.
 
-Contract, Message frame: one object per line, `{"from","to","repo","msg","ts"}`. `to` equal to the handle is directed
-mail and counts as unread; "" is a broadcast copy, never counted. A line whose `to` is missing, not a string or another
-handle's, or whose `from` is this handle, is shown at the next poll and never counted. Reading never raises, whatever a
-line holds.
+Each line is one object, `{"from","to","repo","msg","ts"}` (FRM-01). It is unread mail only if `to` names the inbox's
+handle and `from` does not. A poll also shows the rest, uncounted: broadcast copies, where `to` is "" (FRM-11), one's
+own lines, and those with an absent, non-string or foreign `to` (FRM-12). Reading never raises, whatever a line holds.
 """
 
 from __future__ import annotations

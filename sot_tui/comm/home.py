@@ -1,8 +1,8 @@
 """The comm home: where it is, what lies in it, and its private making.
 
-Contract, Layout: every entry except `bin/` and `VERSION` is 0700 (a folder) or 0600 (a file), created so by every
-writer; `ensure_home` closes an older folder's entries at the next join. `ensure_home` creates the registry only when
-there is no file, by a flushed skeleton and a hard link, so it never replaces, truncates or repairs a registry.
+Apart from `bin/` and `VERSION`, folders are created 0700 and files 0600 (LAY-18); a join tightens older ones through
+`ensure_home` (LAY-19). That function also supplies a missing registry by hard-linking a flushed skeleton into place,
+which cannot touch an existing one, even a damaged one (WRI-08).
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from sot_tui.base.light import NamedTuple
 from sot_tui.base.proof import Procs, SystemProcs
 
 PROTOCOL_VERSION = 1
-"""The version stamped into a new registry and checked on join (contract, Versioning)."""
+"""The version that a new registry gets and a join checks (VER-01)."""
 
 _FOLDERS = ("inbox", "read", "self")
 ANOTHERS = "it holds other things, and nothing of a comm home"
@@ -156,7 +156,7 @@ def _make_folder(home: Home, path: str) -> None:
 def _close_entries(home: Home) -> None:
     """Close the entries an older version left open.
 
-    Only what the contract lists; anything else keeps its mode behind the closed folder, and no link is followed.
+    Only the protocol's own entries change (LAY-20); the closed folder shields the rest. No link is followed.
     """
     for name in home.disk.listdir(home.path):
         path = f"{home.path}/{name}"
@@ -168,7 +168,7 @@ def _close_entries(home: Home) -> None:
 
 
 def open_entries(home: Home) -> list[str]:
-    """Return the entries that the contract wants closed and that are open to others, by their paths in the home.
+    """Return the entries that should be private but are open to others, by their paths in the home (LAY-18).
 
     A folder stands for itself and each entry below it. Raises the OSError of a look that failed.
     """

@@ -1,11 +1,11 @@
 """Inboxes: file a line so that it is kept, read what is new, count what is unread.
 
-Contract, Delivery: the inbox is opened inside the lock and closed before it is released. "Filed" means kept: the line
-is flushed to disk before the answer, a dead writer's partial is cut back to the last newline first, and a failed append
-is cut back to the length before it, taken by a seek to the end. A reader takes the shared lock where a writer would
-append; a held lock means try again, never a skip; any other lock fault is named, and the read runs unlocked. The cursor
-is written from the bytes that were read, never from the file again. No line that was answered `filed` may be lost here,
-and none that is torn may be shown.
+A writer has the inbox open only while it holds the lock (RT1-02). It first trims any partial line that a dead writer
+left (RT1-04), and answers only after flushing its own (RT1-03). If the append fails, it restores the length it had
+found by seeking (RT1-05). On a box that may append, readers take the lock shared (RDR-01): if it is busy they must
+retry, never skip (RDR-04); on any other fault they report it and read without the lock (RDR-08). The new cursor comes
+from the bytes already read (RDR-03). No line that was answered `filed` may be lost here, and none that is torn may be
+shown.
 """
 
 from __future__ import annotations
@@ -127,7 +127,7 @@ def _write_kept(home: Home, descriptor: int, lines: bytes, length: int) -> str:
 
 
 def _cut_back(home: Home, descriptor: int, length: int) -> str:
-    """Cut a failed append back to the length before it; return what went wrong, or ""."""
+    """Undo a failed append by restoring the earlier length; return what went wrong, or ""."""
     try:
         home.disk.truncate(descriptor, length)
     except OSError as error:
@@ -285,7 +285,7 @@ def read_failed(handle: str, failed: Failed) -> str:
 
 
 def count_failed(handle: str, failed: Failed) -> str:
-    """Return the warning about a count that failed, which the end-of-turn hook shows (contract, Delivery)."""
+    """Return the warning about a count that failed, which the end-of-turn hook shows (RDR-07)."""
     return f"WARNING: the unread count for @{handle} failed ({failed.why}) — run comm-poll.sh to read your mail"
 
 

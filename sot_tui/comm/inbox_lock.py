@@ -1,10 +1,9 @@
-"""The inbox lock: the kernel's file lock on `inbox/<handle>.lock`, and the wait for it.
+"""The inbox lock, a flock on `inbox/<handle>.lock`, and the wait for it.
 
-Contract, Delivery: the wait is chosen by lock kind, and bounded. Under `nfs4 ...` the lock is tried without blocking
-every 15-25 ms, since the NFSv4 client sleeps past a free lock; under `local ...` or `none@...` a blocked waiter is
-woken on release, so a waiter blocks, in a thread of its own that is left behind at the deadline and lets a late grant
-go at once. Every descriptor is opened read-write, for the NFS client refuses a shared lock on one without read access.
-A lock file is never unlinked.
+Every wait has a deadline (WAI-01). With `nfs4 ...` we poll at 15-25 ms intervals, because a blocked NFSv4 client can
+sleep on after the lock is free (WAI-02, WAI-03). With `local ...` or `none@...` a release wakes the waiter, so we block
+(WAI-04), in a thread that is abandoned at the deadline and releases a late grant at once. Lock files are opened
+read-write, since NFS needs read access for a shared lock (RDR-02), and are never unlinked.
 """
 
 from __future__ import annotations
@@ -24,14 +23,14 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 WRITE_WAIT = "SOT_INBOX_LOCK_WAIT_SECS"
-"""The variable that bounds a writer's wait, in seconds (contract, Delivery)."""
+"""The variable that bounds a writer's wait, in seconds (WAI-01)."""
 READ_WAIT = "SOT_INBOX_READ_WAIT_SECS"
-"""The variable that bounds a reader's wait, in seconds (contract, Delivery)."""
+"""The variable that bounds a reader's wait, in seconds (RDR-01)."""
 DEFAULT_WAITS = {WRITE_WAIT: 2.0, READ_WAIT: 3.0}
-"""Seconds (contract, Delivery: "bounded at 2 s", "default 3")."""
+"""Seconds (WAI-01, RDR-01)."""
 
 _TRY_SHORTEST_S, _TRY_SPREAD_S = 0.015, 0.010
-"""Between two tries under nfs4: 15-25 ms, jittered (contract, Delivery)."""
+"""Between two tries under nfs4: 15-25 ms, jittered (WAI-03)."""
 
 _LEFT_BEHIND_LIMIT = 16
 """Threads of this process that may wait for locks nobody waits for any more; past it a waiter only tries."""

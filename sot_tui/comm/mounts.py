@@ -1,10 +1,10 @@
 """The mount a folder lies on, and what it promises: a fresh read, and one lock manager.
 
-Contract, Proof of death: a box proves a death only where the comm home's mount, the one on top where mounts are
-stacked, makes a read fresh. Contract, Sending: a lock excludes only writers that share one lock manager, so the hub of
-the folder records its own, and every route compares line 1 of that record. One parser of mountinfo serves both
-questions. What cannot be read, or is not listed, promises nothing: no rule here is true by default, and a record that
-another machine wrote is never replaced.
+Proving a death needs fresh reads from the topmost mount that holds the comm home (PRF-04). Writers with different lock
+managers do not exclude each other, so the folder's hub records which one it uses (RT1-06) and each writer checks its
+own against line 1 of that record (RT1-11). One parser of mountinfo serves both questions. What cannot be read, or is
+not listed, promises nothing: no rule here is true by default, and a record that another machine wrote is never
+replaced.
 """
 
 from __future__ import annotations
@@ -21,17 +21,17 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 FRESH_KINDS = frozenset({"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "tmpfs"})
-"""File systems on which a read is always fresh (contract, Proof of death)."""
+"""File systems on which a read is always fresh (PRF-04)."""
 NFS_KINDS = frozenset({"nfs", "nfs4"})
-"""File systems on which a read is fresh unless the mount has `nocto` (contract, Proof of death)."""
+"""File systems on which a read is fresh unless the mount has `nocto` (PRF-05)."""
 
 NETWORK_KINDS = frozenset({"nfs", "nfs4", "cifs", "smb3", "9p", "afs", "ceph", "lustre", "fuse.sshfs", "virtiofs"})
 """File systems that other machines share; what belongs to one box alone must not lie there."""
 
 NFS_MANAGER = "nfs4 "
-"""How the identity of an NFSv4 lock manager begins; the export follows (contract, Sending)."""
+"""How the identity of an NFSv4 lock manager begins; the export follows (RT1-08)."""
 NO_MANAGER = "none"
-"""The identity of a box without a machine id: it never matches a record (contract, Sending)."""
+"""The identity of a box without a machine id: it never matches a record (RT1-07)."""
 
 _RECORD_LIMIT = 4096
 """Bytes of `inbox-lock-manager` that are read; a line of mountinfo, which names an export, has no more."""
@@ -187,8 +187,8 @@ def lock_record(home: Home) -> LockRecord | None:
 def appends_here(home: Home, *, daemon: bool = False) -> str | None:
     """Return the lock manager under which this process may append to an inbox itself, or None when it may not.
 
-    Contract, Sending: line 1 names the identity of this box's own mount, never bare `none`; a process that is not the
-    daemon appends on Linux only. A record that cannot be read matches nothing.
+    Line 1 must name this box's own mount, and bare `none` never does (RT1-07, RT1-18); a process that is not the daemon
+    appends on Linux only. A record that cannot be read matches nothing.
     """
     if not daemon and sys.platform != "linux":
         return None
@@ -212,8 +212,8 @@ class Recorded(NamedTuple):
 def record_lock_manager(home: Home, *, named_hub: bool) -> Recorded:
     """Write this hub's lock manager into `inbox-lock-manager` where the rule lets it; the engine calls it at its start.
 
-    `named_hub`: there is no topology, or it names this box its hub. A daemon whose comm folder is on its own disk is a
-    hub as well. Every other one is a guest and writes nothing (contract, Sending). The inbox folder exists.
+    `named_hub`: there is no topology, or it names this box its hub. Having the comm folder on a local disk also makes a
+    daemon the hub (RT1-12). All others are guests and write nothing (RT1-13). The inbox folder exists.
     """
     own = lock_identity(home)
     if not (named_hub or is_on_own_disk(home)):
@@ -254,7 +254,7 @@ def another_manager(home: Home, record: LockRecord, own: str) -> str:
 
 
 def not_this_manager(home: Home, record: LockRecord | None, own: str) -> str:
-    """Return why a hub files nothing under the record as it is (daemon wire 7.1, step 4); `own` differs from it."""
+    """Return why a hub files nothing under the record as it is (RT1-23); `own` differs from it."""
     if own == NO_MANAGER:
         return no_machine_id(home)
     if record is None:

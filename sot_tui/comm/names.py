@@ -1,8 +1,8 @@
 """Names: handles, hosts, slugs, and the handle a session derives.
 
-Contract, Naming: names come from the repo, never from the task. A derived handle is `<base>-<host>`, with the case
-kept; `<base>` is the project folder's name reduced to `[A-Za-z0-9._-]` and cut to 20 characters; `<host>` is the box's
-name cut to 12, with `-<hash6>` of the raw name appended when that changed it.
+A session is named after its repository, not its task (NAM-01): `<base>-<host>`, case preserved (NAM-03). The project
+folder gives `<base>`, up to 20 characters of `[A-Za-z0-9._-]` (NAM-04). The box gives `<host>`, up to 12; a name that
+had to be altered gains `-<hash6>`, a hash of the original (NAM-05).
 """
 
 from __future__ import annotations
@@ -18,16 +18,16 @@ if TYPE_CHECKING:
     from sot_tui.base.proof import Procs
 
 BASE_LIMIT = 20
-"""Characters of a project or parent folder's name in a derived handle (contract, Naming)."""
+"""Characters of a project or parent folder's name in a derived handle (NAM-04)."""
 HOST_LIMIT = 12
-"""Characters of the box's name in a derived handle (contract, Naming)."""
+"""Characters of the box's name in a derived handle (NAM-05)."""
 HANDLE_LIMIT = 64
-"""Bytes of a valid name (daemon-wire 1.6)."""
+"""Bytes of a valid name."""
 
 TIERS = (1, 2, 3)
-"""The tiers of a derived handle, in the order in which they are tried (contract, Naming)."""
+"""The tiers of a derived handle, in the order in which they are tried (NAM-06)."""
 HASH_DIGITS = 6
-"""Hex digits of a SHA-256 that tell two names apart (contract, Naming; the hash is the reference client's)."""
+"""Hex digits of a SHA-256 that tell two names apart (NAM-05, NAM-06); the shell client uses the same hash."""
 
 _LETTERS = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-")
 _SLUG_LETTERS = frozenset("abcdefghijklmnopqrstuvwxyz0123456789_-")
@@ -44,7 +44,7 @@ def is_file_safe(name: str) -> bool:
 
 
 def not_a_handle(text: str) -> str:
-    """Return the contract's words for what is no handle, with the text in quotes and its odd signs escaped."""
+    """Return the refusal of an invalid handle (RES-03), with the text quoted and odd characters escaped."""
     import json  # noqa: PLC0415  (only a refusal quotes)
 
     return f"not a handle: {json.dumps(text, ensure_ascii=False)}"
@@ -100,8 +100,8 @@ def host_piece(raw: str) -> str:
 def derived(root: str, raw: str, tier: int) -> str:
     """Return the handle a project at `root` derives on the machine `raw`, at tier 1, 2 or 3.
 
-    Contract, Naming: `<base>-<host>`; when another project's root holds that, `<base>-<parentdir>-<host>`; then
-    `<base>-<hash6>-<host>`, the hash of the root's whole path.
+    First `<base>-<host>`. If a different project has that, `<base>-<parentdir>-<host>`, and finally
+    `<base>-<hash6>-<host>`, which hashes the root's full path (NAM-06).
     """
     base = reduced(os.path.basename(root), BASE_LIMIT)
     if tier == 1:
@@ -124,7 +124,7 @@ def operator_handle(host: str, wanted: str) -> str:
 def slug(label: str) -> str:
     """Return a workspace label as a slug: lower case, `.` as `_`, each run of other letters one dash, none at the ends.
 
-    Of a label of which nothing is left the slug is `default` (daemon-wire 1.6).
+    A label with no usable characters gets the slug `default`.
     """
     letters: list[str] = []
     skipped = False

@@ -1,9 +1,9 @@
 """Looking into an inbox without moving anything: its newest lines, older ones page by page, and a search backwards.
 
-Contract, Message frame: the cursor is the number of lines shown, and only newline-terminated lines are ever counted; so
-each line is given with its number and with whether the reader's cursor has passed it. No lock is taken, because nothing
-is decided here: a line that a failed append then cuts back is gone at the next look. An inbox may hold a hundred
-thousand lines and a line ten million bytes: no look holds more than a bounded part of it.
+The cursor counts the complete lines already shown (FRM-02, FRM-10), so each line comes with its number and whether the
+cursor has passed it. No lock is taken, because nothing is decided here: if an append is rolled back, its line is gone
+at the next look. An inbox may hold a hundred thousand lines and a line ten million bytes: no look holds more than a
+bounded part of it.
 """
 
 from __future__ import annotations

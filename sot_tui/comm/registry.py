@@ -1,9 +1,9 @@
 """The registry: read so that unreadable is never absent, and written whole or not at all.
 
-Contract, registry.json, "One writer, one reader", "Unreadable is never absent": a read that fails or is empty is tried
-anew, up to three times in about 200 ms; a missing file is told at the open. Every write is made under the registry
-lock, from a fresh read, through a flushed temp file and a rename. Nothing here ever creates, truncates or repairs a
-registry, and nothing else renames one.
+Failing to read the registry never means that an entry is missing (WRI-11). A failed or empty read gets three retries
+within roughly 200 ms (WRI-13); only the open decides that there is no file (WRI-14). Every write takes the lock, reads
+afresh, and renames a flushed temp file (WRI-01, WRI-02). Nothing here ever creates, truncates or repairs a registry,
+and nothing else renames one.
 """
 
 from __future__ import annotations
@@ -44,14 +44,14 @@ __all__ = [
 ]
 
 REREAD_PAUSES_S = (0.0, 0.1, 0.1)
-"""Seconds before each further read of a registry that could not be read: three of them, in about 200 ms (contract)."""
+"""Seconds before each of the three retries of a failed read, about 200 ms in all (WRI-13)."""
 REGISTRY_LIMIT = 32 << 20
 """Bytes of a registry that are read; one of a thousand sessions has a fiftieth of it."""
 LIVE_SECS = 600
-"""Seconds for which a `last_seen` stamp makes a handle live (contract, Liveness); `COMM_LIVE_SECS` sets another."""
+"""Seconds for which a `last_seen` stamp makes a handle live (LIV-01); `COMM_LIVE_SECS` sets another."""
 
 NOT_WRITTEN = "FAILED: the registry could not be read or updated, so nothing was written"
-"""What a writer says when the registry, or its temp file, fails it (contract, One writer, one reader)."""
+"""What a writer says when the registry, or its temp file, fails it (WRI-03)."""
 
 
 class Unread(NamedTuple):
@@ -98,7 +98,7 @@ def registry_bytes(home: Home) -> bytes | Unread:
 
 
 def read(home: Home) -> Registry | Unread:
-    """Return the registry as it stands; bytes that do not parse are never read again."""
+    """Return the registry as it stands; a parse error gets no retry (WRI-15)."""
     data = registry_bytes(home)
     if isinstance(data, Unread):
         return data
@@ -201,7 +201,7 @@ def is_of_host(entry: Mapping[str, Any], host: str) -> bool:
 
 
 def forget_row(registry: Registry, row: str, handle: str, own_host: str) -> bool:
-    """Remove what the registry says of a row that is gone; tell whether there was anything (daemon wire 3.9).
+    """Remove what the registry says of a row that is gone; tell whether there was anything.
 
     Entries of this box's own host that name the row, and the one of `handle`, unless that names another row.
     """

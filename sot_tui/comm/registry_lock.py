@@ -1,9 +1,9 @@
 """The registry lock: take, release, the reclaim of a dead holder's lock, and the sentences when it is not to be had.
 
-Contract, The registry lock: the lock is a regular file whose one line names its holder; it is taken by a hard link, so
-it never exists without its holder and nothing is ever replaced. A holder is removed only when this box proves it dead,
-through a marker, a second of settling and a fresh read. No timeout forces anything. Every way out says, in the
-contract's own words, who holds the lock, why, and what a person can do; nobody else words these sentences.
+The lock file contains a single line, its holder's record (LCK-01). Taking it by hard link means that it appears
+complete and overwrites nothing (TAK-02). We evict only a holder that this box proves dead, after placing a marker,
+waiting a second and reading again (RCL-02), never on a timeout (PRF-07). Every failure says who holds the lock, why,
+and what to do; the protocol fixes those sentences (FLD-01 to FLD-11) and only this module builds them.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 
 class Wait(Enum):
-    """How long a caller waits for the lock at most: the one table of bounds, in seconds (contract, Bounds)."""
+    """How long a caller waits for the lock at most: the one table of bounds, in seconds (BND-02 to BND-05)."""
 
     RULED = 10.0
     """join, leave, status, spawn, despawn, a row's end: `SOT_LOCK_WAIT_SECS` sets another bound."""
@@ -45,10 +45,10 @@ class Wait(Enum):
 
 
 POLL_S = 0.05
-"""Seconds between two tries (contract, Bounds)."""
+"""Seconds between two tries (BND-01)."""
 SETTLE_S = 1.0
-"""Seconds between a marker and the second read: what a dead holder still had under way may land (contract, Reclaim).
-Nothing shortens it."""
+"""Seconds between a marker and the second read: what a dead holder still had under way may land (RCL-02). Nothing
+shortens it."""
 TURN_S = 15.0
 """Seconds that `clear`, which has no deadline, waits for a thread of this process that is inside; none is so long."""
 OVERTAKEN_S = SETTLE_S + 1.0
@@ -58,7 +58,7 @@ NEVER = float("inf")
 """The deadline of a call that has none."""
 
 MARKER_PREFIX = ".registry.lock.reclaim."
-"""How the name of a reclaim marker begins in the comm home; the dead one's record follows (contract, Reclaim)."""
+"""How the name of a reclaim marker begins in the comm home; the dead one's record follows (LAY-07)."""
 RECORD_BYTES = 4096
 """What is read of a lock or marker; a record is a tenth of it, so what fills it is none."""
 SHOWN_CHARACTERS = 200
@@ -92,7 +92,7 @@ class NotTaken(NamedTuple):
     """The lock was not to be had."""
 
     sentence: str
-    """Why, and what to do (contract, FAILED); without a prefix."""
+    """Why, and what to do (FLD-01); without a prefix."""
     holder: Record | None = None
     """Who held it when it was last read."""
 
@@ -173,7 +173,7 @@ class Markers(NamedTuple):
     chain: tuple[Marker, ...] = ()
     """Those of the lock as it stands: its holder's, the one of that one's maker, and so on."""
     others: int | None = 0
-    """How many more there are, kept for good (contract, Reclaim); None when the folder could not be listed."""
+    """How many more there are, kept for good (RCL-06); None when the folder could not be listed."""
 
 
 class _At(NamedTuple):
@@ -198,7 +198,7 @@ class _Link(NamedTuple):
 
 
 class _End(Enum):
-    """How a try ended without the lock: which of the contract's sentences it is."""
+    """How a try ended without the lock, which selects the FAILED sentence."""
 
     HELD = "is held by"
     UNPASSABLE = "still held"
@@ -452,8 +452,8 @@ class _Waiter:
         elif at.state is not LockIs.FREE:
             return self._taken_meanwhile(at)
         if walked.records == [self.me]:
-            # contract, Reclaim: of all markers this one goes, and before the retake, since a holder that dies with a
-            # marker naming itself wedges the lock.
+            # The only marker ever removed (RCL-06). It goes before the retake, since a holder that dies with a marker
+            # naming itself wedges the lock.
             _unlink_quietly(self.home, _marker(self.home, self.me))
         if at.state is LockIs.FREE:
             return _Blocked(_End.NOT_TAKEN, _RELEASED)
@@ -596,7 +596,7 @@ def _said(home: Home, blocked: _Blocked, age: float | None) -> str:
 
 
 def _recovery(home: Home, blocked: _Blocked) -> str:
-    """Return the last sentence of the FAILED line: what a person can do (contract, FAILED)."""
+    """Return the last sentence of the FAILED line: what a person can do (FLD-02 to FLD-06)."""
     blocker = blocked.blocker or blocked.holder
     if blocked.end is _End.UNPASSABLE:
         return f"If its holder is dead, remove {home.lock} by hand and retry."
@@ -644,8 +644,8 @@ def _names_nobody(at: _At) -> str:
 def _link(home: Home, own: _Self, target: str) -> _Link:
     """Write this process's record to a fresh temp file, link it to `target`, and remove the temp file.
 
-    A failed link after which the fresh temp file is the target was made: a server answers "exists" to its own second
-    try (contract, Take).
+    A link that reports failure still succeeded if the target is now our temp file: a server answers "exists" to a
+    repeated request (TAK-03).
     """
     disk = home.disk
     temp = ""
@@ -695,7 +695,7 @@ def _open_temp(home: Home, own: _Self) -> tuple[str, int]:
 
 
 def _read(home: Home, path: str) -> _At:
-    """Read a lock or a marker afresh: open its folder, then open it (contract, Reclaim)."""
+    """Read a lock or a marker afresh: open its folder, then open it (RCL-02)."""
     disk = home.disk
     try:
         disk.revalidate(home.path)

@@ -1,10 +1,10 @@
 """The registry's document: from bytes to values and back, an entry at a time.
 
-Contract, One writer, one reader: a registry is exactly one JSON document with an object `.agents`; anything else is
-unreadable. Whatever a writer does not touch is written back letter for letter: unknown keys, foreign entries, their
-order, numbers that no float holds, halves of surrogate pairs. So a writer can neither lose nor reword what another
-program put there, and pays only for the entry it changes. What is nested deeper than the daemon's own reader goes is
-unreadable here too, so whatever was read can be written again.
+A readable registry is a single JSON document whose `agents` is an object (WRI-09). Whatever a writer does not touch is
+written back letter for letter: unknown keys, foreign entries, their order, numbers that no float holds, halves of
+surrogate pairs. So a writer can neither lose nor reword what another program put there, and pays only for the entry it
+changes. What is nested deeper than the daemon's own reader goes is unreadable here too, so whatever was read can be
+written again.
 """
 
 from __future__ import annotations
@@ -151,7 +151,7 @@ _last = _Split(b"", {}, {}, {})
 
 
 def parse(data: bytes) -> Registry | None:
-    """Return the registry that `data` is, or None unless it is exactly one JSON document with an object `.agents`."""
+    """Return the registry in `data`, or None unless it is a single JSON document whose `agents` is an object."""
     global _last  # noqa: PLW0603  (one value, replaced whole; a thread sees the old or the new one)
     known, values = _last, None
     if known.data != data or not data:

@@ -1,6 +1,6 @@
 """How the hook entries of an agent's table are merged into its settings: pure, values in and values out.
 
-Contract, registry.json: which hook each agent runs at which event. An entry is ours when its command is the program
+A table gives each agent's hook for each event (WRK-10, WRK-14). An entry is ours when its command is the program
 `sot-tui` with exactly the words of a hook; every other entry, and everything else in the settings, is left as it is, in
 its place and order. What has another shape than the agent gives it is refused and never repaired. A later version adds
 its entries to the table; one that the table names no more is removed by the next install. The notifier's are added only

@@ -1,9 +1,9 @@
 """What the hooks do that stamp before a turn ends: a prompt, a question, a dialog, a tool that ran.
 
-Contract, registry.json: UserPromptSubmit sends `prompt`, PreToolUse on AskUserQuestion asks, a PostToolUse heartbeat
-re-stamps `status_at` under the lock with one try and stays silent, a PermissionRequest sends `dialog`
-and the heartbeat `resumed`. Nothing here prints; a stamp that cannot be made is returned as a line for stderr, and the
-agent's turn goes on.
+UserPromptSubmit stamps `prompt`, and PreToolUse stamps an AskUserQuestion's question (WRK-14). PostToolUse is the
+heartbeat: it silently refreshes `status_at`, trying the lock once (WRI-06). PermissionRequest stamps `dialog`, which
+the heartbeat ends with `resumed` (WRK-10). Nothing here prints; a stamp that cannot be made is returned as a line for
+stderr, and the agent's turn goes on.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from sot_tui.session.identity import Context
 
 _MACHINE_STARTS = ("[sot-comm]", "[relay]", "[SYSTEM NOTIFICATION]", "[peer:", "Another Claude session sent a message:")
-"""How the wake line opens (contract, Waking), and what agents put in themselves (golden `hook-prompt-machine`)."""
+"""How the wake line opens (WAK-04), and what agents put in themselves (golden `hook-prompt-machine`)."""
 _MACHINE_SIGN = "<task-notification>"
 
 BEAT_S = 60.0
@@ -69,7 +69,7 @@ def question_in(event: Input) -> str:
 
 
 def ask(home: Home, here: Context, event: Input) -> str:
-    """Stamp that a question to the user is open, and that the turn rests until it is answered."""
+    """Stamp that the user has a question to answer, and that the turn rests until then."""
     if stamping.entry_of(here) is None:
         return ""
     if asking := event.text("tool_use_id"):
@@ -92,7 +92,7 @@ def answer(home: Home, here: Context, event: Input) -> str:
 
 
 def show_dialog(home: Home, here: Context, event: Input, session: str) -> str:
-    """Stamp that the agent shows a dialog that waits on a person."""
+    """Stamp that a dialog on the agent's screen needs an answer."""
     tool = event.text("tool_name")
     heartbeat.look_next_time(home, session)
     return _say(home, here, Said(Verb.DIALOG, f"Allow {tool}?" if tool else "a permission is asked for"))

@@ -1,8 +1,8 @@
 """Why the turn that runs was held at its end, as the session was told (`state/stop-feedback-<key>.jsonl`).
 
-Contract, Waking: "the check's own held-turn notices do not start a new turn". The agent passes a notice on as if it
-were a prompt, and its transcript holds it among the prompts; here is known which ones are no prompts. Their number is
-how often the turn was held. A file that another turn left is forgotten when the next one starts.
+A turn that we hold with a notice is still the same turn (WAK-15). The agent passes a notice on as if it were a prompt,
+and its transcript holds it among the prompts; here is known which ones are no prompts. Their number is how often the
+turn was held. A file that another turn left is forgotten when the next one starts.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """What a subagent may not do: use its parent session's mail.
 
-Contract, Cases: "A subagent that runs inside its parent's agent process uses no mail: it neither sends nor reads"; the
-hook "denies a Bash command that names a comm-*.sh script there", and the verbs are the same scripts under another name.
-A session's own input has no `agent_id`, so a session is never refused.
+A subagent that shares its parent's process has no access to mail (SUB-01). The hook therefore blocks its Bash commands
+that mention a comm-*.sh script (SUB-02) or one of our verbs, which are those scripts under another name. A session's
+own input has no `agent_id`, so a session is never refused.
 """
 
 from __future__ import annotations

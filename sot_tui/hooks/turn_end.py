@@ -1,10 +1,10 @@
 """The end-of-turn check: hold the turn while new mail waits, else stamp its end from its report marker.
 
-Contract, Waking and Delivery: the hook marks `stop_at` as it starts, and reads the inbox before anything else. A busy
-inbox is said and holds nothing; any other fault of its lock, or a count that failed, is named in every block, and holds
-one turn end by itself. A batch of mail holds one turn end of a session. The turn end that passes is stamped from the
-last marker anywhere in the turn, and its stop deletes the mark. Nothing here prints: what holds the turn is remembered
-only once it was said (`told`), so a hook that dies in between says it again.
+The hook first sets `stop_at` (WAK-12), then checks the inbox. A busy inbox is reported but does not hold the turn
+(RDR-05); any other lock fault, or a failed count, appears in every block and holds one turn end by itself (RDR-07,
+RDR-09). A batch of mail holds one turn end of a session. Once the turn may end, its latest marker decides the stamp
+(WAK-15) and `stop_at` is cleared. Nothing here prints: what holds the turn is remembered only once it was said
+(`told`), so a hook that dies in between says it again.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """The report marker: the line by which a session says how its turn ends, found in the turn's text.
 
-Contract, Waking: the row is stamped "from the last marker anywhere in the turn: the check's own held-turn notices do
-not start a new turn". A line that opens `SITREP:` says done, `SITREP-QUESTION:` that the user has to answer,
-`SITREP-WAITING:` that something else is waited for. The turn is read from the end of the agent's transcript backwards,
-in bounded steps; what stands before the turn never counts, and a line that cannot be read is passed over.
+The latest marker in the whole turn decides the row's stamp, even one from before we held the turn with a notice
+(WAK-15). A line that opens `SITREP:` says done, `SITREP-QUESTION:` that the user has to answer, `SITREP-WAITING:` that
+something else is waited for. The turn is read from the end of the agent's transcript backwards, in bounded steps; what
+stands before the turn never counts, and a line that cannot be read is passed over.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Which completions were taken on already, so that each is told once.
 
-Contract, In-memory completion claims: the key "is exactly harness, session ID, kind, and completion ID"; claims expire
-24 hours after the first, at most 10,000 are kept, "Duplicate observations do not refresh TTL or ordering", and a final
-failure of the sender "releases only that job's ownership token". Nothing is ever written: a restart starts empty.
+Four values identify a claim: harness, session, kind and completion (NCL-02). It lasts 24 hours (NCL-05), and a repeat
+neither extends it nor makes it newer (NCL-06). We keep up to 10,000 (NCL-07). A job whose send fails for good gives up
+its own claim and no other (NCL-09). Claims live in memory only, so a restart forgets them (NCL-11).
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ if TYPE_CHECKING:
     from sot_tui.notify.event import Event
 
 LIFE_SECS = 24 * 3600.0
-"""From the first claim on (contract, In-memory completion claims)."""
+"""From the first claim on (NCL-05)."""
 CAPACITY = 10_000
-"""Claims that are kept (contract, In-memory completion claims)."""
+"""Claims that are kept (NCL-07)."""
 
 
 class Key(NamedTuple):

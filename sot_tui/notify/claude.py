@@ -1,8 +1,8 @@
 """A Claude Code hook as one prepared event.
 
-Contract, Framing: "In particular, a Claude Stop scans its transcript once". A completion is named by the transcript
-alone; what the hook itself says of identity is always discarded, for it may be of another answer. Where the transcript
-is not reliable the hook's own texts stand in, and the completion has no name.
+Each Stop makes a single pass over the transcript (NFR-15). A completion is named by the transcript alone; what the hook
+itself says of identity is always discarded, for it may be of another answer. Where the transcript is not reliable the
+hook's own texts stand in, and the completion has no name.
 """
 
 from __future__ import annotations

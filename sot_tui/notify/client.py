@@ -1,8 +1,8 @@
 """A request to the daemon, once: dialled, written and answered within one budget.
 
-Contract, Acknowledgements: "The client gives dial, write, and acknowledgement read one combined 250 ms budget,
-shortened by any earlier caller deadline. Only accepted and duplicate transfer responsibility to the daemon." Everything
-else is told as not handed over, whereupon the caller delivers by itself, exactly once. There is no second try here.
+Connecting, sending and reading the reply must fit in 250 ms together, or less if the caller's deadline is sooner
+(NAK-07). The daemon has taken over only if it answers `accepted` or `duplicate` (NAK-08). In every other case the
+caller is told so and delivers by itself, exactly once (NAK-09). There is no second try here.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from sot_tui.notify.frame import Frame
 
 BUDGET_SECS = 0.25
-"""Dial, write and acknowledgement together (contract, Acknowledgements)."""
+"""Connecting, sending and reading the reply, together (NAK-07)."""
 
 
 def hand_over(

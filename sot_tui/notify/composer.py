@@ -1,9 +1,9 @@
 """A program that puts a finished turn into one sentence, run once, bounded, and believed only as far as it can be.
 
-Contract, Failure semantics: composition "is daemon-only and attempted at most once per accepted reliable completion. It
-cannot alter eligibility or urgency. Helper failure uses captured assistant text". Time and output are bounded, the
-whole process group is ended, and what the push needs in secret is not in the program's environment. A failure is one of
-a few fixed words; the program's own words are never logged.
+Only the daemon composes, with one try for each accepted completion that has a reliable identity. The result never
+affects whether or how urgently we push (NFA-07); on failure we use the assistant's own text (NFA-08). Time and output
+are bounded, the whole process group is ended, and what the push needs in secret is not in the program's environment. A
+failure is one of a few fixed words; the program's own words are never logged.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """What was decided for each event, one JSON line each, so that a person can ask why a push came or did not.
 
-Contract, Failure semantics: "Logs contain fixed status/error categories plus validated source metadata and IDs, never
-native payloads, prompt bodies, credentials, or raw errors." What was sent is there; what the user wrote never is. The
-log is not waited for: when it cannot be written, delivery goes on.
+A record holds checked metadata, ids, and outcomes from a fixed vocabulary. Secrets, prompts, hook payloads and the text
+of errors stay out (NFA-09). What was sent is there; what the user wrote never is. The log is not waited for: when it
+cannot be written, delivery goes on.
 """
 
 from __future__ import annotations

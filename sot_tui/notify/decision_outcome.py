@@ -1,7 +1,7 @@
 """What one line of the decision log says came of an event: the one rule for everybody who reads that log.
 
-Contract, Failure semantics: "Logs contain fixed status/error categories". A rehearsal went to nobody and is never told
-as a push. The log is any process's to write, so what is no decision says nothing, and every word of one is foreign.
+The log names outcomes from a fixed vocabulary (NFA-09). A rehearsal went to nobody and is never told as a push. The log
+is any process's to write, so what is no decision says nothing, and every word of one is foreign.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """One prepared event to its end: decided, worded, sent, logged.
 
-Contract, Framing: "The daemon and inline fallback use the same prepared snapshot". Both call `deliver`, the daemon with
+An event is prepared once, whether the daemon or the fallback delivers it (NFR-16). Both call `deliver`, the daemon with
 a composer perhaps, the fallback never; so one event has the same words from either, but for what a model made of them.
 Silent events are logged too. What the composer says can change a title and a body, never whether or how urgently.
 """

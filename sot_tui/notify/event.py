@@ -1,8 +1,8 @@
 """One prepared event: what a hook's words become once, and what daemon and fallback work from alike.
 
-Contract, Framing: "Source adapters prepare this value once", and "Metadata rejects control characters." The rules of
-the shape stand here alone; the frame's decoder, its encoder and the adapters call them. An event that passed `check` is
-never changed, and says of itself no more than its fourteen fields: no environment, no path of a transcript, no hook.
+An adapter builds each event once (NFR-14), with no control characters in its metadata (NFR-21). The rules of the shape
+stand here alone; the frame's decoder, its encoder and the adapters call them. An event that passed `check` is never
+changed, and says of itself no more than its fourteen fields: no environment, no path of a transcript, no hook.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from typing import Final
 
 VERSION = 1
-"""`event.version`, which versions the request (contract, Framing)."""
+"""`event.version`, the version of the whole request (NFR-12)."""
 CLAUDE: Final = "claude-code"
 PI: Final = "pi"
 COMPLETION: Final = "completion"
@@ -33,11 +33,11 @@ ASKING = ELICITATIONS | {PERMISSION, NEEDS_INPUT}
 """The notification types with which an agent asks for a person."""
 
 ID_BYTES = 256
-"""Session, completion and agent identifiers, and the workspace (contract, Framing)."""
+"""Session, completion and agent identifiers, and the workspace (NFR-19, NFR-20)."""
 CWD_BYTES = 4096
-"""The working folder (contract, Framing)."""
+"""The working folder (NFR-20)."""
 WORD_BYTES = 128
-"""Source event and notification type (contract, Framing)."""
+"""Source event and notification type (NFR-20)."""
 
 
 class InvalidEvent(Refused):

@@ -1,7 +1,7 @@
-r"""The line a client sends and the line that answers it.
+"""The line a client sends and the line that answers it.
 
-Contract, Framing: "A request is exactly one UTF-8 JSON object followed by \n." and "Unknown, duplicate, conflicting,
-or case-aliased keys are rejected." Whatever is wrong, the refusal is one fixed sentence, with nothing of the bytes.
+Each request is a single JSON object in UTF-8, ended by a newline (NFR-01). Its keys must be known, in the right case,
+unique and consistent (NFR-09). Whatever is wrong, the refusal is one fixed sentence, with nothing of the bytes.
 `encode` writes only what `decode` takes back as the same value.
 """
 
@@ -19,9 +19,9 @@ if TYPE_CHECKING:
     from typing import Any
 
 LINE_BYTES = 65536
-"""A request with its newline (contract, Framing)."""
+"""A request with its newline (NFR-02)."""
 ACK_BYTES = 256
-"""An acknowledgement with its newline (contract, Acknowledgements)."""
+"""An acknowledgement with its newline (NAK-02)."""
 ACCEPTED = "accepted"
 DUPLICATE = "duplicate"
 REJECTED = "rejected"

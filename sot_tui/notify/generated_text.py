@@ -1,8 +1,8 @@
 """What a program may have made up for a push: one readable line, be it a body or the name of a session.
 
-Contract, Failure semantics: composition "cannot alter eligibility or urgency", and what it says is believed only as far
-as it can be shown: no control character, nothing that turns the text around, no markup that a phone would show raw. A
-body and a label differ in their length alone. Values are kept as they came or refused, never repaired.
+Composed text never affects whether or how urgently we push (NFA-07), and is accepted only if it is safe to show: no
+control character, nothing that turns the text around, no markup that a phone would show raw. A body and a label differ
+in their length alone. Values are kept as they came or refused, never repaired.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """What stands on a hook's stdin, in either of its two dialects, as one prepared event.
 
-Contract, Framing: "Source adapters prepare this value once." The first JSON value counts and whatever follows does not;
-unknown keys are passed over. A refusal says which rule was broken in fixed words and never holds anything of the
-payload. Which adapter prepares the event is decided by the harness that speaks, not by the dialect.
+A payload becomes an event only once (NFR-14). The first JSON value counts and whatever follows does not; unknown keys
+are passed over. A refusal says which rule was broken in fixed words and never holds anything of the payload. Which
+adapter prepares the event is decided by the harness that speaks, not by the dialect.
 """
 
 from __future__ import annotations

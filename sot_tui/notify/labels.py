@@ -1,9 +1,9 @@
 """The names of sessions: a few words on what a session is about, made with a push and kept from one to the next.
 
-Contract, Failure semantics: "Pi composition is daemon-only and attempted at most once per accepted reliable
-completion", and a name comes with it or not at all. Each session has one small file in a private folder; what is not
-exactly as this module writes it is left untouched and counts as unavailable, never as absent. Only a completion writes;
-whoever merely looks makes nothing. A name never decides whether or how urgently a push goes.
+A name comes only from composition, which the daemon alone tries, once for each accepted completion with a reliable
+identity (NFA-07). Each session has one small file in a private folder; what is not exactly as this module writes it is
+left untouched and counts as unavailable, never as absent. Only a completion writes; whoever merely looks makes nothing.
+A name never decides whether or how urgently a push goes.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """A Pi turn as one prepared event.
 
-Contract, Framing: "Source adapters prepare this value once." Pi names its completions itself and sends the texts along,
-so nothing is read here; a path of a transcript, should one be there, is never opened.
+The event is built once (NFR-14). Pi names its completions itself and sends the texts along, so nothing is read here; a
+path of a transcript, should one be there, is never opened.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Quiet hours: in which of them a push is held back, and the one push that tells of all of them afterwards.
 
-Contract, Failure semantics: an outage is "bounded and observable"; a push that is held back is not lost, and a person
-who sleeps is told once, when the hours are over. What asks for something may pass, if the settings say so. All of this
-is pure: the moment is an argument, and what was held back is the caller's.
+Any gap in delivery must end and be visible (NFA-01): a push that is held back is not lost, and a person who sleeps is
+told once, when the hours are over. What asks for something may pass, if the settings say so. All of this is pure: the
+moment is an argument, and what was held back is the caller's.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """One push to a topic by HTTP, bounded in everything: attempts, time, and what is said of a failure.
 
-Contract, Failure semantics: "Sender retains its existing bounded HTTP retry behavior." A transport error or a server's
-own fault is tried once more; any other refusal fails at once. No redirect is followed, so a token goes to no one else.
-The answer is a fixed word: neither the address nor an error's text, which may hold it, ever leaves this module.
+Retries are limited (NFA-08). A transport error or a server's own fault is tried once more; any other refusal fails at
+once. No redirect is followed, so a token goes to no one else. The answer is a fixed word: neither the address nor an
+error's text, which may hold it, ever leaves this module.
 """
 
 from __future__ import annotations

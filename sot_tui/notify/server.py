@@ -1,9 +1,9 @@
 """The daemon: takes events on a private socket, answers at once, and brings each to its end.
 
-Contract, Acknowledgements: "The daemon validates the complete request and atomically claims an eligible completion
-before replying", and the reply is written "before model composition or ntfy delivery". Everything is bounded: how long
-a line may take to come, how many connections there are, how long the end waits for what was accepted. One daemon has a
-socket: a second one finds the lock held, or the socket answered, and refuses; nobody's socket is ever taken away.
+The order is fixed: check the whole request, claim the completion atomically if it is eligible, reply (NAK-01), and only
+then compose and push (NAK-04). Everything is bounded: how long a line may take to come, how many connections there are,
+how long the end waits for what was accepted. One daemon has a socket: a second one finds the lock held, or the socket
+answered, and refuses; nobody's socket is ever taken away.
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ if TYPE_CHECKING:
     from sot_tui.notify.frame import Frame
 
 READ_SECS = 5.0
-"""A whole line may take this long from the moment it is accepted (contract, Framing: "the daemon read deadline")."""
+"""A whole line may take this long from the moment it is accepted (NFR-04)."""
 DRAIN_SECS = 20.0
-"""The end waits this long for what was accepted (contract, Failure semantics: "only a bounded interval")."""
+"""The end waits this long for what was accepted (NFA-06)."""
 CONNECTIONS = 256
 """Connections that are served at a time; further ones wait in the kernel, whose queue is as long again."""
 

@@ -1,9 +1,9 @@
 """The words of a notification: how much is kept, which end, and what of their markup goes.
 
-Contract, Framing: user and assistant text "share an 8192-byte UTF-8 budget with 4096-byte reservations that donate
-unused space to the other side; truncation keeps rune-safe tails", and an input message "is normalized plain text of at
-most 160 bytes". Limits count UTF-8 bytes, and no cut ever falls inside a character. Every rule here ends on every
-input, and what `plain` returns is its own plain text: it is repeated until nothing changes.
+The user's and the assistant's text get 8192 bytes between them: each is guaranteed 4096 and may use what the other
+leaves, and a text that is too long keeps its end (NFR-17). An input's message is reduced to plain text, 160 bytes or
+fewer (NFR-18). Limits count UTF-8 bytes, and no cut ever falls inside a character. Every rule here ends on every input,
+and what `plain` returns is its own plain text: it is repeated until nothing changes.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
 BUDGET_BYTES = 8192
-"""User and assistant text together (contract, Framing)."""
+"""User and assistant text together (NFR-17)."""
 RESERVED_BYTES = 4096
-"""What each of the two may use whatever the other does (contract, Framing)."""
+"""What each of the two may use whatever the other does (NFR-17)."""
 MESSAGE_BYTES = 160
-"""An input message, and the body of a completion that nobody composed (contract, Framing)."""
+"""An input message, and the body of a completion that nobody composed (NFR-18)."""
 COMPOSED_BYTES = 200
 """A composed body."""
 ELLIPSIS = "…"
@@ -106,7 +106,7 @@ def _words_last(text: str, room: int) -> str:
 
 
 def message(text: str) -> str:
-    """Return an input's message: plain text of at most 160 bytes, which would be returned again as it is."""
+    """Return an input's message as plain text, 160 bytes or fewer; a second call would not change it."""
     text = _readable(text)
     while True:
         once = head(_plain_once(text), MESSAGE_BYTES)

@@ -1,9 +1,9 @@
 """One pass over a Claude transcript: goal state, identity of the last answer, and the latest words of both sides.
 
-Contract, Framing: "a Claude Stop scans its transcript once to capture goal state, reliable completion identity, and the
-latest user and assistant text". The file is foreign and may be anything: it is read as a stream, a line at a time, in
-bounded memory and bounded time, and whatever is not understood makes the identity unreliable, never a guess. Nothing
-here is ever read a second time.
+One pass at each Stop finds the newest texts of user and assistant, the state of the goal, and an id that reliably names
+the completion (NFR-15). The file is foreign and may be anything: it is read as a stream, a line at a time, in bounded
+memory and bounded time, and whatever is not understood makes the identity unreliable, never a guess. Nothing here is
+ever read a second time.
 """
 
 from __future__ import annotations

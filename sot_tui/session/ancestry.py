@@ -1,8 +1,8 @@
 """Which agents lie above a process, and whether it is shown to run inside a row's capsule.
 
-Contract, Cases: a process acts as a handle only if at most one agent (claude or codex) lies between it and its row's
-capsule, or the top of its process tree; one whose identity names a row only if that row's capsule is an ancestor. An
-ancestry that cannot be read in full is refused, never trusted. The judge is pure; the readers only read.
+The walk climbs from a process to its row's capsule, or to the root of the process tree. Meeting a second agent (claude
+or codex) on the way bars the process from using a handle (SUB-03). If its identity names a row, that row's capsule has
+to be an ancestor (ROW-01). An incomplete walk is a refusal (SUB-07). The judge is pure; the readers only read.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 WALK_LIMIT = 64
-"""Ancestors a walk reads at most; a longer one is refused (contract, Cases)."""
+"""Ancestors a walk reads at most; a longer one is refused (SUB-07)."""
 AGENTS = {table.program: table.package for table in catalog.HOOKED.values()}
-"""The agents that count, each with its npm package (contract: "agents are named, not launchers")."""
+"""The agents that count, each with its npm package; launchers do not count (SUB-06)."""
 
 _CAPSULE = "sot-capsule"
 _TOP = ("!end",)
-"""A whole command line that ends a walk on Linux as the top does (contract, What the check does not see)."""
+"""A whole command line that ends a walk on Linux as the top does (LIM-06)."""
 _ID_DIGITS = 10
 """Digits of a process id, at most."""
 _SCRIPT_ENDINGS = (".js", ".cjs", ".mjs")
@@ -161,8 +161,8 @@ def lineage(home: Home, pid: int) -> Walk:
 def not_a_person(home: Home, pid: int) -> str:
     """Return what keeps the process `pid` from acting for a person; empty when nothing does.
 
-    Contract, Cases: agents are named, and what cannot be read in full is refused, never trusted. A process below an
-    agent, or inside a row's capsule, does what its session says, and not what a person asked for.
+    Agents are recognized by name (SUB-06), and an incomplete walk is a refusal (SUB-07). A process below an agent, or
+    inside a row's capsule, does what its session says, and not what a person asked for.
     """
     walk = lineage(home, pid)
     judged = judge(walk, "")

@@ -1,8 +1,8 @@
 """What a session is told of sot-comm when it starts.
 
-Contract, Cases: the handle stays with the row, and a row that compacted or cleared re-arms nothing. A row's session
-joins when it starts; outside a row only one that is a joined agent already is greeted, so that nobody's plain session
-gets a handle it never asked for.
+A row keeps its handle through a compaction or a clear, with nothing to set up again (CAS-02). A row's session joins
+when it starts; outside a row only one that is a joined agent already is greeted, so that nobody's plain session gets a
+handle it never asked for.
 """
 
 from __future__ import annotations

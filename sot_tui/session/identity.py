@@ -1,9 +1,9 @@
 """Who this process is to the others: its project, its self file, the row it names, and the handle it may act as.
 
-Contract, Cases: a process acts as a handle only through a self file that names this project, only with at most one
-agent above it, and as a row's handle only from inside that row. What cannot be read proves nothing: an unreadable self
-file or ancestry refuses, and a handle that the registry gives to another row is nobody's here. Nothing in this module
-sends, or takes a handle.
+To use a handle, a process needs a self file that names this project and no more than one agent above it (SUB-03); to
+use a row's handle, it must run in that row (ROW-01). What cannot be read proves nothing: an unreadable self file or
+ancestry refuses, and a handle that the registry gives to another row is nobody's here. Nothing in this module sends, or
+takes a handle.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 NO_ROW = "nopane"
-"""The pane of a self file of a process outside any row (contract, Layout)."""
+"""The pane of a self file of a process outside any row (LAY-15)."""
 
 
 class Project(NamedTuple):
@@ -276,7 +276,7 @@ def _slot(home: Home, environ: Mapping[str, str], cwd: str, host: str, pin: Pin 
 
 
 def _row_in_name(file: str, host: str) -> str:
-    """Return the row a pinned self file's name stands for: `<host>__<id>.txt`, and `<id>` is not `nopane`.
+    """Return the row id in a pinned self file's name, `<host>__<id>.txt`; `nopane` means no row (ROW-02).
 
     A name for another host counts as well: whoever names a row must be shown to run in it.
     """

@@ -1,8 +1,8 @@
 """Taking a handle and giving it back: which one, whether it is free to take, the entry, the self file, the inbox.
 
-Contract, Mail and address-book verbs (join), Naming, and "A handle a row holds is read and taken only from inside that
-row". The choice is made under the registry lock, from the registry as it stands there, so two joins at once never take
-one name for two projects; nothing is written before it is made, and a join that fails leaves no self file and no inbox.
+A join derives a handle unless given one (VRB-02), and takes a row's only from within it (HLD-01). The choice is made
+under the registry lock, from the registry as it stands there, so two joins at once never take one name for two
+projects; nothing is written before it is made, and a join that fails leaves no self file and no inbox.
 """
 
 from __future__ import annotations
@@ -179,7 +179,7 @@ def _choose(book: Registry, here: Context, wish: Wish, now: float, cleared: Clea
     own = here.name or (here.self_file.handle if here.held_by else "")
     if not own:
         return _derive(book, here, now, cleared)
-    # A name that only the self file gave is not a pin: it is stepped past like a derived one.
+    # A name known only from the self file pins nothing: we skip it like a derived one (HLD-11).
     if _held(book, own, here, cleared):
         step = _Step(f"comm: @{own} (named by this session's self file) is held by a row; {_FROM_OUTSIDE}")
     elif _is_anothers(book, own, here):

@@ -1,7 +1,7 @@
 """A probe: a row that runs a bare shell, in a folder of its own in the comm home, to try something in.
 
-Contract, Layout: `probe/<handle>/` is a probe row's project root. The handle is named after the probe and the box; the
-row has no agent, so nothing joins by itself. A probe that is there already is used again, and never made twice.
+A probe row runs in `probe/<handle>/` (LAY-17). The handle is named after the probe and the box; the row has no agent,
+so nothing joins by itself. A probe that is there already is used again, and never made twice.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from sot_tui.session.rows import Daemon
 
 ORIGIN = "comm-probe"
-"""Whom the daemon's record names for what is typed (daemon wire 3.11)."""
+"""The sender that the daemon records for what a probe types."""
 
 
 def probe(

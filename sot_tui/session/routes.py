@@ -1,10 +1,10 @@
 """Sending: which route a message takes, and the one result it has.
 
-Contract, Delivery: a handle that the sender's own comm folder lists is filed here, under the inbox lock, when this box
-shares its lock manager with the folder's hub; otherwise the line is handed to the daemon that owns the folder. A handle
-the folder does not list goes to the hub. Every route checks liveness before it appends. The one result is `filed -> @h`
-or `FAILED -> @h: <reason>`; nothing is queued, and a failed send takes no second route. `filed` is never said for a
-line that is not flushed, nor for a handle that no live session holds.
+If our comm folder lists the receiver (DEL-11) and this box uses the same lock manager as the folder's hub, we append
+under the inbox lock (RT1-18); with another manager, the folder's daemon does it for us (RT1-20). Mail for an unlisted
+handle goes to the hub (RT2-01). Liveness is always checked first (LVC-01). A send ends in `filed -> @h` or
+`FAILED -> @h: <reason>`, with no queue and no fallback route (RES-11). `filed` is never said for a line that is not
+flushed, nor for a handle that no live session holds.
 """
 
 from __future__ import annotations
@@ -29,8 +29,7 @@ NO_LOCK_HERE = "this box cannot take the inbox lock itself, and no daemon is rea
 """Why a listed handle gets nothing where the lock manager's record is not this box's own."""
 
 ANSWER_SECS = 3.0
-"""Seconds past the lock wait in which an answer is read: who waited the lock out and then filed is still heard
-(contract, The one result)."""
+"""Seconds past the lock wait to listen for an answer, so that a filing at the very end is still heard (RES-07)."""
 
 
 class Filed(NamedTuple):
@@ -108,7 +107,7 @@ def _by_the_hub(home: Home, environ: Mapping[str, str], message: _Message) -> Fi
 
 
 def _by_the_owner(home: Home, environ: Mapping[str, str], message: _Message) -> Filed | Failed:
-    """Hand the message to the daemon that owns the comm folder: this box's own, else the hub."""
+    """Pass the message to the comm folder's daemon: this box's own, else the hub."""
     from sot_tui.wire import endpoints  # noqa: PLC0415  (as above)
 
     host = names.declared_host(environ, home.procs)

@@ -1,9 +1,9 @@
 """Which handle is a row's: asked of the daemon before a session outside takes one, told to it when a row's has joined.
 
-Contract, "A handle a row holds is read and taken only from inside that row". The daemon rules whatever the registry
-says; where it gives no ruling, the registry's binding does. Its answer comes before the registry lock, so the write is
-held to what was cleared: an entry that came to another row in between, or lies on another computer, is held. No answer
-is ever taken for a yes.
+Only processes in a row may read or take that row's handle (HLD-01). The daemon rules whatever the registry says; where
+it gives no ruling, the registry's binding does. Its answer comes before the registry lock, so the write is held to what
+was cleared: an entry that came to another row in between, or lies on another computer, is held. No answer is ever taken
+for a yes.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Rows, as the daemon that runs them lists, makes and ends them (daemon wire 3.6 to 3.12).
+"""Rows, as the daemon that runs them lists, makes and ends them (docs/wire.md).
 
 Each function is one request and its one answer. A refusal is told in the daemon's own words. Where no answer came to a
 request that changes something, nothing is known to have happened, and nothing is said to have. Who may ask is decided
@@ -19,16 +19,16 @@ if TYPE_CHECKING:
     from sot_tui.wire.client import Caller
 
 READY = "ready"
-"""The one phase in which a row may be typed into (daemon wire 4.3)."""
+"""The one phase in which a row may be typed into."""
 OVER = frozenset({"ending", "ended_no_respawn", "terminal", "foreign"})
 """The phases from which no row becomes ready by waiting."""
 INPUT_SECS = 20.0
-"""Seconds in which the answer to a typed line is read: the daemon may take 18 (daemon wire 2.4, 3.11)."""
+"""Seconds in which the answer to a typed line is read: the daemon may take 18."""
 DESTROY_SECS = 35.0
 """The same for the end of a row: an agent may take 20 to end, and the registry lock 10."""
 NO_DAEMON = "no sotd daemon found (`sotd run` is one, and so is an open dashboard)"
 POLL_SECS = 1.0
-"""Between two looks at a row that starts (daemon wire 3.1)."""
+"""Between two looks at a row that starts."""
 
 
 class Daemon(NamedTuple):

@@ -1,4 +1,4 @@
-"""What one hook of a session leaves for its next: small files in `state/` (contract, Layout).
+"""What one hook of a session leaves for its next: small files in `state/` (LAY-16).
 
 Per-session scratch, bounded, and swept by nobody. Nothing depends on it but how often a session is told the same thing:
 a file that is missing or cannot be read counts as never written, and one that cannot be written is told to the caller,

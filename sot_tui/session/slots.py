@@ -1,8 +1,8 @@
 """Identity slots: what stands in a self file, and the audit of whether each row's slot names its own project.
 
-Contract, audit slots: each workspace-keyed slot's key is compared with the `repo=` it carries; a suffixed or
-path-disambiguated name passes. A slot that names a different project sends its row's mail to the wrong reader. Nothing
-is written here.
+The audit checks that a slot keyed by a workspace has a matching `repo=`, allowing for a suffix or a path added to tell
+names apart (VRB-06). A slot that names a different project sends its row's mail to the wrong reader. Nothing is written
+here.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Spawning and despawning: a row for a project, named after it, and its whole end.
 
-Contract, Naming: "names come from the repo, never from the task", a root that has a workspace gets no second one, and a
-handle that has a registry row is never reused. Cases: a refused process "may neither spawn nor despawn rows". An
-unreadable registry stops either before the daemon is asked for anything that changes something.
+A row is named after its repository, not its task (NAM-01). A root gets one workspace at most (NAM-15), and a handle
+still in the registry is not given out again (NAM-17). A process whose identity was refused cannot start or end rows
+(SUB-12). An unreadable registry stops either before the daemon is asked for anything that changes something.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 START_WAIT = "SOT_COMM_SPAWN_CAPSULE_WAIT"
 """The variable that bounds the wait for a row to become ready."""
 START_SECS = 90.0
-"""Seconds of that wait by default (daemon wire 3.1)."""
+"""Seconds of that wait by default."""
 
 
 class Wish(NamedTuple):
@@ -125,7 +125,7 @@ def no_identity(script: str, here: Context) -> str:
 def label_fault(label: str, repo: str) -> str:
     """Return why a row of a repository may not bear a label, "" when it may; an empty one stands for the repository's.
 
-    Contract, Naming: a task-named row is not found next to its repo-named siblings, so such a label is refused.
+    A label named after a task would not sort with the repository's other rows, so it is refused (NAM-02).
     """
     if not label or names.slug(label) == names.slug(repo):
         return ""

@@ -1,8 +1,8 @@
 """Writing to the own registry entry under the lock: facts, and the marks that hooks leave there.
 
-Contract, registry.json: every script write goes through one writer, merge-only; a process stamps only the entry that is
-its own. Whether it still is gets decided under the lock, from the registry as it stands there: an entry that is gone,
-or that another row has taken meanwhile, is not written.
+All stamps go through one writer (WRI-01), which only merges (WRK-05); a process stamps only the entry that is its own.
+Whether it still is gets decided under the lock, from the registry as it stands there: an entry that is gone, or that
+another row has taken meanwhile, is not written.
 """
 
 from __future__ import annotations

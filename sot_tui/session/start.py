@@ -1,7 +1,7 @@
 """A session starts: it joins, or is told why it may not, in one line that says which.
 
-Contract, Cases: a row that was displaced says `@<h> moved to row <id>` and rejoins; a session outside any row steps
-past a held handle with no MISMATCH. A slot that names another project is never joined over without a pinned name. The
+A row that lost its handle prints `@<h> moved to row <id>` and joins again (HLD-18); outside a row, a held handle is
+skipped without a MISMATCH (HLD-12). A slot that names another project is never joined over without a pinned name. The
 line `BOOTSTRAP-ARM` closes every start, whatever came of it, and nothing has to be armed: the daemon wakes the row.
 """
 

@@ -1,4 +1,4 @@
-"""Which turn runs in a session: `state/turn-<self slot>`, kept from its prompt to its stop (contract, Layout).
+"""Which turn runs in a session: `state/turn-<self slot>`, kept from its prompt to its stop (LAY-16).
 
 A registry entry tells that a turn runs only from the prompt that found it there. A session whose first prompt made it
 join was no agent yet when the prompt came; its join finds here that the turn runs, and who started it. The end of the

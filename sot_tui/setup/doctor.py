@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from sot_tui.wire.links import Concern, LinkStanding
 
 SMALLEST, SMALL = (50, 16), (80, 24)
-"""Columns and lines below which the dashboard has no room, and from which it has all of it (product, The nav)."""
+"""Columns and lines below which the dashboard has no room, and from which it has all of it."""
 
 ROOM_BYTES = 1 << 20
 """Free bytes below which a file system is nearly full: the registry of a big fleet, twice, and a day's mail."""
@@ -269,7 +269,7 @@ def of_version(version: object) -> Finding:
 
 _LOOK = "ls -ld"
 _BY_HAND = {LockIs.OLDER_VERSION: "rmdir", LockIs.UNPARSABLE: "rm"}
-"""What is done about a lock that no reclaim can clear, once its holder is known to be dead (contract, FAILED)."""
+"""What is done about a lock that no reclaim can clear, once its holder is known to be dead (FLD-10)."""
 
 
 def of_lock(path: str, look: LockLook, *, here: bool) -> Finding:

@@ -1,10 +1,10 @@
 """The script names of the comm home: which verb stands behind each, and how they are put into `bin/`.
 
-Contract, Layout: `bin/` and `VERSION` are the installer's. Upgrading: "An install removes the comm scripts a release no
-longer ships, by exact name: those it recorded in bin/.sot-comm-installed". Each script is a stub that runs whatever
-`sot-tui` the box has, as one home serves many boxes. Nothing that we did not write is written over unless that was
-asked for, and nothing that we did not write is ever removed. The notifier's name is put there on request alone, and
-never in the place of another's program.
+The installer owns `bin/` and `VERSION` (LAY-02). It lists what it installs in `bin/.sot-comm-installed`, and deletes
+exactly those listed scripts that a later release drops (UPG-02). Each script is a stub that runs whatever `sot-tui` the
+box has, as one home serves many boxes. Nothing that we did not write is written over unless that was asked for, and
+nothing that we did not write is ever removed. The notifier's name is put there on request alone, and never in the place
+of another's program.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ SCRIPTS = {
     "comm-worktree-status.sh": "worktree-status",
     "comm-worktree-sync.sh": "worktree-sync",
 }
-"""The reference client's scripts (contract, Mail and address-book verbs), and the verb that each one is here."""
+"""The shell client's scripts, and the verb that each one is here."""
 
 STEWARD = "steward"
 """The notifier's name in hooks and units that are deployed already; its script is written on request alone."""
@@ -51,9 +51,9 @@ STEWARD_VERBS = ("notify", "notifyd", "session-metadata")
 """What that name is asked for; another word of it is another program's."""
 
 RECORD = ".sot-comm-installed"
-"""In `bin/`: the names an install has put there, one on a line (contract, Upgrading)."""
+"""In `bin/`: the names an install has put there, one on a line (UPG-02)."""
 SCRIPT_MODE = 0o755
-"""Mode of a script and of `bin/`: both may be read by whoever gets past the closed home (contract, Layout)."""
+"""Mode of a script and of `bin/`: both may be read by whoever gets past the closed home (LAY-02)."""
 STAMP = "sot-tui "
 """How our VERSION begins; the rest is the release."""
 

@@ -1,9 +1,8 @@
 """The service file by which systemd or launchd runs this person's daemon: what is in it, and how one stands.
 
-The rows outlive the daemon (architecture, Processes), so the manager must stop nothing but the daemon itself and must
-not take one row's end for its own: `KillMode=process` and `OOMPolicy=continue`, and launchd's `AbandonProcessGroup`. A
-file that another hand wrote or changed is never written over or removed, and no manager is spoken to: a person is told
-the command.
+The rows outlive the daemon, so the manager must stop nothing but the daemon itself and must not take one row's end for
+its own: `KillMode=process` and `OOMPolicy=continue`, and launchd's `AbandonProcessGroup`. A file that another hand
+wrote or changed is never written over or removed, and no manager is spoken to: a person is told the command.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """A repository's worktrees: where one lies, what it is called, and when it may be removed.
 
-Contract, Naming: "A worktree is a folder named <repo>-wt-<shortname>", at `<repo-parent>/worktrees/` on branch
-`wt/<shortname>`. Everything here is judged from what git and the registry said; what is not known keeps a worktree. A
-worktree that this client did not make, or that holds anything no commit of its base holds, is never removed.
+Worktrees live in `<repo-parent>/worktrees/<repo>-wt-<shortname>`, each with a branch `wt/<shortname>` (NAM-08).
+Everything here is judged from what git and the registry said; what is not known keeps a worktree. A worktree that this
+client did not make, or that holds anything no commit of its base holds, is never removed.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 MARK = "sot-tui-worktree"
 """The file in a worktree's own git folder that says that `worktree-new` made it, from which base and commit."""
 BRANCHES = "wt/"
-"""How the branch of a worktree begins (contract, Naming)."""
+"""How the branch of a worktree begins (NAM-08)."""
 
 _SHORTNAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,39}")
 _BETWEEN = "-wt-"
@@ -70,7 +70,7 @@ class State(NamedTuple):
 
     tree: Tree
     shortname: str
-    """Empty when its place or branch is not the contract's."""
+    """Empty when its place or branch does not follow NAM-08."""
     mark: Mark | None
     """None when this client did not make it."""
     base: str
@@ -112,7 +112,7 @@ def branch(shortname: str) -> str:
 
 
 def shortname_of(main: str, tree: Tree) -> str:
-    """Return the name of a worktree whose place and branch are the contract's, empty for any other."""
+    """Return the name of a worktree whose place and branch follow NAM-08, empty for any other."""
     name = tree.branch.removeprefix(BRANCHES) if tree.branch.startswith(BRANCHES) else ""
     return name if is_shortname(name) and os.path.realpath(place(main, name)) == os.path.realpath(tree.path) else ""
 
