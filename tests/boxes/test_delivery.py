@@ -1,7 +1,7 @@
 """Delivery between boxes, from the command of a session to the inbox on the other box, over a real ssh.
 
-Every box is a set of namespaces (tests/boxes/rig.py). The sentences are the contract's, and after each the inbox is
-read by nothing of the product: filed is there once, anything else is not.
+Every box is a set of namespaces (tests/boxes/rig.py). Each result is matched exactly, and the inbox is then read
+without the product's code: filed is there once, anything else is not.
 """
 
 from __future__ import annotations
@@ -116,7 +116,7 @@ def test_send_when_its_session_over_there_is_not_live_then_that_boxs_own_words(t
 
 
 def test_send_when_the_linked_box_lists_the_handle_under_another_host_then_it_is_not_there(three: Three) -> None:
-    """RT2-06: a linked daemon answers not_here unless its own folder lists the handle under its own box."""
+    """RT2-06: a linked daemon files only for handles registered to its own host; the rest get `not_here`."""
     three.lab.list_there("web-moon", "moon")
     assert three.hub.send("web-moon", "hi") == "FAILED -> @web-moon: no box knows that handle: web-moon"
     assert not three.lab.inbox("web-moon")

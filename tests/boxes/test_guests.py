@@ -1,7 +1,7 @@
 """A comm home that two boxes share: the hub's record binds it, and a guest's mail goes through the hub.
 
-The home lies on a file system whose lock nobody knows (the contract's `none@<machine-id>`), mounted on both boxes; the
-guest reaches the hub by a socket that a real ssh carries. The sentences are the contract's.
+The home lies on a file system whose lock nobody knows (RT1-07, `none@<machine-id>`), mounted on both boxes; the guest
+reaches the hub by a socket that a real ssh carries.
 """
 
 from __future__ import annotations
@@ -168,7 +168,7 @@ def test_send_when_from_the_guest_to_a_linked_box_then_the_hub_offers_it(sharing
 
 
 def test_record_when_two_daemons_race_for_it_then_one_writes_it_and_the_other_refuses(rig: Rig) -> None:
-    """Both take themselves for the hub: of two daemons starting at once only one writes it."""
+    """RT1-14: both believe they are the hub, and the exclusive create lets just one win."""
     hub, wing = rig.make("hub", "wing", sharing=("wing",))
     for _ in range(5):
         outs = [box.start("sotd", "run", stdout=-1, stderr=-2) for box in (hub, wing)]

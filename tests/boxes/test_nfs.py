@@ -170,7 +170,7 @@ def run_together(processes: list[subprocess.Popen[bytes]], seconds: float) -> No
 def test_appends_when_two_clients_write_one_inbox_then_each_line_is_there_once_and_is_read_once(
     rig: Rig, appends: int
 ) -> None:
-    """Line 1 of the record is `nfs4 <server>:<export> (an NFS v4 mount with local_lock=none)`, so both append."""
+    """RT1-08: both clients compute `nfs4 <server>:<export>`, which matches the record, so both append."""
     with mounted(rig, "vers=4.2") as (server, client):
         server.daemon()
         record = server.path(server.comm / "inbox-lock-manager").read_text(encoding="utf-8").splitlines()[0]
@@ -207,7 +207,7 @@ def test_registry_when_two_clients_change_it_at_the_same_time_then_no_change_is_
 
 
 def test_home_when_two_boxes_share_it_then_each_sends_to_the_other_and_doctor_finds_no_fault(rig: Rig) -> None:
-    """One folder can serve every host that shares it; what is sent is a line at rest, and needs no broker."""
+    """LAY-22: hosts that mount the same comm home exchange mail through its files alone."""
     with mounted(rig, "vers=4.2") as (server, client):
         server.daemon()
         server.join("api")

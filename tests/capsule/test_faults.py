@@ -67,7 +67,7 @@ os.killpg(child.pid, signal.SIGKILL)
 
 
 def test_model_when_it_fails_then_the_agent_goes_on_and_is_asked_to_draw_anew(row: CapsuleRow) -> None:
-    """Product, architecture: a fault in the model resets the model and never stops the pump."""
+    """A fault in the screen model resets it, and the agent's output keeps flowing."""
     row.folder.parent.mkdir(parents=True)
     done = subprocess.run(
         [sys.executable, "-c", BROKEN_MODEL, str(row.folder), new_run()], capture_output=True, text=True, check=True

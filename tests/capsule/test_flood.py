@@ -54,7 +54,7 @@ def resident(pid: int) -> int:
 def test_flood_when_it_goes_on_then_memory_stays_flat_and_the_lag_is_told(
     row: CapsuleRow, flood: tuple[str, ...]
 ) -> None:
-    """Product, Rows: a flood grows no memory, blocks its agent never for good, and is reported as lag."""
+    """A flood shows up as lag. It costs no extra memory and never stalls the agent permanently."""
     wire = row.up(*flood)
     pid = row.pids[0]
     until(lambda: wire.status()["lag"] > 0, "it lags")

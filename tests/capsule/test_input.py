@@ -59,7 +59,7 @@ def test_keys_when_pressed_then_the_agent_reads_them_in_order(row: CapsuleRow) -
 
 
 def test_keys_when_the_agent_has_set_modes_then_they_are_sent_by_them(row: CapsuleRow) -> None:
-    """Product, architecture: keys travel as values and are encoded in the capsule, which alone knows the modes."""
+    """Only the capsule knows the terminal's modes, so it is the capsule that turns keys into bytes."""
     reader = Reader(row, r"\x1b[?1h\x1b[?2004h\x1b[?1002h\x1b[?1006h")
     wire = reader.wire
     wire.ask("keys", keys=[["up", ""]])
@@ -114,7 +114,7 @@ def stopped(row: CapsuleRow) -> Wire:
 
 
 def test_input_when_the_agent_does_not_read_then_it_waits_up_to_a_bound_and_is_refused_beyond(row: CapsuleRow) -> None:
-    """Product, Rows: input for an agent that does not read is refused, never waited for."""
+    """Once the queue is full, more input is refused, so the sender never blocks."""
     wire = stopped(row)
     piece = b"x" * 1000
     taken = 0

@@ -158,7 +158,7 @@ def test_account_when_it_is_another_then_it_cannot_connect_nor_read_or_write_any
 def test_account_when_it_is_another_and_the_socket_lies_open_then_it_is_dropped_unheard(
     row: CapsuleRow, comm_home: Path
 ) -> None:
-    """Should a mode ever be wrong, the kernel still says who is there (daemon wire 2.1)."""
+    """Even if the socket's mode is wrong, the kernel still identifies the peer."""
     wire = shell(row)
     for folder in (comm_home.parent, *list(row.folder.parents)[:2], row.folder):
         folder.chmod(0o755)

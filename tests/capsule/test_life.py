@@ -49,7 +49,7 @@ def test_start_when_all_is_well_then_one_process_is_left_that_says_who_it_is(row
 
 
 def test_process_when_looked_at_then_it_shows_its_row_as_every_session_inside_looks_for_it(row: CapsuleRow) -> None:
-    """Daemon wire 0.5: argv[0] is `sot-capsule`, an argument before `--` ends in `/workspaces/<id>`."""
+    """ROW-04: sessions recognise their capsule by `sot-capsule` and a `/workspaces/<id>` path ahead of `--`."""
     wire = row.up("sh", "-c", "exec sleep 1000")
     words = Path(f"/proc/{row.pids[0]}/cmdline").read_bytes().split(b"\0")
     assert os.path.basename(words[0]) == b"sot-capsule"
@@ -110,7 +110,7 @@ def test_agent_when_started_then_its_environment_is_the_one_that_was_given(
 
 
 def test_agent_when_started_then_every_signal_is_as_at_a_login(row: CapsuleRow) -> None:
-    """Dependencies, PTY: a broken pipe that is ignored makes `yes | head -1` fail in a row."""
+    """An inherited, ignored SIGPIPE would make `yes | head -1` fail in a row."""
     wire = row.up("sh", "-c", "yes | head -1; exec cat")
     wire.shows("y")
     assert "Broken pipe" not in wire.text()
@@ -228,7 +228,7 @@ def test_start_when_the_words_make_no_sense_then_it_is_refused_in_one_line(
 
 
 def test_start_when_another_capsule_holds_the_row_then_it_says_so_and_the_first_goes_on(row: CapsuleRow) -> None:
-    """Daemon wire 4.1: 70, another supervisor holds the row."""
+    """Exit code 70 means that the row already has a capsule."""
     wire = row.up("sh", "-c", "echo first; exec cat")
     before = row.record()
     second = row.start("sh", "-c", "echo second")
@@ -259,7 +259,7 @@ def test_start_when_something_else_lies_where_the_socket_belongs_then_it_is_refu
 
 
 def test_lane_when_the_rows_path_is_too_long_then_it_lies_in_a_private_short_folder(comm_home: Path) -> None:
-    """Dependencies, Locks, threads, sockets: a path of 107 bytes at most, else a hashed name below /tmp/sot-<uid>."""
+    """A socket path may be 107 bytes long; a longer one is replaced by a hashed name under /tmp/sot-<uid>."""
     base = comm_home.parent / ("long" * 20)
     base.mkdir()
     deep = CapsuleRow(base)
@@ -388,7 +388,7 @@ def time_of(pid: int) -> int:
 
 
 def test_end_when_it_cannot_be_written_then_the_capsule_goes_on_answering_and_tries_again(row: CapsuleRow) -> None:
-    """Product, Processes: it lives until its agent has ended *and* that is on disk."""
+    """A capsule exits only after it has recorded its agent's end on disk."""
     wire = row.up("sh", "-c", "read line; exit 6")
     record = row.record()
     assert record is not None
@@ -471,7 +471,7 @@ def test_socket_when_a_dead_one_lies_there_then_it_is_replaced(row: CapsuleRow) 
 
 
 def test_screen_when_the_agent_has_ended_then_its_last_one_lies_in_the_runs_folder(row: CapsuleRow) -> None:
-    """Product, Rows: a row whose agent ended keeps its last screen."""
+    """The last screen stays available after the agent has exited."""
     wire = row.up("sh", "-c", r"printf '\033[31mthe last words\033[0m'; read line; printf '\r\nand more'", size=(40, 5))
     wire.shows("the last words")
     wire.type("\n")

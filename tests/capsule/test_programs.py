@@ -131,7 +131,7 @@ def still(row: CapsuleRow, wire: Wire) -> bytes:
 def test_program_when_it_runs_in_a_row_then_its_screen_is_the_one_tmux_shows(
     row: CapsuleRow, comm_home: Path, name: str
 ) -> None:
-    """Product, Rows: bash, vim, less, htop, tmux, a Textual program; the very same bytes, cell by cell."""
+    """Given the same bytes from bash, vim, less, htop, tmux or a Textual app, every cell matches."""
     program = PROGRAMS[name]
     if shutil.which(program.argv[0]) is None:
         pytest.skip(f"{program.argv[0]} is not here")

@@ -1,7 +1,4 @@
-"""What a daemon answers: every op and every refusal, in the wire's own bytes and words, over a real socket.
-
-Contract, Delivery and Cases; daemon wire 2 and 3.
-"""
+"""Every op and refusal of the daemon, checked byte for byte over a real socket (docs/wire.md)."""
 
 from __future__ import annotations
 
@@ -107,8 +104,7 @@ async def denied(one: Daemon, first: bytes) -> Any:
 
 
 async def test_hello_when_it_speaks_another_protocol_then_refused_with_both_versions(one: Daemon) -> None:
-    """Daemon wire 2.1: "protocol mismatch: backend <v> (protocol 3) vs frontend <v or <pre-versioning>> (protocol
-    <n>) — update the older side"."""
+    """The refusal gives both sides' versions and asks for the older one to be updated."""
     assert await denied(one, hello(protocol=2, app_version="0.6.1")) == {
         "error": "protocol mismatch: backend 9.9 (protocol 3) vs frontend 0.6.1 (protocol 2) — update the older side",
         "code": "protocol_mismatch",
@@ -135,7 +131,7 @@ async def test_hello_when_it_does_not_say_who_is_there_then_refused(
 async def test_hello_when_a_host_has_said_two_accounts_then_both_are_refused_until_restart_and_open_ones_stay(
     one: Daemon,
 ) -> None:
-    """Contract, The one result: "this host has said hello as two OS accounts"."""
+    """RES-03: a host that has connected under two different OS accounts has its hello refused."""
     async with Caller(one.path) as early:
         await early.greet(os_user="uid:1000")
         for user in ("uid:1001", "uid:1000", "uid:1002"):
@@ -162,7 +158,7 @@ async def test_hello_when_a_host_has_said_two_accounts_then_both_are_refused_unt
     ],
 )
 async def test_first_frame_when_it_is_no_hello_then_unauthenticated(one: Daemon, first: bytes) -> None:
-    """Daemon wire 2.1: "first frame is not a parsable hello, or declares a blob"."""
+    """A connection must open with a valid hello that announces no blob."""
     assert (await denied(one, first))["code"] == "unauthenticated"
 
 
@@ -190,8 +186,7 @@ async def test_hello_when_on_another_comm_home_then_told_which_one_is_served_and
 
 
 async def test_file_when_a_session_holds_the_handle_then_ok_once_the_line_is_in_the_inbox(one: Daemon) -> None:
-    """Contract, Sending: "when its comm folder lists the handle and a session holds it, it adds the line under the same
-    inbox lock and answers ok"; daemon wire 7.2 fixes the line."""
+    """RT2-02: for a registered, live handle the daemon takes the inbox lock, appends, and replies `ok`."""
     before = stamp(SystemClock().now())
     assert await file(one, text="grün\n\t😀 \x00") == {"ok": True}
     line = Path(one.home.inbox("h")).read_bytes()
@@ -208,13 +203,13 @@ async def test_file_when_a_session_holds_the_handle_then_ok_once_the_line_is_in_
 
 @pytest.mark.parametrize("to", ["", "a b", "../h", ".", "x" * 65, 'say "hi"\n'])
 async def test_file_when_the_receiver_is_no_handle_then_refused_with_it_quoted(one: Daemon, to: str) -> None:
-    """Contract, The one result: "not a handle: …"; daemon wire 3.2: quoted and escaped like a string literal."""
+    """RES-03: `not a handle: …` shows the bad name as an escaped string literal."""
     said = await file(one, to=to)
     assert said == {"error": f"not a handle: {json.dumps(to)}", "code": "bad_handle"}
 
 
 async def test_file_when_no_box_knows_the_handle_then_not_here(one: Daemon) -> None:
-    """Contract, Sending: "no box knows that handle: <h>"."""
+    """RT2-05: a handle that is registered nowhere gets `no box knows that handle: <h>`."""
     said = {"error": "no box knows that handle: nobody", "code": "not_here"}
     assert await file(one, to="nobody") == said
     Path(one.home.registry).write_text('{"agents":{"nobody":{"host":""}}}')
@@ -226,7 +221,7 @@ async def test_file_when_no_box_knows_the_handle_then_not_here(one: Daemon) -> N
 async def test_file_when_the_links_are_asked_then_their_verdict_is_passed_on_and_a_forwarded_one_asks_nobody(
     comm_home: Path,
 ) -> None:
-    """Contract, Sending: "A request that arrived forwarded is not offered."."""
+    """RT2-08: the hub does not pass a forwarded request on to its links."""
     asked: list[Request] = []
 
     async def offers(request: Request) -> Filed | NotFiled:
@@ -251,8 +246,7 @@ async def test_file_when_the_links_are_asked_then_their_verdict_is_passed_on_and
 async def test_file_when_no_live_session_holds_the_handle_then_refused_and_nothing_added(
     comm_home: Path, seen: object
 ) -> None:
-    """Contract, Sending: "the daemon's filer refuses it the same way, so filed is never printed for a handle no live
-    session holds"."""
+    """LVC-02: the daemon checks liveness too, so mail to a stale handle is never reported as filed."""
     async with daemon(home_at(comm_home, h={"host": "atlas", "last_seen": seen})) as one:
         assert await file(one) == {"error": "no live session holds @h", "code": "no_live_session"}
         assert not Path(one.home.inbox("h")).exists()
@@ -260,7 +254,7 @@ async def test_file_when_no_live_session_holds_the_handle_then_refused_and_nothi
 
 
 async def test_file_when_the_registry_cannot_be_read_then_unverified_and_nothing_filed(one: Daemon) -> None:
-    """Daemon wire 7.1, step 5."""
+    """Without a readable registry the receiver cannot be checked, so the daemon refuses and logs it."""
     Path(one.home.registry).write_text("{")
     said = {"error": "the registry could not be read, so @h is unverified; nothing was filed", "code": "file_failed"}
     assert await file(one) == said
@@ -270,8 +264,7 @@ async def test_file_when_the_registry_cannot_be_read_then_unverified_and_nothing
 async def test_file_when_the_inbox_is_held_then_refused_in_two_seconds_words_and_nobody_else_waits(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Contract, The one result: "the inbox lock for @h was held for 2s — nothing was appended"; daemon wire 3.3: "a
-    held inbox lock delays no other answer"."""
+    """WAI-05, RT2-07: a filing gives up on a locked inbox, and other requests are served meanwhile."""
     monkeypatch.setenv("SOT_INBOX_LOCK_WAIT_SECS", "0.2")
     home = home_at(comm_home, h=live(), other=live())
     held = inbox_lock.take(home, "h", Grip.WRITER, "none@m1", 0)
@@ -290,7 +283,7 @@ async def test_file_when_the_inbox_is_held_then_refused_in_two_seconds_words_and
 
 
 async def test_file_when_its_turn_comes_too_late_for_its_sender_then_nothing_is_appended(comm_home: Path) -> None:
-    """Contract, The one result: "No answer within 5 seconds is FAILED"; what is filed behind that would come twice."""
+    """RES-07: the sender gives up after 5 s, so filing any later would duplicate the message on a retry."""
     home = home_at(comm_home, h=live())._replace(clock=JumpingClock(SystemClock().now()))
     waits: list[float] = []
 
@@ -311,8 +304,7 @@ async def test_file_when_its_turn_comes_too_late_for_its_sender_then_nothing_is_
 async def test_file_when_what_another_daemon_passed_on_comes_to_its_turn_after_a_second_then_nothing_is_appended(
     comm_home: Path, *, offered: bool
 ) -> None:
-    """Contract, The one result: a forward and an offer are given "the lock wait plus 1 second", so they begin within
-    it."""
+    """RES-08: forwards and offers time out one second after the lock wait, so filing must start before then."""
     home = home_at(comm_home, h=live())._replace(clock=JumpingClock(SystemClock().now()))
     waits: list[float] = []
 
@@ -360,7 +352,7 @@ async def test_file_when_it_is_too_late_to_pass_a_message_on_then_no_other_daemo
 
 
 async def test_file_when_a_dead_writer_left_a_partial_then_cut_back_and_logged(one: Daemon) -> None:
-    """Daemon wire 7.2: "cut <n> bytes of an unterminated line a dead writer left in <path>"."""
+    """RT1-04: a torn last line is removed, and the log says how many bytes were cut from which file."""
     inbox = Path(one.home.inbox("h"))
     inbox.write_bytes(b'{"to":"h"}\n{"to":')
     assert await file(one) == {"ok": True}
@@ -369,7 +361,7 @@ async def test_file_when_a_dead_writer_left_a_partial_then_cut_back_and_logged(o
 
 
 async def test_file_when_the_append_fails_then_the_system_s_own_reason(one: Daemon) -> None:
-    """Daemon wire 7.2: "the append failed: <os error>"."""
+    """RES-02: the refusal is `the append failed: <os error>`."""
     Path(one.home.inbox("h")).mkdir()
     said = await file(one)
     assert said == {"error": "the append failed: Is a directory", "code": "file_failed"}
@@ -379,7 +371,7 @@ async def test_file_when_the_append_fails_then_the_system_s_own_reason(one: Daem
 
 
 async def test_file_when_the_hub_has_no_machine_id_then_it_says_how_to_give_it_one(comm_home: Path) -> None:
-    """Contract, Sending: "give the machine a machine id (/etc/machine-id on Linux), then restart the daemon"."""
+    """RT1-22: a daemon without a machine id refuses to file and explains how to get one."""
     home = home_at(comm_home, procs=NAMELESS, h=live())
     record = comm_home / "inbox-lock-manager"
     for text in ("", "none\n", "none@m1\n"):
@@ -393,8 +385,7 @@ async def test_file_when_the_hub_has_no_machine_id_then_it_says_how_to_give_it_o
 
 
 async def test_file_when_the_record_is_not_the_hub_s_then_its_recovery_is_named(comm_home: Path) -> None:
-    """Contract, Sending: "restart the hub when its own machine wrote the record (a remount), else stop every daemon on
-    the folder, delete the record and start the hub"."""
+    """RT1-22, RT1-23: a hub that does not match the record refuses, and its advice depends on who wrote the record."""
     home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), h=live())
     record = comm_home / "inbox-lock-manager"
     another = (
@@ -420,8 +411,7 @@ async def test_file_when_the_record_is_not_the_hub_s_then_its_recovery_is_named(
 async def test_file_when_a_guest_may_not_append_then_it_forwards_once_and_passes_the_hub_s_verdict_on(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Contract, Sending: "a guest forwards anything else to the hub, once, marked forwarded, and answers with the hub's
-    own verdict"."""
+    """RT1-23: a guest that may not append asks the hub once, with `forwarded` set, and relays the reply."""
     monkeypatch.setattr("sot_tui.wire.topology.runtime_base", lambda: str(comm_home.parent))
     monkeypatch.setenv("SOT_INBOX_LOCK_WAIT_SECS", "0")
     boxes(TWO_BOXES)
@@ -455,7 +445,7 @@ async def test_file_when_a_guest_may_not_append_then_it_forwards_once_and_passes
 async def test_file_when_the_folder_is_on_its_own_disk_then_a_hub_whatever_the_list_of_boxes_says(
     comm_home: Path,
 ) -> None:
-    """Contract, Sending: the hub is "a daemon whose comm folder is on its own disk"."""
+    """RT1-12: keeping the comm home on a local disk is enough to make a daemon its hub."""
     boxes(TWO_BOXES)
     home = home_at(comm_home, h=live())
     (comm_home / "inbox-lock-manager").unlink()
@@ -469,7 +459,7 @@ async def test_file_when_the_folder_is_on_its_own_disk_then_a_hub_whatever_the_l
 async def test_file_when_an_nfs_3_hub_recorded_itself_then_it_serves_other_boxes_over_the_wire(
     comm_home: Path,
 ) -> None:
-    """Contract, Sending: "A v3 hub writes none@<its machine> and serves other hosts over the wire."."""
+    """RT1-17: on NFSv3 the record is `none@<machine>`, so other hosts must file through the hub."""
     boxes(TWO_BOXES.replace('hub = "hub"', 'hub = "atlas"'))
     nfs3 = b"27 1 0:40 / / rw,relatime - nfs server:/export rw,vers=3,local_lock=none\n"
     home = home_at(comm_home, disk=MountedDisk(nfs3), h=live(host="hub"))
@@ -486,7 +476,7 @@ async def test_file_when_an_nfs_3_hub_recorded_itself_then_it_serves_other_boxes
 async def test_file_when_the_hub_takes_its_time_then_a_guest_waits_for_the_lock_wait_and_a_second(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch, at: float, *, heard: bool
 ) -> None:
-    """Contract, The one result: "a daemon gives a guest's forward ... the lock wait plus 1 second"."""
+    """RES-08: a guest waits for the hub one second longer than the lock wait."""
     monkeypatch.setattr("sot_tui.wire.topology.runtime_base", lambda: str(comm_home.parent))
     boxes(TWO_BOXES)
     home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=Machine("m9"), h=live())
@@ -501,7 +491,7 @@ async def test_file_when_the_hub_takes_its_time_then_a_guest_waits_for_the_lock_
 
 
 async def test_file_when_the_list_of_boxes_cannot_be_read_then_it_names_no_hub(comm_home: Path) -> None:
-    """Contract, Sending: "an unreadable hosts.toml names no hub"."""
+    """RT1-13: if `hosts.toml` cannot be read, it makes nobody the hub."""
     boxes("hub = 3\n")
     home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=Machine("m9"), h=live())
     (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm2\n")
@@ -517,7 +507,7 @@ async def test_file_when_the_list_of_boxes_cannot_be_read_then_it_names_no_hub(c
 
 
 async def test_agent_send_when_it_names_nobody_then_published_to_all_and_says_who_is_connected(one: Daemon) -> None:
-    """Contract, The one result: agent.send goes "with an empty to, published to every connection as agent.message"."""
+    """RES-10: an `agent.send` addressed to nobody reaches all clients as an `agent.message` event."""
     async with Caller(one.path) as front, Caller(one.path) as sender:
         await front.greet(role="fe", name="fe@desk")
         await sender.greet(name="web-atlas")
@@ -530,8 +520,7 @@ async def test_agent_send_when_it_names_nobody_then_published_to_all_and_says_wh
 
 
 async def test_agent_send_when_it_names_a_handle_then_refused_and_nothing_is_published(one: Daemon) -> None:
-    """Contract, The one result: "one that names a handle is refused (mail_requires_comm_file) and nothing is
-    published"."""
+    """RES-10: an `agent.send` addressed to a handle gets `mail_requires_comm_file` and causes no event."""
     async with Caller(one.path) as front:
         await front.greet(role="fe", name="fe@desk")
         said = await burst(one.path, "agent.send", {"from": "a", "to": "h", "text": "hi"})
@@ -546,7 +535,7 @@ async def test_agent_send_when_it_names_a_handle_then_refused_and_nothing_is_pub
 
 
 async def test_join_when_a_row_declares_then_it_alone_has_the_handle_and_all_are_told(one: Daemon) -> None:
-    """Contract, Words: the daemon "gives each handle to one row only, and a newer declaration moves it"."""
+    """DEL-06: a handle belongs to whichever row declared it last."""
     old, new = one.rows.add("old", agent_handle="web"), one.rows.add("new")
     async with Caller(one.path) as caller:
         await caller.greet(role="agent", name="web")
@@ -566,9 +555,7 @@ async def test_join_when_a_row_declares_then_it_alone_has_the_handle_and_all_are
 async def test_clearance_when_a_row_has_the_handle_then_held_unless_it_was_seen_to_end(
     one: Daemon, phase: Phase
 ) -> None:
-    """Contract, Cases: "it writes nothing and answers held_by_row for any row it has not seen end (a row loaded from
-    disk and not yet probed, Stopped, Unreachable, Foreign and Ending ones too; only a latched Terminal or
-    EndedNoRespawn row, or none, frees a handle), else ok"."""
+    """HLD-09: a row keeps its handle in every phase until the daemon has seen it end. Asking changes nothing."""
     row = one.rows.add("web", agent_handle="web-atlas", phase=phase)
     said = await burst(one.path, "agent.join", {"workspace_id": "", "handle": "web-atlas"})
     held = {"error": "@web-atlas is held by a row", "code": "held_by_row", "held_by_row": row.id, "row": row.id}
@@ -580,8 +567,7 @@ async def test_clearance_when_a_row_has_the_handle_then_held_unless_it_was_seen_
 
 
 async def test_list_when_asked_then_each_row_with_what_the_registry_says_of_its_handle(one: Daemon) -> None:
-    """Contract, registry.json: "the daemon joins state, summary and status_at onto workspace.list as agent_state /
-    agent_summary / agent_status_at, keyed by the row's handle"."""
+    """LIV-09, WRK-19: `workspace.list` reports each row's work state from the registry entry of its handle."""
     said = {"state": "working", "summary": "at it", "status_at": "2026-01-01T00:00:00Z"}
     agents = {"web": live(**said, host="ATLAS"), "far": live(**said, host="desk")}
     Path(one.home.registry).write_text(json.dumps({"agents": agents}))
@@ -617,7 +603,7 @@ async def test_list_when_asked_then_each_row_with_what_the_registry_says_of_its_
 
 
 async def test_create_when_made_then_its_id_and_slug_at_the_top_and_all_are_told(one: Daemon, tmp_path: Path) -> None:
-    """Daemon wire 3.8."""
+    """`workspace.create` returns the new row's id and slug as top-level keys and announces the change."""
     wanted = {
         "label": "My.Repo",
         "project_root": str(tmp_path),
@@ -644,7 +630,7 @@ async def test_create_when_made_then_its_id_and_slug_at_the_top_and_all_are_told
 
 
 async def test_create_when_refused_then_no_id_at_the_top(one: Daemon) -> None:
-    """Daemon wire, the short list: "Never put a top-level workspace_id in a create/destroy refusal."."""
+    """Clients take a top-level `workspace_id` for success, so a refusal must not have one."""
     wanted = {"label": "a", "project_root": "/nowhere", "autostart_claude": False, "agent": "none"}
     said = await burst(one.path, "workspace.create", wanted)
     assert said == {"error": "project_root does not exist: /nowhere", "code": "no_such_path"}
@@ -656,7 +642,7 @@ async def test_create_when_refused_then_no_id_at_the_top(one: Daemon) -> None:
 
 @pytest.mark.parametrize("key", ["ws-web-1", "web"])
 async def test_destroy_when_done_then_its_id_and_what_was_removed(one: Daemon, key: str) -> None:
-    """Daemon wire 3.9."""
+    """`workspace.destroy` reports what it removed; a second call finds no such row."""
     one.rows.add("web")
     assert await burst(one.path, "workspace.destroy", {"workspace_id": key}) == {
         "workspace_id": "ws-web-1",
@@ -679,7 +665,7 @@ async def test_destroy_when_the_run_is_not_proved_ended_then_the_row_stays(one: 
 
 
 async def test_activate_when_a_person_moves_there_then_viewed_and_else_not(one: Daemon) -> None:
-    """Daemon wire 3.10: `read:true` "is the only trigger of the unread clear"."""
+    """WRK-18: a row counts as viewed only when it is activated with `read:true`."""
     row = one.rows.add("web")
     for asked, answer in (
         ({"workspace_id": "web", "read": False}, {"workspace_id": row.id}),
@@ -700,7 +686,7 @@ def typing(key: str, text: bytes, **more: object) -> dict[str, object]:
 
 
 async def test_input_when_typed_then_its_bytes_and_what_became_of_enter(one: Daemon) -> None:
-    """Daemon wire 3.11."""
+    """`pty.input` reports how many bytes it typed and whether Enter followed."""
     row = one.rows.add("web")
     said = await burst(one.path, "pty.input", typing("web", b"echo \xff", enter=True, origin="probe"))
     assert said == {"ok": True, "runtime": "capsule", "bytes": 6, "enter": "sent"}
@@ -724,7 +710,7 @@ async def test_input_when_two_texts_are_for_one_row_then_never_into_each_other(o
 
 
 async def test_input_when_refused_then_each_reason_has_its_code(one: Daemon) -> None:
-    """Daemon wire 3.11."""
+    """`pty.input` tells apart an unknown row, bad base64, a bad origin and a row that is not ready."""
     row = one.rows.add("web", phase=Phase.ENDING)
     said = await burst(one.path, "pty.input", typing("other", b"x"))
     assert said == {"error": "unknown workspace: other", "code": "unknown_workspace"}
@@ -746,7 +732,7 @@ async def test_input_when_refused_then_each_reason_has_its_code(one: Daemon) -> 
 async def test_input_when_the_row_does_not_run_then_a_stopped_one_is_started_and_an_ended_one_is_not(
     one: Daemon, phase: Phase
 ) -> None:
-    """Daemon wire 3.11: "A row with no live supervisor is first resumed in place."; what ended is not brought back."""
+    """Input resumes a row that has lost its capsule, but does not revive one that has ended."""
     one.rows.add("web", phase=phase)
     said = await burst(one.path, "pty.input", typing("web", b"x"))
     assert said.get("ok", False) is (phase is Phase.STOPPED)
@@ -754,7 +740,7 @@ async def test_input_when_the_row_does_not_run_then_a_stopped_one_is_started_and
 
 
 async def test_input_when_the_row_was_not_looked_at_yet_then_waited_for_and_nothing_is_started(one: Daemon) -> None:
-    """A daemon that has just started says `stopped` of a row whose capsule lives (daemon wire 4.3)."""
+    """A daemon that has just started reports `stopped` even for a row whose capsule is alive."""
     row = one.rows.add("web", phase=Phase.STOPPED)
     one.rows.began, one.rows.refuses = False, Refused("capsule_not_ready", "its capsule lives")
     async with Caller(one.path) as caller:
@@ -767,7 +753,7 @@ async def test_input_when_the_row_was_not_looked_at_yet_then_waited_for_and_noth
 
 
 async def test_screen_when_read_then_its_rows_without_the_blanks_at_their_ends(one: Daemon) -> None:
-    """Daemon wire 3.11."""
+    """`pty.screen` returns the size, the cursor and the lines, stripped of trailing blanks."""
     one.rows.add("web")
     assert await burst(one.path, "pty.screen", {"workspace_id": "web"}) == {
         "runtime": "capsule",
@@ -784,7 +770,7 @@ async def test_screen_when_read_then_its_rows_without_the_blanks_at_their_ends(o
 
 
 async def test_version_when_asked_then_the_daemon_and_who_is_connected(one: Daemon) -> None:
-    """Daemon wire 3.12."""
+    """`version.query` describes the daemon and its clients."""
     async with Caller(one.path) as front:
         await front.greet(role="fe", name="fe@desk", instance="i1", client_id="fe-1")
         one_session = {"handle": "h", "state": "working", "summary": "s", "status_at": ""}
@@ -822,7 +808,7 @@ async def test_sessions_when_they_are_none_then_a_handler_error(one: Daemon, ses
 
 
 async def test_accounts_when_listed_then_the_default_first_and_who_is_logged_in(one: Daemon) -> None:
-    """Daemon wire 3.12."""
+    """`accounts.list` starts with the default account and skips folders with invalid names."""
     home = Path(os.environ["HOME"])
     for folder, logged_in in ((".claude", False), (".claude-auth/work", True), (".claude-auth/b c", True)):
         (home / folder).mkdir(parents=True)
@@ -837,7 +823,7 @@ async def test_accounts_when_listed_then_the_default_first_and_who_is_logged_in(
 
 
 async def test_command_when_for_the_frontends_then_published_and_counted(one: Daemon) -> None:
-    """Daemon wire 3.12 and 2.3."""
+    """`fe.command.send` publishes an `fe.command` event and counts the frontends it was meant for."""
     asked = {"cmd": "open-url", "args": {"url": "x"}}
     assert await burst(one.path, "fe.command.send", asked) == {"ok": True, "delivered_to": 0}
     async with Caller(one.path) as front, Caller(one.path) as other:
@@ -853,7 +839,7 @@ async def test_command_when_for_the_frontends_then_published_and_counted(one: Da
 
 
 async def test_list_of_boxes_when_it_changes_then_all_are_told(one: Daemon) -> None:
-    """Daemon wire 2.3."""
+    """`topology.changed` carries the same hash of `hosts.toml` as `version.query`."""
     async with Caller(one.path) as caller:
         await caller.greet()
         boxes(TWO_BOXES)
@@ -866,7 +852,7 @@ async def test_list_of_boxes_when_it_changes_then_all_are_told(one: Daemon) -> N
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="another account can only be acted by root")
 async def test_another_account_when_it_tries_then_it_can_connect_to_read_and_write_nothing(one: Daemon) -> None:
-    """Daemon wire 2.1: "Unix peers whose effective uid is not the daemon's are dropped before a byte is read"."""
+    """The daemon closes a connection from another account without reading from it (docs/wire.md)."""
     for folder in (Path(one.path).parent, Path(one.path).parent.parent, Path(os.environ["XDG_RUNTIME_DIR"])):
         # Opened for the other account, so that the kernel's word on the peer is what turns it away.
         assert folder.stat().st_mode & 0o077 == 0

@@ -1,4 +1,4 @@
-"""The contract's sentences about the hooks and the start of a session; also where a golden case is older than it."""
+"""The rules for hooks and session start, including those that are newer than the golden cases."""
 
 from __future__ import annotations
 
@@ -26,8 +26,9 @@ def session(comm_home: Path) -> JoinedSession:
 
 
 def test_turn_when_directed_mail_waits_then_it_may_not_finish(session: JoinedSession) -> None:
-    """Contract, Waking: "its end-of-turn check will not let a turn finish while unread mail waits"; the sentence is the
-    golden cases' (`hook-stop-mail`, `hook-stop-marker-mail`).
+    """WAK-14: unread mail keeps a turn from ending.
+
+    The wording comes from the golden cases `hook-stop-mail` and `hook-stop-marker-mail`.
     """
     session.mail("peer")
     assert session.held() == MAIL
@@ -40,9 +41,9 @@ def test_turn_when_directed_mail_waits_then_it_may_not_finish(session: JoinedSes
 def test_turn_when_a_line_is_not_directed_to_the_handle_then_it_holds_nothing(
     session: JoinedSession, sender: str, to: object
 ) -> None:
-    """Contract, Message frame: "A line whose to is missing, not a string or another handle's, or whose from is this
-    handle, is shown at the next poll and never counted"; "" is "never counted as unread". The hook counts by the one
-    rule, where the client of the golden cases `hook-stop-broadcast` and `hook-stop-other-handle` is older.
+    """FRM-11, FRM-12: only mail from someone else, addressed to this handle, holds a turn.
+
+    The golden cases `hook-stop-broadcast` and `hook-stop-other-handle` come from a client that predates this rule.
     """
     session.mail(sender, to=to)
     assert session.ended() == ()
@@ -50,8 +51,9 @@ def test_turn_when_a_line_is_not_directed_to_the_handle_then_it_holds_nothing(
 
 
 def test_mark_when_the_hook_runs_then_it_is_stamped_first_and_its_stop_deletes_it(session: JoinedSession) -> None:
-    """Contract, Waking: "the hook stamps it as it starts, its stop deletes it when the turn ends" (the client of golden
-    `hook-stop-plain` leaves it).
+    """REG-20, WAK-12: `stop_at` is set while the Stop hook runs and is gone once the turn is over.
+
+    The client behind the golden case `hook-stop-plain` leaves it in place.
     """
     session.facts(floor="user")
     session.mail("peer")
@@ -64,7 +66,7 @@ def test_mark_when_the_hook_runs_then_it_is_stamped_first_and_its_stop_deletes_i
 def test_inbox_when_it_is_being_written_then_the_hook_says_so_and_does_not_hold_the_turn(
     session: JoinedSession, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Contract, Delivery: "the end-of-turn hook prints that the inbox was busy and does not block the turn"."""
+    """RDR-05: if the inbox is locked, the Stop hook reports that and lets the turn end."""
     import fcntl
 
     monkeypatch.setenv("SOT_INBOX_READ_WAIT_SECS", "0")
@@ -80,9 +82,7 @@ def test_inbox_when_it_is_being_written_then_the_hook_says_so_and_does_not_hold_
 
 
 def test_turn_when_another_row_holds_the_handle_then_there_is_no_identity_to_hold_it(session: JoinedSession) -> None:
-    """Contract, Cases: a stray session "reads, sends and stamps as nobody, and the Stop hook has no identity to block
-    on".
-    """
+    """HLD-05: a session outside the owning row has no handle, so that row's mail cannot hold its turn."""
     session.book({"h": session.entry(workspace_id="ws-9")})
     session.mail("peer")
     here = session.who_am_i()
@@ -94,9 +94,7 @@ def test_turn_when_another_row_holds_the_handle_then_there_is_no_identity_to_hol
 
 
 def test_wake_line_when_it_comes_in_then_a_machine_started_the_turn(session: JoinedSession) -> None:
-    """Contract, Waking: the daemon "types one fixed line, [sot-comm] you have mail: run comm-poll.sh"; registry.json:
-    floor is "who started it, user | machine", and only "a user prompt clears question and done".
-    """
+    """WAK-04, REG-14, WRK-06: the wake line sets `floor` to `machine` and leaves `question` and `done` alone."""
     session.facts(question="q", done=True)
     session.prompt("[sot-comm] you have mail: run comm-poll.sh")
     assert (session.h["floor"], session.h["question"], session.h["done"]) == ("machine", "q", True)
@@ -106,7 +104,7 @@ def test_wake_line_when_it_comes_in_then_a_machine_started_the_turn(session: Joi
 
 
 def test_question_when_asked_by_the_agents_own_tool_then_it_is_blocked_with_its_text(session: JoinedSession) -> None:
-    """Contract, registry.json: "PreToolUse on AskUserQuestion (blocked)"."""
+    """WRK-14: a call to AskUserQuestion marks the session as blocked."""
     asked = session.event(tool_input={"questions": [{"question": "Which branch?"}]})
     hook_events.ask(session.home, session.who_am_i(), asked)
     assert (session.h["state"], session.h["question"]) == ("blocked", "Which branch?")
@@ -126,7 +124,7 @@ def test_start_when_it_joins_then_its_last_line_says_as_whom(session: JoinedSess
 
 
 def test_row_when_it_was_displaced_then_its_start_says_so_and_rejoins(comm_home: Path) -> None:
-    """Contract, Cases: "the displaced row's comm-session-start.sh says @<h> moved to row <id> and rejoins"."""
+    """HLD-18: a row that lost its handle reports `@<h> moved to row <id>` at session start and takes it back."""
     session = Session(comm_home.parent).in_row("ws-1").claims("h\nrepo=alpha\nroot={root}\n")
     session.book({"h": session.entry(workspace_id="ws-2")})
     started = start(session)
@@ -136,9 +134,7 @@ def test_row_when_it_was_displaced_then_its_start_says_so_and_rejoins(comm_home:
 
 
 def test_start_outside_any_row_when_a_tier_is_held_then_there_is_no_mismatch(comm_home: Path) -> None:
-    """Contract, Cases: a derived join "steps past a held tier to the session's own, with one line, comm: @<tier 1> is
-    held by a row; a session outside any row joins as @<tier 2>, no stranding warning and no MISMATCH".
-    """
+    """HLD-12: falling back to the next derived name prints a single note and no warnings."""
     session = Session(comm_home.parent)
     session.book({"alpha-Box-A": session.entry(workspace_id="ws-1")})
     started = start(session)
@@ -149,7 +145,7 @@ def test_start_outside_any_row_when_a_tier_is_held_then_there_is_no_mismatch(com
 
 
 def test_start_outside_any_row_when_its_self_file_names_a_rows_handle_then_it_steps_past_it(comm_home: Path) -> None:
-    """Contract, Cases: "A name only the self file gave is not a pin: the join steps past a held one"."""
+    """HLD-11: a name remembered in the self file is given up if a row holds it."""
     session = Session(comm_home.parent).claims("h\nrepo=alpha\nroot={root}\n")
     session.book({"h": session.entry(workspace_id="ws-1")})
     started = start(session)
@@ -159,7 +155,7 @@ def test_start_outside_any_row_when_its_self_file_names_a_rows_handle_then_it_st
 
 
 def test_start_when_pinned_to_a_rows_handle_then_it_is_refused_and_starts_all_the_same(comm_home: Path) -> None:
-    """Contract, Cases: "An explicit --name or $SOT_COMM_NAME is refused"."""
+    """HLD-10: a row's handle cannot be claimed through `--name` or `$SOT_COMM_NAME`."""
     session = Session(comm_home.parent)
     session.book({"h": session.entry(workspace_id="ws-1")})
     session.environ["SOT_COMM_NAME"] = "h"
@@ -216,7 +212,7 @@ def test_start_when_a_variable_makes_no_sense_then_it_says_so_and_starts(comm_ho
 
 
 def test_feedback_when_a_turn_is_held_then_it_stands_as_one_json_text_on_a_line(session: JoinedSession) -> None:
-    """Contract, Layout: "the end-of-turn check keeps mail-<key>.tick, ... and stop-feedback-<key>.jsonl here"."""
+    """LAY-16: the Stop hook's `mail-<key>.tick` and `stop-feedback-<key>.jsonl` live in `state/`."""
     session.says()
     session.mail("peer")
     session.held()

@@ -1,4 +1,4 @@
-"""The contract's sentences about identity, joining and leaving, word for word."""
+"""The rules for identity, joining and leaving, with the exact text that each prints."""
 
 from __future__ import annotations
 
@@ -28,9 +28,7 @@ def held(session: Session, row: str = "ws-9", **more: object) -> dict[str, objec
 
 
 def test_process_under_two_agents_when_it_joins_then_it_is_told_why_it_may_not(session: Session) -> None:
-    """Contract: "A process acts as a handle only if at most one agent (claude or codex) lies between it and its row's
-    capsule, or the top of its process tree outside a row."
-    """
+    """SUB-03, SUB-13: an agent started by another agent may not use the handle; it needs a row of its own."""
     outcome = session.under(["codex", "exec"], ["bash"], ["claude"]).refused()
     assert only(outcome) == (
         "comm-join.sh: REFUSING to bind: this process runs under codex, started inside claude's session, so it has no "
@@ -51,9 +49,7 @@ def test_process_under_two_agents_when_it_joins_then_it_is_told_why_it_may_not(s
 def test_process_that_names_a_row_when_not_shown_inside_it_then_it_is_refused(
     session: Session, above: tuple[list[str], ...]
 ) -> None:
-    """Contract: "A process whose identity names a row acts as that row's handle only if that row's capsule is one of
-    its ancestors."
-    """
+    """ROW-01, ROW-03, ROW-05: to use a row's handle, a process must descend from that row's capsule."""
     session.under(*above).environ["SOT_WORKSPACE_ID"] = "ws-1"
     assert only(session.refused()) == (
         "comm-join.sh: REFUSING to bind: this process names row ws-1 but is not shown to run inside that row's "
@@ -64,9 +60,7 @@ def test_process_that_names_a_row_when_not_shown_inside_it_then_it_is_refused(
 
 
 def test_handle_of_a_row_when_read_from_outside_then_it_is_discarded(session: Session) -> None:
-    """Contract: "comm-context.sh discards the handle, with @<h> belongs to row <id>; this process carries <its id or no
-    row id>, so it is not this row's inbox".
-    """
+    """HLD-01, HLD-05: outside the owning row the handle is dropped, with a note that names the owner."""
     session.claims("h\nrepo=alpha\nroot={root}\n").book({"h": held(session)})
     here = session.who_am_i()
     assert (here.name, here.held_by) == ("", "ws-9")
@@ -76,7 +70,7 @@ def test_handle_of_a_row_when_read_from_outside_then_it_is_discarded(session: Se
 
 
 def test_handle_of_a_row_when_read_from_another_row_then_it_is_discarded(session: Session) -> None:
-    """The same clause, "when the entry binds another row"."""
+    """HLD-05: the handle is also dropped inside a different row."""
     session.in_row("ws-1").claims("h\nrepo=alpha\nroot={root}\n").book({"h": held(session)})
     here = session.who_am_i()
     assert (here.name, here.held_by) == ("", "ws-9")
@@ -86,9 +80,7 @@ def test_handle_of_a_row_when_read_from_another_row_then_it_is_discarded(session
 
 
 def test_handle_of_a_row_when_asked_for_by_name_from_outside_then_the_join_is_refused(session: Session) -> None:
-    """Contract: "An explicit --name or $SOT_COMM_NAME is refused, comm-join.sh: REFUSING to join: @<h> is held by a row
-    (row <id>); a session outside any row cannot join as it."
-    """
+    """HLD-08, HLD-10: outside any row, asking for a row's handle by name gets `REFUSING to join`."""
     session.book({"h": held(session, "ws-h-1")})
     outcome = session.refused("h")
     assert only(outcome) == (
@@ -99,16 +91,13 @@ def test_handle_of_a_row_when_asked_for_by_name_from_outside_then_the_join_is_re
 
 
 def test_handle_of_a_row_when_its_entry_is_of_another_computer_then_it_is_held_too(session: Session) -> None:
-    """Contract: "An entry bound to a row on another computer of the shared home (its host is not this one) is held"."""
+    """HLD-14: a binding made on a different host always counts as held."""
     session.book({"h": held(session, host="other")})
     assert "is held by a row (row ws-9)" in session.refused("h").notes[0]
 
 
 def test_handle_of_a_row_when_only_the_self_file_named_it_then_the_join_steps_past_it(session: Session) -> None:
-    """Contract: "A name only the self file gave is not a pin: the join steps past a held one to the session's own
-    derived handle (comm: @<h> (named by this session's self file) is held by a row; ...), and the self file then
-    names that handle".
-    """
+    """HLD-11: if a row holds the self file's name, the join derives a new one and saves it there."""
     session.claims("h\nrepo=alpha\nroot={root}\n").book({"h": held(session)})
     outcome = session.joined()
     assert outcome.handle == "alpha-Box-A"
@@ -120,9 +109,7 @@ def test_handle_of_a_row_when_only_the_self_file_named_it_then_the_join_steps_pa
 
 
 def test_derived_handle_when_a_row_holds_it_then_the_join_steps_past_it_with_one_line(session: Session) -> None:
-    """Contract: "A derived join ... steps past a held tier to the session's own, with one line, comm: @<tier 1> is held
-    by a row; a session outside any row joins as @<tier 2>, no stranding warning and no MISMATCH."
-    """
+    """HLD-12: if a row holds the first derived name, the join takes the second and prints a single note."""
     session.book({"alpha-Box-A": held(session)})
     outcome = session.joined()
     assert outcome.handle == "alpha-work-Box-A"
@@ -132,7 +119,7 @@ def test_derived_handle_when_a_row_holds_it_then_the_join_steps_past_it_with_one
 
 
 def test_derived_handles_when_rows_hold_them_all_then_the_join_is_refused(session: Session) -> None:
-    """The same clause: a held handle is never taken from outside."""
+    """HLD-08: a row's handle is never taken from outside, even when no other name is left."""
     tiers = [names.derived(str(session.cwd), "Box-A", tier) for tier in (1, 2, 3)]
     session.book({tier: held(session) for tier in tiers})
     assert only(session.refused()) == (
@@ -142,9 +129,7 @@ def test_derived_handles_when_rows_hold_them_all_then_the_join_is_refused(sessio
 
 
 def test_registry_when_unreadable_then_no_handle_is_derived(session: Session) -> None:
-    """Contract: "a join prints the writer's FAILED line or the registry could not be read, so no handle was derived;
-    nothing was written".
-    """
+    """WRI-20: a join that cannot read the registry says so and writes nothing."""
     assert only(session.registry("{}").refused()) == (
         "comm: the registry could not be read, so no handle was derived; nothing was written"
     )
@@ -153,9 +138,7 @@ def test_registry_when_unreadable_then_no_handle_is_derived(session: Session) ->
 
 
 def test_slot_when_claimed_for_a_different_project_then_the_join_is_refused_with_exit_3(session: Session) -> None:
-    """Contract: "Refuses (exit 3) when the self-file slot is already claimed for a DIFFERENT project ... --repin is the
-    deliberate override".
-    """
+    """VRB-04, VRB-05: joining over another project's self file exits 3 unless `--repin` is given."""
     session.in_row("ws-1").claims("o\nrepo=other\nroot=/elsewhere/other\n").book({})
     outcome = session.refused()
     assert outcome.code is Exit.REFUSED
@@ -176,7 +159,7 @@ def test_slot_when_claimed_for_a_different_project_then_the_join_is_refused_with
 def test_private_self_file_when_claimed_for_a_different_project_then_the_refusal_names_its_variable(
     session: Session,
 ) -> None:
-    """The same clause, for a slot that is pinned and not keyed by a row."""
+    """VRB-04: this also applies to a pinned slot that is not keyed by a row."""
     mine = session.folder / "mine.txt"
     session.environ["SOT_COMM_SELF_FILE"] = str(mine)
     session.claims("o\nrepo=other\n", mine).book({})
@@ -199,7 +182,7 @@ def test_shared_slot_when_claimed_for_a_different_project_then_a_join_takes_it_o
 
 
 def test_protocol_version_when_another_then_the_warning_is_loud(session: Session) -> None:
-    """Contract: "A mismatch warns loudly (no quiet degradation) and means a machine needs ShipTools.update_comm()."""
+    """VER-01, VER-02: a join warns when the registry has a different `protocol_version`."""
     session.book({}, version=7)
     assert only(session.joined()) == (
         "WARNING: registry protocol v7 != client v1 — run ShipTools.update_comm() on all machines"
@@ -207,7 +190,7 @@ def test_protocol_version_when_another_then_the_warning_is_loud(session: Session
 
 
 def test_row_when_joined_with_no_daemon_then_a_warning_says_what_it_does_not_learn(session: Session) -> None:
-    """A row's session declares its handle to its daemon; without one the join stands and says so."""
+    """DEL-06: with no daemon to tell about the handle, the join still succeeds and prints a warning."""
     assert only(session.in_row("ws-1").joined()) == (
         "comm-join.sh: WARNING — this shell's identity names row 'ws-1' but no daemon endpoint could be resolved; "
         "the daemon won't learn '@alpha-Box-A' until the next comm-session-start."
@@ -215,7 +198,7 @@ def test_row_when_joined_with_no_daemon_then_a_warning_says_what_it_does_not_lea
 
 
 def test_sender_when_its_entry_is_gone_then_it_is_told_how_to_reclaim_it(session: Session) -> None:
-    """Contract: "each session's next send says reclaim it with comm-join.sh --name <handle>"."""
+    """WRI-22: a sender whose entry has vanished is pointed to `comm-join.sh --name <handle>`."""
     session.claims("h\nrepo=alpha\nroot={root}\n").book({})
     fault = identity.sender_fault(session.who_am_i())
     assert fault is not None
@@ -231,7 +214,7 @@ def test_sender_when_its_handle_has_come_to_another_project_then_it_may_not_send
 
 
 def test_join_when_nobody_is_there_then_its_inbox_is_made_and_nobody_else_is_named(session: Session) -> None:
-    """Contract, join: "Joined sot-comm as @H", with its inbox and the others registered."""
+    """A join prints `Joined sot-comm as @H`, the inbox, and who else is registered."""
     joined = session.joined()
     assert Path(joined.inbox).read_bytes() == b""
     assert joined.lines() == (
@@ -260,7 +243,7 @@ def test_join_and_leave_when_an_older_version_named_the_self_file_then_none_of_t
 
 
 def test_leave_when_joined_then_the_entry_and_the_self_file_go(session: Session) -> None:
-    """Contract: "removes self from registry"."""
+    """VRB-12: leaving deletes the session's own entry."""
     session.joined()
     outcome = joining.leave(session.home, session.who_am_i())
     assert outcome == joining.Left("Left sot-comm (@alpha-Box-A removed).")
@@ -273,7 +256,7 @@ def test_leave_when_joined_then_the_entry_and_the_self_file_go(session: Session)
 def test_leave_when_the_entry_has_come_to_another_meanwhile_then_it_stays(
     session: Session, holder: dict[str, str]
 ) -> None:
-    """It is another session's entry by then, and a leave removes self."""
+    """By then the entry is another session's, and a plain leave deletes only one's own."""
     session.joined()
     here = session.who_am_i()
     session.book({"alpha-Box-A": session.entry(**holder)})
@@ -283,7 +266,7 @@ def test_leave_when_the_entry_has_come_to_another_meanwhile_then_it_stays(
 
 
 def test_leave_when_the_registry_is_unreadable_then_nothing_is_removed(session: Session) -> None:
-    """Contract: "leave ... FAILED: the registry could not be read; nothing was removed"."""
+    """WRI-17: with an unreadable registry, leave fails and changes nothing."""
     failed = joining.NotLeft("FAILED: the registry could not be read; nothing was removed")
     session.claims("h\nrepo=alpha\nroot={root}\n").registry("broken")
     assert joining.leave(session.home, session.who_am_i()) == failed
@@ -293,9 +276,7 @@ def test_leave_when_the_registry_is_unreadable_then_nothing_is_removed(session: 
 
 
 def test_leave_by_name_when_a_row_holds_it_then_it_is_refused(session: Session) -> None:
-    """Contract: "refused where a join would be (REFUSING to remove @H ...): ... with no daemon answering a bound entry
-    stays".
-    """
+    """HLD-16: unless a daemon clears it, removing a row's entry gets `REFUSING to remove @H`."""
     session.book({"h": held(session)})
     for here in (session.who_am_i(), session.in_row("ws-1").who_am_i()):
         outcome = joining.remove(session.home, here, "h")
@@ -304,7 +285,7 @@ def test_leave_by_name_when_a_row_holds_it_then_it_is_refused(session: Session) 
 
 
 def test_leave_by_name_when_unbound_or_the_own_rows_then_only_the_entry_goes(session: Session) -> None:
-    """Contract: "--name <handle> removes an orphan row (registry only ...)"."""
+    """VRB-12: `--name` deletes a leftover registry entry and touches nothing else."""
     session.in_row("ws-1").book({"h": None, "mine": held(session, "ws-1")})
     done = "Removed @{} from the registry (row only; comm-despawn.sh does full teardown)."
     for handle in ("h", "mine"):

@@ -1,6 +1,6 @@
-"""What a hub makes of its links' answers, in the wire's own bytes: scripted boxes, real sockets, every order.
+"""How a hub combines its links' answers, in every order, with scripted boxes on real sockets.
 
-Contract, Delivery, route 2, and The one result; daemon wire 3.3.
+See RT2-03 to RT2-08, and Links in docs/wire.md.
 """
 
 from __future__ import annotations
@@ -96,8 +96,7 @@ async def brief(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterat
 async def test_offer_when_the_hub_does_not_list_the_handle_then_each_link_gets_the_same_request_marked_forwarded(
     one: Daemon,
 ) -> None:
-    """ "A handle its folder does not list (not_here) it offers, as the same comm.file request marked forwarded, to
-    every daemon linked to it (a hello of role link), all at once"."""
+    """RT2-03: mail for an unknown handle goes to all links in parallel, as a `comm.file` with `forwarded` set."""
     async with linked(one, "lab", "desk") as links:
         said = sending(one, text="grün\n😀", broadcast=True)
         offers = [await link.offer() for link in links]  # nobody has answered yet
@@ -111,7 +110,7 @@ async def test_offer_when_the_hub_does_not_list_the_handle_then_each_link_gets_t
 
 
 async def test_offer_when_the_hub_lists_the_handle_or_it_came_forwarded_then_nobody_is_asked(one: Daemon) -> None:
-    """ "A request that arrived forwarded is not offered." """
+    """RT2-02, RT2-08: links hear neither of the hub's own handles nor of forwarded requests."""
     async with linked(one, "lab") as (lab,):
         assert await burst(one.path, "comm.file", MAIL) == OK
         assert await sending(one, forwarded=True) == NOT_HERE
@@ -126,7 +125,7 @@ async def test_offer_when_the_hub_lists_the_handle_or_it_came_forwarded_then_nob
 async def test_answers_when_one_is_ok_then_filed_in_whatever_order_they_come(
     one: Daemon, order: tuple[int, ...]
 ) -> None:
-    """ "the first ok" """
+    """RT2-03: the earliest `ok` wins."""
     async with linked(one, "lab", "desk", "moon") as links:
         said = sending(one)
         numbers = [(await link.offer())[0] for link in links]
@@ -147,7 +146,7 @@ async def test_answers_when_one_says_ok_then_nobody_else_is_waited_for(one: Daem
 async def test_answers_when_none_is_ok_then_the_first_refusal_that_is_not_not_here_in_its_own_words(
     one: Daemon, first: dict[str, str], second: dict[str, str]
 ) -> None:
-    """ "else the first refusal that is not not_here, that box's own words" """
+    """RT2-03: without an `ok`, the earliest refusal other than `not_here` is relayed unchanged."""
     async with linked(one, "lab", "desk", "moon") as (lab, desk, moon):
         said = sending(one)
         numbers = [(await link.offer())[0] for link in (lab, desk, moon)]
@@ -159,8 +158,7 @@ async def test_answers_when_none_is_ok_then_the_first_refusal_that_is_not_not_he
 
 
 async def test_answers_when_a_link_gives_none_in_time_then_it_may_still_be_filed(brief: Daemon) -> None:
-    """ "else the daemon on <host> did not answer within <n>s; @<h> may still be filed for a link that gave no answer in
-    time"; "a daemon gives ... an offer to a linked daemon the lock wait plus 1 second"."""
+    """RT2-04, RES-08: a link times out one second after the lock wait; the sender learns the mail may yet arrive."""
     async with linked(brief, "desk", "lab") as (desk, lab):
         said = sending(brief)
         desk.answer((await desk.offer())[0], NOT_HERE)
@@ -178,8 +176,7 @@ async def test_answers_when_a_refusal_came_and_a_link_gives_none_then_the_refusa
 
 
 async def test_answers_when_no_box_knows_the_handle_then_so_or_who_is_not_linked(one: Daemon) -> None:
-    """ "else no box knows that handle: <h>, or, when a box that should hold a link to the hub (a frontend box other
-    than the hub, by hosts.toml) holds none, no linked box knows that handle: <h>; not linked: <boxes>"."""
+    """RT2-05: when nobody knows the handle, the refusal lists any boxes that should be linked but are not."""
     assert await sending(one) == NOT_HERE
     boxes(WITH_A_LAB)
     nobody = {"error": "no linked box knows that handle: far; not linked: lab, desk", "code": "not_here"}
@@ -358,7 +355,7 @@ async def test_links_when_asked_for_then_who_is_linked_and_who_should_be(one: Da
 async def test_link_when_it_pings_and_then_is_silent_then_it_is_linked_no_more(
     one: Daemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As a frontend that pings (daemon wire 2.1); one that never pings is left alone."""
+    """Only a link that has pinged is dropped for silence (docs/wire.md)."""
     monkeypatch.setattr("sot_tui.engine.control.server.SILENCE_SECS", 0.3)
     async with linked(one, "quiet", "lab") as (quiet, lab):
         assert await lab.ask("ping", {}) == OK

@@ -1,6 +1,6 @@
-"""The sentences of a lock that is not to be had, literally as the contract words them (The registry lock, FAILED).
+"""The exact messages printed when the registry lock cannot be taken (FLD-01 to FLD-16).
 
-Each clause is quoted in its test. What a command prints before them ("ERROR: ") is observed of the reference client.
+The `ERROR: ` prefix that commands add was observed in the reference client.
 """
 
 from __future__ import annotations
@@ -82,8 +82,7 @@ def on_sleep(here: Here, act: Callable[[], None]) -> None:
 
 
 def test_held_when_the_holder_runs_then_says_the_first_sentence(here: Here) -> None:
-    """ "registry lock <path> is held by <host> pid <pid> start <tick> (<age> old): <why>. If it is dead, run any comm
-    command on <host>." """
+    """FLD-01, FLD-02: the message gives the holder, the lock's age, the reason, and the host that can reclaim it."""
     here.held_by(HOLDER)
     assert here.said() == (
         f"registry lock {here.lock} is held by box pid 500 start 77 (3s old): it is running. "
@@ -100,9 +99,7 @@ def test_held_when_a_ruled_wait_is_over_then_a_command_prints_it_with_its_age(he
 
 
 def test_held_when_the_holder_is_on_another_machine_then_says_who_can_and_what_if_nobody_will(here: Here) -> None:
-    """ "Where this box cannot prove it dead, on another machine or in another pid namespace, the last sentence is
-    instead If it is dead: run any comm command on <host>, or, if <host> will not run again or a comm command there
-    says it cannot prove a death, remove <path> by hand." """
+    """FLD-03: if the holder cannot be checked from here, the advice adds manual removal as a last resort."""
     here.held_by(BEYOND)
     assert here.said() == (
         f"registry lock {here.lock} is held by otherbox pid 4242 start 77 (3s old): it is on another machine. "
@@ -112,7 +109,7 @@ def test_held_when_the_holder_is_on_another_machine_then_says_who_can_and_what_i
 
 
 def test_held_when_the_holder_is_in_another_pid_namespace_then_names_the_namespace(here: Here) -> None:
-    """ "(in a pid namespace: on <host> in its pid namespace, or, if nothing will run there again or ...)" """
+    """FLD-04: for a holder in another pid namespace, the advice points to that namespace."""
     here.held_by(HOLDER._replace(namespace="4026532999"))
     assert here.said() == (
         f"registry lock {here.lock} is held by box pid 500 start 77 (3s old): it is in another pid namespace. "
@@ -122,8 +119,7 @@ def test_held_when_the_holder_is_in_another_pid_namespace_then_names_the_namespa
 
 
 def test_held_when_the_record_has_no_proof_fields_then_says_that_no_box_can(here: Here) -> None:
-    """ "When the record that blocks has no proof fields, which no box can prove dead, its last sentence is instead No
-    box can prove <host> pid <pid> dead (its record has no proof fields): if it is, remove <path> by hand." """
+    """FLD-06: a record without proof fields can never be reclaimed, so the advice is to remove the lock."""
     here.held_by(NO_FIELDS)
     assert here.said() == (
         f"registry lock {here.lock} is held by otherbox pid 4242 start - (3s old): it is on another machine. "
@@ -133,7 +129,7 @@ def test_held_when_the_record_has_no_proof_fields_then_says_that_no_box_can(here
 
 
 def test_held_when_this_box_cannot_prove_a_death_then_says_so_in_the_words_the_recovery_names(here: Here) -> None:
-    """ "... or a comm command there says it cannot prove a death": so it says that."""
+    """FLD-03: the advice tells people to look for `cannot prove a death`, so such a box must print it."""
     end_holder(here)
     here.held_by(HOLDER)
     there = Here(here.path, MountedDisk(STALE_MOUNT), here.clock, here.procs)
@@ -145,7 +141,7 @@ def test_held_when_this_box_cannot_prove_a_death_then_says_so_in_the_words_the_r
 
 
 def test_held_when_the_holder_was_not_judged_then_it_gets_the_first_sentence(here: Here) -> None:
-    """ "A holder the step did not judge, one that took the lock during the reclaim, gets the first sentence." """
+    """FLD-05: someone who took the lock in mid-reclaim was never checked, so the basic message is used."""
     end_holder(here)
     here.held_by(HOLDER)
 
@@ -161,7 +157,7 @@ def test_held_when_the_holder_was_not_judged_then_it_gets_the_first_sentence(her
 
 
 def test_held_when_the_reclaimer_blocks_then_the_recovery_is_the_reclaimers(here: Here) -> None:
-    """ "the record that blocks": the marker of a dead holder can be another's."""
+    """The advice is about whoever is in the way, which may be the owner of a dead holder's marker."""
     end_holder(here)
     here.held_by(HOLDER)
     start = f"registry lock {here.lock} is held by box pid 500 start 77 (3s old): it is dead, but its reclaim by "
@@ -185,7 +181,7 @@ def test_held_when_the_reclaimer_blocks_then_the_recovery_is_the_reclaimers(here
 
 
 def test_held_when_the_chain_is_not_walked_to_its_end_then_says_so(here: Here) -> None:
-    """ "no reclaim chains past the deadline" """
+    """BND-06: the walk along the markers stops when time runs out."""
     end_holder(here)
     here.held_by(HOLDER)
     here.held_by(HOLDER._replace(pid="501"), here.marker(HOLDER))
@@ -199,8 +195,7 @@ def test_held_when_the_chain_is_not_walked_to_its_end_then_says_so(here: Here) -
 
 
 def test_released_when_the_lock_is_gone_since_then_says_that_it_may_be_free(here: Here) -> None:
-    """ "A lock found released since the last read says instead registry lock <path> was held by <host> pid <pid> start
-    <tick> when last read (<why>); it may have been released since. Retry." """
+    """FLD-07: if the lock has vanished meanwhile, the message names its last holder and suggests a retry."""
     here.held_by(HOLDER)
 
     def gone() -> None:
@@ -215,8 +210,7 @@ def test_released_when_the_lock_is_gone_since_then_says_that_it_may_be_free(here
 
 
 def test_turn_when_it_never_comes_then_says_that_nothing_was_tried(here: Here) -> None:
-    """ "a daemon thread that never got its turn says registry lock <path> was not tried: another thread of this daemon
-    held its turn past the bound" """
+    """FLD-09: a thread that timed out behind another thread reports that the lock `was not tried`."""
     held = take(here, Wait.RULED)
     assert isinstance(held, Held)
     assert here.said(Wait.TOUCH) == (
@@ -236,9 +230,7 @@ def test_turn_when_it_never_comes_then_says_that_nothing_was_tried(here: Here) -
 def test_unpassable_when_no_reclaim_can_clear_it_then_says_to_remove_it_by_hand(
     here: Here, content: bytes | None, why: str
 ) -> None:
-    """ "A lock no reclaim can clear (a record read whole that does not parse, an older version's directory, or a marker
-    naming a record its walk already passed) says registry lock <path> still held (<age> old): <why>. If its holder is
-    dead, remove <path> by hand and retry." """
+    """FLD-10, OLD-01: a garbled record, an old-style directory or a cycle of markers calls for manual removal."""
     here.held_by(content)
     assert here.said() == (
         f"registry lock {here.lock} still held (3s old): {why}. "
@@ -277,8 +269,7 @@ def test_unpassable_when_a_marker_names_what_the_walk_has_passed_then_names_both
 
 
 def test_not_taken_when_no_holder_was_read_then_says_why_and_to_retry(here: Here) -> None:
-    """ "A wait that ends with no holder read, the lock released or taken again just then or its record not read, says
-    registry lock <path> was not taken by the deadline: <why>. Retry." """
+    """FLD-11, RSD-05: if no holder could be read in time, the message gives the reason and suggests a retry."""
     here.held_by(HOLDER)
 
     class Blind(MountedDisk):
@@ -297,7 +288,7 @@ def test_not_taken_when_no_holder_was_read_then_says_why_and_to_retry(here: Here
 
 
 def test_links_when_the_home_has_none_then_names_the_folder_and_the_error(here: Here) -> None:
-    """ "a ruled one FAILs naming "cannot hard-link in <dir>: <errno>" """
+    """TAK-05: without hard links, a required write fails with `cannot hard-link in <dir>: <errno>`."""
 
     class Fat(MountedDisk):
         def link(self, source: str, target: str) -> None:
@@ -314,7 +305,7 @@ def test_links_when_the_home_has_none_then_names_the_folder_and_the_error(here: 
 
 
 def test_clear_when_there_is_no_lock_then_says_that_it_is_free(here: Here) -> None:
-    """ "With no lock it says the lock is free and exits 0." """
+    """FLD-15: clearing a lock that does not exist succeeds and reports it as free."""
     assert clear(here) == Free(f"registry lock {here.lock} is free")
 
 
@@ -328,7 +319,7 @@ def test_clear_when_the_holder_is_dead_then_says_whom_it_cleared(here: Here) -> 
 def test_clear_when_the_holder_is_not_proved_dead_then_its_refusal_names_the_failed_lines_recovery(
     here: Here, holder: Record
 ) -> None:
-    """ "Its refusal names the recovery the FAILED line names." """
+    """FLD-13: a refused clear gives the same advice as a failed write."""
     here.held_by(holder)
     failed = here.said()
     why_and_recovery = failed.partition("(3s old): ")[2]
@@ -349,7 +340,7 @@ def test_clear_when_a_live_reclaimer_is_at_it_then_names_the_recovery_too(here: 
 
 @pytest.mark.parametrize("content", [b"what is this\n", None])
 def test_clear_when_no_reclaim_can_clear_it_then_says_to_remove_it_by_hand(here: Here, content: bytes | None) -> None:
-    """ "When no reclaim can clear the lock, its refusal says to remove the lock by hand." """
+    """FLD-16: for a lock that can never be reclaimed, the advice is manual removal."""
     here.held_by(content)
     why = "its record names no holder (what is this)" if content else "held by an older version that records no holder"
     assert here.refused() == (
@@ -401,9 +392,7 @@ class Failing(MountedDisk):
 def test_replace_when_a_step_fails_then_says_which_and_nothing_was_written(
     here: Here, step: str, sentence: str
 ) -> None:
-    """ "otherwise nothing is written and the writer prints FAILED: the registry could not be read or updated, so
-    nothing was written (or FAILED: the registry update could not be flushed (…), so nothing was written, or … could
-    not be renamed into place (…) …)" """
+    """WRI-04, WRI-05: a failed write names the step that failed and leaves the registry as it was."""
     before = here.disk.read(here.registry)
     assert replace(here._replace(disk=Failing(step)), lambda _: True, Wait.RULED) == NotWritten(sentence)
     assert here.disk.read(here.registry) == before

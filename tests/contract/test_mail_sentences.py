@@ -1,4 +1,4 @@
-"""The contract's clauses about frames, cursors, filing, waiting, reading and the one result, word for word."""
+"""The rules for frames, cursors, filing, lock waits, reading and the result of a send."""
 
 from __future__ import annotations
 
@@ -59,11 +59,11 @@ def content(path: str) -> bytes:
         return file.read()
 
 
-# -- Message frame
+# -- frames and cursors
 
 
 def test_frame_when_written_then_the_five_keys_in_order_on_one_line() -> None:
-    """ "Message frame (inbox JSONL, one object per line)": `{"from", "to", "repo", "msg", "ts"}`."""
+    """FRM-01: each inbox line is a JSON object with `from`, `to`, `repo`, `msg` and `ts`."""
     line = frames.frame("a", "b", "r", "one\ntwo", TS)
     assert list(json.loads(line)) == ["from", "to", "repo", "msg", "ts"]
     assert line.count(b"\n") == 1
@@ -71,7 +71,7 @@ def test_frame_when_written_then_the_five_keys_in_order_on_one_line() -> None:
 
 
 def test_cursor_when_two_frames_are_of_one_second_then_neither_is_lost(home: Home) -> None:
-    """ "the cursor is the NUMBER of inbox lines already shown, which cannot lose a frame filed in the same second"."""
+    """FRM-02: the cursor counts lines, so messages that share a timestamp are never skipped."""
     put(home, LINE)
     first = inbox.read_batch(home, "h")
     assert isinstance(first, Batch)
@@ -81,8 +81,7 @@ def test_cursor_when_two_frames_are_of_one_second_then_neither_is_lost(home: Hom
 
 
 def test_cursor_when_a_legacy_timestamp_then_lines_before_the_first_later_one(home: Home) -> None:
-    """ "a legacy timestamp cursor is read as the number of lines before the first line whose ts is later than it;
-    nothing is written until the next poll that shows a line"."""
+    """FRM-04, FRM-05: an old timestamp cursor stops at the first newer line, and stays until a poll shows mail."""
     lines = [frames.frame("b", "h", "r", "x", f"2026-01-0{day}T00:00:00Z") for day in (1, 2, 3)]
     put(home, b"".join(lines[:2]), "2026-01-02T00:00:00Z")
     batch = inbox.read_batch(home, "h")
@@ -99,7 +98,7 @@ def test_cursor_when_a_legacy_timestamp_then_lines_before_the_first_later_one(ho
 
 
 def test_cursor_when_written_then_count_crc_and_len_of_the_last_line_without_nul_bytes(home: Home) -> None:
-    """ "<count> <crc>-<len>: the count, then the cksum of line <count> without its newline and NUL bytes"."""
+    """LAY-14, FRM-06: a cursor is `<count> <crc>-<len>`; it checksums the last line read, minus newline and NULs."""
     put(home, b'x\n{"from":"x","msg":"a\0b"}\n')
     batch = inbox.read_batch(home, "h")
     assert isinstance(batch, Batch)
@@ -108,7 +107,7 @@ def test_cursor_when_written_then_count_crc_and_len_of_the_last_line_without_nul
 
 
 def test_cursor_when_its_line_no_longer_hashes_so_then_one_line_back_and_said(home: Home) -> None:
-    """ "If that line no longer hashes so, a cut-back removed it, and the reader steps back one line and says so.\""""
+    """FRM-07: a checksum mismatch means the line was cut, so the reader backs up by one and reports it."""
     put(home, LINE * 2 + frames.frame("c", "h", "r", "new", TS), "3 1-1")
     batch = inbox.read_batch(home, "h")
     assert isinstance(batch, Batch)
@@ -117,13 +116,13 @@ def test_cursor_when_its_line_no_longer_hashes_so_then_one_line_back_and_said(ho
 
 
 def test_cursor_when_count_only_then_it_still_works(home: Home) -> None:
-    """ "A count-only cursor still works.\""""
+    """FRM-08: a cursor without a checksum is accepted."""
     put(home, LINE * 3, "2")
     assert inbox.read_batch(home, "h") == Batch([LINE[:-1]], start=2, total=3)
 
 
 def test_count_when_the_last_line_is_unterminated_then_it_does_not_count(home: Home) -> None:
-    """ "Only newline-terminated lines are ever counted.\""""
+    """FRM-10: an unfinished last line does not count."""
     put(home, LINE + LINE[:-1])
     assert inbox.unread(home, "h") == Count(1, 1, TS, newest=1)
     assert inbox.read_batch(home, "h") == Batch([LINE[:-1]], total=1)
@@ -143,9 +142,7 @@ def test_count_when_the_last_line_is_unterminated_then_it_does_not_count(home: H
 def test_count_when_each_kind_of_line_then_directed_mail_alone_and_all_are_shown(
     home: Home, line: bytes, unread: int
 ) -> None:
-    """ "to equal to the handle is directed mail and counts as unread; "" is a broadcast copy, filed and read at the
-    next poll, never counted as unread. A line whose to is missing, not a string or another handle's, or whose from is
-    this handle, is shown at the next poll and never counted.\""""
+    """FRM-11, FRM-12, DEL-10: poll shows every line, but only mail from others to this handle counts as unread."""
     put(home, line + b"\n")
     found = inbox.unread(home, "h")
     assert isinstance(found, Count)
@@ -166,18 +163,17 @@ def test_count_when_each_kind_of_line_then_directed_mail_alone_and_all_are_shown
     ids=["invalid UTF-8", "a byte-order mark", "NaN", "a number out of range", "nesting past 127"],
 )
 def test_count_when_a_line_is_not_strict_json_then_not_counted_and_shown(home: Home, line: bytes) -> None:
-    """ "a line that is not strict JSON (invalid UTF-8, a byte-order mark, NaN, a number out of range, nesting past 127)
-    may be counted by the shell and not by the wake" - here it never is; poll shows it."""
+    """FRM-14: a line that only a lenient JSON parser accepts never counts as unread, though poll shows it."""
     put(home, line + b"\n")
     assert inbox.unread(home, "h") == Count(0, 1)
     assert frames.shown(line) is not None
 
 
-# -- Delivery: filing
+# -- filing
 
 
 def test_filing_when_it_appends_then_under_flock_on_the_inboxs_own_lock_file(home: Home, held: int) -> None:
-    """ "the line goes in under the inbox lock - the kernel's file lock (flock) on inbox/<handle>.lock"."""
+    """LAY-13, RT1-01: a writer holds `flock` on `inbox/<handle>.lock` while it appends."""
     assert isinstance(inbox.file_lines(home, "h", LINE, wait_s=0), NotFiled)
     assert isinstance(inbox.file_lines(home, "other", LINE, wait_s=0), Filed)
     fcntl.flock(held, fcntl.LOCK_UN)
@@ -185,7 +181,7 @@ def test_filing_when_it_appends_then_under_flock_on_the_inboxs_own_lock_file(hom
 
 
 def test_filing_when_answered_then_the_line_was_flushed_before(comm_home: Path) -> None:
-    """ "Filed" means kept: the line is flushed to disk before the answer"."""
+    """RT1-03: a message is reported as filed only after it has reached the disk."""
 
     class UnflushedDisk(Disk):
         def flush(self, descriptor: int) -> None:
@@ -199,8 +195,7 @@ def test_filing_when_answered_then_the_line_was_flushed_before(comm_home: Path) 
 
 
 def test_filing_when_a_dead_writer_left_a_partial_then_cut_back_first_and_logged(home: Home) -> None:
-    """ "an unterminated last line (a dead writer's partial) is cut back to the last newline first, and logged, so the
-    new one stays whole"."""
+    """RT1-04: before appending, a writer removes and logs any torn line at the end of the inbox."""
     put(home, LINE + b'{"from":"y","to":')
     outcome = inbox.file_lines(home, "h", LINE)
     assert content(home.inbox("h")) == LINE * 2
@@ -210,8 +205,7 @@ def test_filing_when_a_dead_writer_left_a_partial_then_cut_back_first_and_logged
 
 
 def test_filing_when_another_machine_wrote_the_record_then_the_hub_says_how_to_go_on(home: Home) -> None:
-    """ "A record another machine wrote names a different lock manager: the hub leaves it untouched and logs it as an
-    error, and only an explicit reset with no other daemon running replaces it.\""""
+    """RT1-15: the hub never overwrites another machine's record; it logs an error instead."""
     with open(home.lock_manager, "w") as file:
         file.write("local m9\nm9\n")
     own = mounts.lock_identity(home)
@@ -223,8 +217,7 @@ def test_filing_when_another_machine_wrote_the_record_then_the_hub_says_how_to_g
 
 
 def test_filing_when_the_hub_has_no_machine_id_then_it_says_what_to_give(home: Home) -> None:
-    """ "A hub with no machine id (bare none) never creates or replaces the record and refuses every filing, saying so:
-    give the machine a machine id (/etc/machine-id on Linux), then restart the daemon.\""""
+    """RT1-16: without a machine id the hub writes no record, files nothing, and explains the fix."""
     nameless = home._replace(procs=Machine("-"))
     os.unlink(home.lock_manager)
     assert mounts.record_lock_manager(nameless, named_hub=True).fault.endswith(
@@ -234,11 +227,11 @@ def test_filing_when_the_hub_has_no_machine_id_then_it_says_what_to_give(home: H
     assert isinstance(routes.send(nameless, "a", "r", "h", "x"), routes.Failed)
 
 
-# -- Delivery: the wait
+# -- waiting for the lock
 
 
 def test_wait_when_no_bound_is_set_then_2_seconds_for_a_writer_and_3_for_a_reader(home: Home, held: int) -> None:
-    """ "bounded at 2 s (SOT_INBOX_LOCK_WAIT_SECS) on both paths"; "SOT_INBOX_READ_WAIT_SECS (default 3)"."""
+    """WAI-01, WAI-05, RDR-01: by default writers wait 2 s for the lock and readers 3 s; a variable sets each."""
     del held
     put(home, LINE)
     clock = JumpingClock()
@@ -254,8 +247,7 @@ def test_wait_when_no_bound_is_set_then_2_seconds_for_a_writer_and_3_for_a_reade
 
 
 def test_wait_when_nfs4_then_tries_between_15_and_25_ms_apart_for_writers_and_readers(home: Home, held: int) -> None:
-    """ "Under nfs4 ... try the lock without blocking every 15-25 ms (jittered) until the bound ... The reader's shared
-    lock takes the same choice for its 3 s bound.\""""
+    """WAI-03, WAI-06: on NFSv4, writers and readers poll for the lock at random intervals of 15 to 25 ms."""
     del held
     put(home, LINE)
     for look in (lambda home: inbox.file_lines(home, "h", LINE, NFS), lambda home: inbox.unread(home, "h", NFS)):
@@ -267,19 +259,18 @@ def test_wait_when_nfs4_then_tries_between_15_and_25_ms_apart_for_writers_and_re
 
 @pytest.mark.parametrize("manager", ["local m1", "none@m1"])
 def test_wait_when_local_or_none_then_it_blocks_and_never_sleeps(home: Home, held: int, manager: str) -> None:
-    """ "under local ... or none@... (NLM on v3, one machine's own kernel lock) a blocked waiter is woken on release, so
-    they block, bounded"."""
+    """WAI-04: with a `local` or `none@` manager, the wait is a blocking call with a timeout."""
     del held
     clock = JumpingClock()
     assert isinstance(inbox.file_lines(home._replace(clock=clock), "h", LINE, manager, wait_s=0.05), NotFiled)
     assert clock.slept == []
 
 
-# -- Delivery: readers
+# -- readers
 
 
 def test_reader_when_a_writer_holds_the_lock_then_try_again_and_never_a_skip(home: Home, held: int) -> None:
-    """ "A timeout means try again, never a skip: comm-poll.sh says the inbox is being written, leaves the cursor"."""
+    """RDR-04: a reader that times out reports a busy inbox and keeps its place."""
     del held
     put(home, LINE * 2, "1")
     assert inbox.read_batch(home, "h", wait_s=0) == Busy("the inbox for @h is being written; try again")
@@ -287,8 +278,7 @@ def test_reader_when_a_writer_holds_the_lock_then_try_again_and_never_a_skip(hom
 
 
 def test_reader_when_the_lock_cannot_be_opened_then_named_and_read_unlocked(home: Home) -> None:
-    """ "Only a held lock is "try again": any other lock fault, a lock file that cannot be opened or any flock error, is
-    named (flock's code and its own error text) ... and the read runs unlocked, covered by the hashed cursor"."""
+    """RDR-08: if the lock is broken rather than busy, the reader reports the fault and reads without it."""
     put(home, LINE)
     os.mkdir(home.inbox_lock("h"))
     assert inbox.read_batch(home, "h") == Batch(
@@ -302,7 +292,7 @@ def test_reader_when_the_lock_cannot_be_opened_then_named_and_read_unlocked(home
 
 
 def test_reader_when_flock_itself_fails_then_its_code_and_its_text(comm_home: Path) -> None:
-    """As above: "flock's code and its own error text"."""
+    """RDR-08: the report includes the code and message from `flock`."""
 
     class NoLocks(Disk):
         def lock(self, descriptor: int, operation: int) -> None:
@@ -320,7 +310,7 @@ def test_reader_when_flock_itself_fails_then_its_code_and_its_text(comm_home: Pa
 
 
 def test_reader_when_the_count_fails_then_named_like_a_lock_fault_and_never_0(home: Home) -> None:
-    """ "WARNING: the unread count for @h failed (...) - run comm-poll.sh to read your mail), never read as 0"."""
+    """RDR-07: a failed count produces a warning; it is not mistaken for an empty inbox."""
     os.mkdir(home.inbox("h"))
     failed = inbox.unread(home, "h")
     assert isinstance(failed, inbox.Failed)
@@ -333,7 +323,7 @@ def test_reader_when_the_count_fails_then_named_like_a_lock_fault_and_never_0(ho
 def test_reader_when_a_cut_back_removed_the_last_line_read_then_one_line_back(
     home: Home, now: bytes, start: int
 ) -> None:
-    """ "On every host the hashed cursor steps back one line when a cut-back removed the last line read.\""""
+    """RDR-10: if the line read last has been cut, the checksum reveals it and the reader backs up by one."""
     put(home, now, cursor.text(2, b"the line that was cut back"))
     batch = inbox.read_batch(home, "h")
     assert isinstance(batch, Batch)
@@ -341,17 +331,16 @@ def test_reader_when_a_cut_back_removed_the_last_line_read_then_one_line_back(
     assert batch.note
 
 
-# -- Delivery: the one result
+# -- the result of a send
 
 
 def test_result_when_filed_then_filed_and_the_handle(home: Home) -> None:
-    """ "filed -> @h"."""
+    """RES-01: success is reported as `filed -> @h`."""
     assert routes.send(home, "a", "r", "h", "x") == routes.Filed("filed -> @h")
 
 
 def test_result_when_no_live_session_holds_it_then_failed_and_nothing_added(home: Home, comm_home: Path) -> None:
-    """ "Every route checks liveness before it appends"; "no live session holds @h"; "A refusal means nothing was
-    added"."""
+    """LVC-01, RES-04: a send to a stale handle fails with `no live session holds @h` and leaves the inbox alone."""
     old = stamp(SystemClock().now() - 601)
     (comm_home / "registry.json").write_text(json.dumps({"agents": {"h": {"host": "box", "last_seen": old}}}))
     assert routes.send(home, "a", "r", "h", "x") == routes.Failed("FAILED -> @h: no live session holds @h")
@@ -361,7 +350,7 @@ def test_result_when_no_live_session_holds_it_then_failed_and_nothing_added(home
 def test_result_when_the_lock_was_held_then_the_bound_is_named(
     home: Home, held: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """ "FAILED -> @<h>: the inbox lock for @<h> was held for 2s - nothing was appended"."""
+    """RES-02: a send that times out on the inbox lock fails and says how long it waited."""
     del held
     monkeypatch.setenv(inbox_lock.WRITE_WAIT, "0.01")
     assert routes.send(home, "a", "r", "h", "x") == routes.Failed(
@@ -370,12 +359,12 @@ def test_result_when_the_lock_was_held_then_the_bound_is_named(
 
 
 def test_result_when_no_handle_then_failed_and_the_text_in_quotes(home: Home) -> None:
-    """ "not a handle: ..."."""
+    """RES-03: an invalid name fails with `not a handle: …`."""
     assert routes.send(home, "a", "r", "a/b", "x") == routes.Failed('FAILED -> @a/b: not a handle: "a/b"')
 
 
 def test_result_when_the_box_does_not_list_it_then_no_daemon_was_found(home: Home) -> None:
-    """ "With no daemon found at all a wire send prints FAILED -> @h: no sotd daemon found; ...\""""
+    """RES-09: a send that needs a daemon and has none fails with `no sotd daemon found`."""
     assert routes.send(home, "a", "r", "nobody", "x") == routes.Failed(
         "FAILED -> @nobody: no sotd daemon found; `sotd topology relay-endpoint` gave no endpoint for this box, "
         "or no sotd is installed"
@@ -383,8 +372,7 @@ def test_result_when_the_box_does_not_list_it_then_no_daemon_was_found(home: Hom
 
 
 def test_result_when_this_box_may_not_append_then_it_does_not_and_tries_no_second_route(home: Home) -> None:
-    """ "Every route compares line 1 only"; "Nothing is queued anywhere, and a failed send is not retried by another
-    route.\""""
+    """RT1-11, RES-11: the record's first line decides the route, and there is no queue or fallback."""
     with open(home.lock_manager, "w") as file:
         file.write("nfs4 server:/export\nm1\n")
     before = sorted(os.listdir(home.path))
@@ -396,8 +384,7 @@ def test_result_when_this_box_may_not_append_then_it_does_not_and_tries_no_secon
 
 
 def test_result_when_the_registry_is_unreadable_then_nothing_is_sent(home: Home, comm_home: Path) -> None:
-    """ "A send on an unreadable registry prints FAILED -> @<to>: the registry could not be read, so identity @<me> is
-    unverified; nothing was sent."""
+    """WRI-16: without a readable registry the sender cannot be verified, so the send fails."""
     (comm_home / "registry.json").write_bytes(b"not json")
     assert routes.send(home, "me", "r", "h", "x") == routes.Failed(
         "FAILED -> @h: the registry could not be read, so identity @me is unverified; nothing was sent"

@@ -1,7 +1,7 @@
-"""The bullet "A handle a row holds is read and taken only from inside that row", for each verb that takes or removes.
+"""HLD-01: a row's handle is off limits outside that row, for every verb that takes or removes a handle.
 
-`test_row_sentences.py` asks each function in depth; here one table asks `join --name`, `leave --name` and
-`session-start` the same questions side by side, against a scripted daemon, so that none of them is left out of a rule.
+`test_row_sentences.py` tests each function in depth. Here one table runs `join --name`, `leave --name` and
+`session-start` through the same cases against a scripted daemon, so that no verb escapes a rule.
 """
 
 from __future__ import annotations
@@ -94,8 +94,7 @@ def done(session: Session, act: Act) -> None:
 
 @each_verb
 def test_verb_when_the_daemon_s_row_holds_a_bound_handle_then_refused(session: Session, daemon: Peer, act: Act) -> None:
-    """ "it writes nothing and answers held_by_row for any row it has not seen end"; leave "is refused where a join
-    would be (REFUSING to remove @H, ...)"."""
+    """HLD-09: `held_by_row` from the daemon stops a join and a leave alike."""
     daemon.answers["agent.join"] = HELD
     session.book({"h": bound(session)})
     refused(session, act, "ws-5")
@@ -107,7 +106,7 @@ def test_verb_when_the_daemon_s_row_holds_a_bound_handle_then_refused(session: S
 def test_verb_when_only_the_daemon_knows_that_a_row_holds_it_then_refused(
     session: Session, daemon: Peer, act: Act, known: str
 ) -> None:
-    """ "Whatever the registry file says, when a daemon endpoint resolves the script asks it"."""
+    """HLD-09: a reachable daemon is always consulted, regardless of the registry."""
     daemon.answers["agent.join"] = HELD
     session.book({} if known == "absent" else {"h": None})
     refused(session, act, "ws-5")
@@ -117,8 +116,7 @@ def test_verb_when_only_the_daemon_knows_that_a_row_holds_it_then_refused(
 def test_verb_when_the_daemon_has_seen_the_row_end_then_its_handle_is_free(
     session: Session, daemon: Peer, act: Act
 ) -> None:
-    """ "only a latched Terminal or EndedNoRespawn row, or none, frees a handle"; "a destroyed row's orphan, which the
-    daemon does not hold, stays removable"."""
+    """HLD-09: once its row has ended or been destroyed, a handle can be taken or removed."""
     session.book({"h": bound(session)})
     done(session, act)
     assert [said["handle"] for _, said in daemon.asked] == ["h"]
@@ -128,8 +126,7 @@ def test_verb_when_the_daemon_has_seen_the_row_end_then_its_handle_is_free(
 def test_verb_when_a_row_binds_it_between_the_answer_and_the_write_then_refused_and_never_overwritten(
     session: Session, daemon: Peer, act: Act
 ) -> None:
-    """ "The writes under the lock are held to what was cleared ...: a row that binds the handle between the answer and
-    the write is refused, never overwritten"."""
+    """HLD-13: if a row claims the handle just after the daemon cleared it, the row keeps it."""
     later = bound(session, "ws-2")
 
     def clears_and_binds(said: dict[str, str]) -> object:
@@ -147,8 +144,7 @@ def test_verb_when_a_row_binds_it_between_the_answer_and_the_write_then_refused_
 def test_verb_when_the_entry_is_bound_on_another_computer_then_no_daemon_here_frees_it(
     session: Session, daemon: Peer, act: Act
 ) -> None:
-    """ "An entry bound to a row on another computer of the shared home (its host is not this one) is held, since no
-    local daemon can rule on it"."""
+    """HLD-14: this box's daemon cannot clear a binding made on a different host."""
     session.book({"h": bound(session, host="far")})
     refused(session, act, ROW)
     assert daemon.asked
@@ -162,8 +158,7 @@ def test_verb_when_the_entry_is_bound_on_another_computer_then_no_daemon_here_fr
 def test_verb_when_the_daemon_gives_no_ruling_then_a_bound_entry_is_held(
     session: Session, daemon: Peer, act: Act, answer: object
 ) -> None:
-    """ "Where the daemon gives no ruling (none answering, an older one, a failed call) the registry's binding refuses:
-    a bound entry is held"."""
+    """HLD-15: if the daemon is absent, too old or failing, a binding in the registry is enough to refuse."""
     session.environ["SOT_SEND_TIMEOUT"] = "0.2"
     daemon.answers["agent.join"] = answer
     session.book({"h": bound(session)})
@@ -188,8 +183,7 @@ def test_verb_when_the_daemon_refuses_the_hello_or_is_gone_then_a_bound_entry_is
 def test_verb_when_no_daemon_answers_and_no_row_is_named_then_it_is_free(
     session: Session, act: Act, entry: str
 ) -> None:
-    """ "Named limit: with no daemon answering and the entry unbound or absent, a session outside any row takes the
-    handle"."""
+    """HLD-17: a known limit. Without a daemon or a binding, nothing protects the handle."""
     session.book({"h": None} if entry == "unbound" else {})
     done(session, act)
 
@@ -200,7 +194,7 @@ def test_verb_when_no_daemon_answers_and_no_row_is_named_then_it_is_free(
 def test_verb_when_the_registry_is_unreadable_then_refused_whatever_the_daemon_says(
     session: Session, daemon: Peer, act: Act, ruled: bool, text: str
 ) -> None:
-    """ "an unreadable registry refuses"; leave "FAILED for an unreadable registry"."""
+    """HLD-15: with no ruling and no readable registry, every verb fails."""
     if not ruled:
         session.environ["SOT_SOCKET"] = f"{daemon.path}.gone"
     session.registry(text)
@@ -244,9 +238,7 @@ def ruled(daemon: Peer, held: set[str]) -> None:
 def test_derived_when_the_daemon_s_rows_hold_tiers_then_stepped_past_with_one_line(
     session: Session, daemon: Peer, act: Any, count: int
 ) -> None:
-    """ "A derived join asks about its three tier names before the registry lock and steps past a held tier to the
-    session's own, with one line, comm: @<tier 1> is held by a row; a session outside any row joins as @<tier 2>, no
-    stranding warning and no MISMATCH."."""
+    """HLD-12: all three derived names are checked before locking, and held ones are skipped with a single note."""
     mine = tiers(session)
     ruled(daemon, set(mine[:count]))
     session.book({mine[0]: None})
@@ -300,9 +292,7 @@ def test_derived_when_a_row_binds_the_tier_after_the_answer_then_stepped_past_an
 def test_derived_when_the_self_file_names_a_held_handle_then_stepped_past_and_the_self_file_names_the_new_one(
     session: Session, daemon: Peer, act: Any, known: str
 ) -> None:
-    """ "A name only the self file gave is not a pin: the join steps past a held one to the session's own derived handle
-    (comm: @<h> (named by this session's self file) is held by a row; ...), and the self file then names that handle, so
-    the session reads the held inbox no more."."""
+    """HLD-11: the self file switches to the newly derived name, so the session stops reading the row's inbox."""
     if known == "the daemon":
         ruled(daemon, {"h"})
     else:
@@ -325,8 +315,7 @@ def test_derived_when_the_self_file_names_a_held_handle_then_stepped_past_and_th
 def test_row_when_another_row_took_its_handle_then_it_takes_it_back_and_asks_nobody(
     session: Session, daemon: Peer, act: Any
 ) -> None:
-    """ "A join carrying a row id is unchanged: ... so a respawned row, or a row a newer row's join displaced ..., takes
-    it back; the displaced row's comm-session-start.sh says @<h> moved to row <id> and rejoins."."""
+    """HLD-18: a respawned or displaced row gets its handle back, and session start says where it had gone."""
     session.in_row("ws-1").claims(SELF_FILE).book({"h": bound(session, "ws-2", host="far")})
     if act is derived_start:
         started = session_start.start(session.home, session.environ, str(session.cwd))
@@ -340,7 +329,7 @@ def test_row_when_another_row_took_its_handle_then_it_takes_it_back_and_asks_nob
 
 @pytest.mark.parametrize("inside", [True, False], ids=["in its row", "outside any row"])
 def test_context_when_asked_to_rebind_then_honoured_only_with_a_row_id(session: Session, inside: bool) -> None:
-    """ "comm-join.sh alone passes comm-context.sh --rebind, honored only with a row id"."""
+    """HLD-18: only a join rebinds a handle, and only from inside a row."""
     if inside:
         session.in_row("ws-1")
     session.claims(SELF_FILE).book({"h": bound(session, "ws-2")})
@@ -352,7 +341,7 @@ def test_context_when_asked_to_rebind_then_honoured_only_with_a_row_id(session: 
 def test_row_when_it_removes_another_rows_handle_then_it_is_asked_and_held_to_the_same_clearance(
     session: Session, daemon: Peer
 ) -> None:
-    """ "comm-leave.sh --name H of an entry bound to another row asks the same clearance"."""
+    """HLD-16: even a row needs the daemon's clearance to remove another row's entry."""
     session.in_row("ws-1").book({"h": bound(session, "ws-2")})
     daemon.answers["agent.join"] = HELD
     assert leave(session) == refusal(leave, "ws-5")
@@ -365,8 +354,7 @@ def test_row_when_it_removes_another_rows_handle_then_it_is_asked_and_held_to_th
 def test_verb_when_its_row_is_forged_then_refused_before_anybody_is_asked(
     session: Session, daemon: Peer, act: Act
 ) -> None:
-    """ "A forged id: with no private self file the walk must reach that row's capsule, so a stray that exports a row's
-    id is refused; with a private self file that names no row, the exported id is no row id."."""
+    """HLD-21: exporting a row's id gains nothing. It is refused, or ignored if a private self file is pinned."""
     session.book({"h": bound(session, "ws-1")})
     before = json.dumps(session.agents())
     session.under(["bash"]).environ["SOT_WORKSPACE_ID"] = "ws-1"

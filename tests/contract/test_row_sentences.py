@@ -1,7 +1,4 @@
-"""A handle a row holds, with a daemon that rules: what is taken, stepped past, refused, and told to it.
-
-Contract, Cases: "A handle a row holds is read and taken only from inside that row", against a scripted peer.
-"""
+"""HLD-01: how joins and leaves treat a row's handle, against a scripted daemon that rules on each one."""
 
 from __future__ import annotations
 
@@ -78,8 +75,7 @@ def leave(session: Session, handle: str) -> joining.Left | joining.NotLeft:
 def test_join_by_name_when_the_daemon_s_row_holds_it_then_refused_whatever_the_registry_says(
     session: Session, daemon: Peer, known: str
 ) -> None:
-    """ "Whatever the registry file says, when a daemon endpoint resolves the script asks it (agent.join with an empty
-    workspace_id, ...): it writes nothing and answers held_by_row for any row it has not seen end ..., else ok"."""
+    """HLD-01, HLD-09: the join asks the daemon first, and `held_by_row` overrides the registry."""
     session.book({} if known == "absent" else {"h": bound(session, ROW if known == "bound" else "")})
     daemon.answers["agent.join"] = HELD
     assert session.refused("h").notes == (refusal("h", "ws-5"),)
@@ -105,7 +101,7 @@ def test_join_by_name_when_the_refusal_names_its_row_otherwise_then_still_refuse
 
 
 def test_join_by_name_when_the_daemon_clears_a_bound_entry_then_it_is_taken(session: Session, daemon: Peer) -> None:
-    """ "only a latched Terminal or EndedNoRespawn row, or none, frees a handle"."""
+    """HLD-09: a handle is free once its row has ended or no longer exists."""
     session.book({"h": bound(session, host="BOX-A")})
     assert session.joined("h").handle == "h"
     assert session.agents()["h"]["workspace_id"] == ""
@@ -115,8 +111,7 @@ def test_join_by_name_when_the_daemon_clears_a_bound_entry_then_it_is_taken(sess
 def test_join_by_name_when_the_entry_is_bound_on_another_computer_then_no_daemon_here_frees_it(
     session: Session, daemon: Peer
 ) -> None:
-    """ "An entry bound to a row on another computer of the shared home (its host is not this one) is held, since no
-    local daemon can rule on it"."""
+    """HLD-14: this box's daemon cannot clear a binding made on a different host."""
     session.book({"h": bound(session, host="far")})
     assert session.refused("h").notes == (refusal("h", ROW),)
     assert asked(daemon) == ["h"]
@@ -126,9 +121,7 @@ def test_join_by_name_when_the_entry_is_bound_on_another_computer_then_no_daemon
 def test_join_by_name_when_the_daemon_gives_no_ruling_then_the_registry_s_binding_decides(
     session: Session, daemon: Peer, answer: object
 ) -> None:
-    """ "Where the daemon gives no ruling (none answering, an older one, a failed call) the registry's binding refuses:
-    a bound entry is held"; "with no daemon answering and the entry unbound or absent, a session outside any row takes
-    the handle"."""
+    """HLD-15, HLD-17: without a ruling, the join is refused if the entry is bound and succeeds otherwise."""
     session.environ["SOT_SEND_TIMEOUT"] = "0.2"
     daemon.answers["agent.join"] = answer
     session.book({"h": bound(session), "free": bound(session, "")})
@@ -165,8 +158,7 @@ def binds(session: Session, entry: dict[str, Any], handle: str = "h") -> Callabl
 def test_join_by_name_when_a_row_binds_it_after_the_answer_then_refused_and_never_overwritten(
     session: Session, daemon: Peer, before: str
 ) -> None:
-    """ "The writes under the lock are held to what was cleared ...: a row that binds the handle between the answer and
-    the write is refused, never overwritten"."""
+    """HLD-13: if a row claims the handle just after the daemon cleared it, the row keeps it."""
     first = {"absent": None, "unbound": "", "another row": "ws-8", "the same row": ROW}[before]
     later = bound(session, joined="2026-01-02T03:04:06Z")
     session.book({} if first is None else {"h": bound(session, first)})
@@ -180,8 +172,7 @@ def test_join_by_name_when_a_row_binds_it_after_the_answer_then_refused_and_neve
 def test_derived_join_when_the_daemon_s_row_holds_the_first_tier_then_it_steps_past_it_with_one_line(
     session: Session, daemon: Peer
 ) -> None:
-    """ "A derived join asks about its three tier names before the registry lock and steps past a held tier to the
-    session's own, with one line, ... no stranding warning and no MISMATCH"."""
+    """HLD-12: all three derived names are checked before locking, and a held one is skipped with a single note."""
     tiers = [names.derived(str(session.cwd), "Box-A", tier) for tier in names.TIERS]
     rules(daemon, {tiers[0]: HELD})
     session.book({tiers[0]: None})
@@ -201,8 +192,7 @@ def test_derived_join_when_the_daemon_s_rows_hold_all_tiers_then_refused(session
 def test_join_when_only_the_self_file_gave_the_name_then_it_steps_past_a_held_one(
     session: Session, daemon: Peer
 ) -> None:
-    """ "A name only the self file gave is not a pin: the join steps past a held one to the session's own derived handle
-    ..., and the self file then names that handle"."""
+    """HLD-11: if a row holds the self file's name, the join derives a new one and saves it there."""
     rules(daemon, {"mine": HELD})
     session.claims("mine\nrepo=alpha\nroot={root}\n").book({"mine": None})
     outcome = session.joined()
@@ -258,8 +248,7 @@ def test_join_when_the_given_endpoint_cannot_be_dialled_then_it_is_said_and_nobo
 def test_row_when_it_joins_then_it_declares_its_handle_and_asks_for_no_clearance(
     session: Session, daemon: Peer
 ) -> None:
-    """ "A row's session declares its handle to its daemon when it first starts"; "A join carrying a row id is
-    unchanged"."""
+    """DEL-06, HLD-18: a join inside a row tells the daemon its handle and needs no permission."""
     outcome = session.in_row("ws-1").book({"alpha-Box-A": bound(session)}).joined()
     assert outcome.notes == ()
     assert daemon.asked == [("agent.join", {"workspace_id": "ws-1", "handle": "alpha-Box-A"})]
@@ -293,8 +282,7 @@ def test_row_when_its_daemon_does_not_take_the_handle_then_the_join_stands_and_s
 
 
 def test_leave_by_name_when_the_daemon_does_not_hold_it_then_the_orphan_goes(session: Session, daemon: Peer) -> None:
-    """ "comm-leave.sh --name H of an entry bound to another row asks the same clearance ...: a destroyed row's orphan,
-    which the daemon does not hold, stays removable"."""
+    """HLD-16: the entry that a destroyed row left behind can be removed once the daemon clears it."""
     session.book({"h": bound(session)})
     assert isinstance(leave(session, "h"), joining.Left)
     assert session.agents() == {}
@@ -305,8 +293,7 @@ def test_leave_by_name_when_the_daemon_does_not_hold_it_then_the_orphan_goes(ses
 def test_leave_by_name_when_the_daemon_s_row_holds_it_then_refused(
     session: Session, daemon: Peer, inside: bool
 ) -> None:
-    """ "refused where a join would be (REFUSING to remove @H"; "leave ... refused for a row's handle the daemon
-    holds"."""
+    """HLD-01, HLD-16, VRB-13: removing a handle that a row still holds gets `REFUSING to remove @H`."""
     if inside:
         session.in_row("ws-1")
     daemon.answers["agent.join"] = HELD
@@ -321,7 +308,7 @@ def test_leave_by_name_when_the_daemon_s_row_holds_it_then_refused(
 def test_leave_by_name_when_the_daemon_gives_no_ruling_then_a_bound_entry_stays(
     session: Session, daemon: Peer, answer: object
 ) -> None:
-    """ "with no daemon answering a bound entry stays"."""
+    """HLD-16: a row's entry cannot be removed while the daemon is unreachable."""
     session.environ["SOT_SEND_TIMEOUT"] = "0.2"
     daemon.answers["agent.join"] = answer
     session.book({"h": bound(session)})

@@ -1,6 +1,6 @@
 """Spawning, despawning, probing and notices: what is asked of the daemon, and what is refused before it is asked.
 
-Contract, Naming, Cases and registry.json, against a scripted peer.
+The daemon is a scripted peer.
 """
 
 from __future__ import annotations
@@ -107,7 +107,7 @@ def probe(session: Session, name: str, line: str = "") -> Done | Failed:
 def test_spawn_when_all_is_well_then_the_row_is_made_waited_for_and_written_down(
     session: Session, daemon: Daemon, docs: Path
 ) -> None:
-    """ "Workspace label: repo basename"; `status` is the lifecycle, idle or spawning."""
+    """REG-08, SUB-13, NAM-13: a new row is labelled after its repository; `status` is `spawning` or `idle`."""
     outcome = spawn(session, docs, task="the API pages", account="work")
     assert outcome == Done(f"Spawned @Docs-Box-A (row ws-a-1, 'Docs') at {docs}.")
     assert list(daemon.asks("workspace.create")[-1].items()) == [
@@ -156,8 +156,7 @@ def test_spawn_when_it_is_done_then_the_spawner_is_seen(session: Session, daemon
 def test_rows_when_the_registry_lock_is_held_then_ten_seconds_and_one_for_the_touch(
     session: Session, daemon: Daemon, docs: Path
 ) -> None:
-    """ "10 s for join, leave, spawn, despawn, status ...; about 1 s for the best-effort last_seen touches of send, poll
-    and spawn"."""
+    """BND-03: spawn and despawn wait 10 s for the registry lock, but only about 1 s to refresh `last_seen`."""
     daemon.phases = ["ready"]
     held_by_another_box(session)
     spawned = spawn(session, docs)
@@ -186,7 +185,7 @@ def test_spawn_when_in_a_folder_below_then_the_row_is_the_project_s(
 def test_spawn_when_the_label_is_a_task_s_then_refused(
     session: Session, daemon: Daemon, docs: Path, label: str
 ) -> None:
-    """ "comm-spawn.sh refuses a task-named workspace label."."""
+    """NAM-02: a row cannot be labelled after its task."""
     assert spawn(session, docs, label=label) == Failed(
         f"comm-spawn.sh: REFUSING the label '{label}': a row is named after its repository ('Docs'), never after its "
         "task; say the task with --task"
@@ -198,7 +197,7 @@ def test_spawn_when_the_label_is_a_task_s_then_refused(
 def test_spawn_when_the_root_has_a_workspace_then_refused(
     session: Session, daemon: Daemon, docs: Path, link: bool
 ) -> None:
-    """ "comm-spawn.sh refuses a root that already has a workspace": the second session works in a worktree."""
+    """NAM-15: a project root gets one row; a second session belongs in a worktree."""
     other = session.folder / "link"
     other.symlink_to(docs)
     daemon.has(other if link else docs, label="Docs", agent_handle="Docs-Box-A")
@@ -212,7 +211,7 @@ def test_spawn_when_the_root_has_a_workspace_then_refused(
 def test_spawn_when_the_handle_has_a_registry_row_then_it_is_never_reused(
     session: Session, daemon: Daemon, docs: Path
 ) -> None:
-    """ "Never reuse a handle that has a registry row, even a stale-looking one"."""
+    """NAM-17: a registered handle stays taken, however old its entry is."""
     session.book({"me": None, "Docs-Box-A": session.entry(root=str(docs), last_seen="")})
     for name, wanted in (("Docs-Box-A", ""), ("me", "me")):
         assert spawn(session, docs, name=wanted) == Failed(
@@ -258,7 +257,7 @@ def test_spawn_when_the_row_joined_meanwhile_then_its_entry_stays(session: Sessi
 def test_rows_when_the_process_has_no_identity_then_none_is_touched(
     session: Session, daemon: Daemon, docs: Path, verb: str
 ) -> None:
-    """ "A refused process may neither spawn nor despawn rows"."""
+    """SUB-12: a process that fails the ancestry check cannot create or remove rows."""
     acts = {
         "spawn": lambda: spawn(session, docs),
         "despawn": lambda: despawn(session, "@x"),
@@ -281,8 +280,7 @@ def test_rows_when_the_process_has_no_identity_then_none_is_touched(
 def test_rows_when_the_registry_is_unreadable_then_nothing_is_asked(
     session: Session, daemon: Daemon, docs: Path, verb: str
 ) -> None:
-    """ "leave, list, spawn and despawn print FAILED: the registry could not be read; nothing was
-    <removed|listed|spawned|despawned>"."""
+    """WRI-19: with an unreadable registry, spawn and despawn fail and say that they did nothing."""
     session.registry("{}")
     outcome = spawn(session, docs) if verb == "spawn" else despawn(session, "@x")
     assert outcome == Failed(f"{GONE}{verb}ed")
@@ -424,7 +422,7 @@ def test_despawn_when_the_daemon_refuses_or_is_silent_then_the_entry_stays(sessi
 def test_probe_when_it_is_new_then_its_root_is_a_closed_folder_of_its_own_in_the_comm_home(
     session: Session, daemon: Daemon
 ) -> None:
-    """ "probe/<handle>/  # a probe row's project root (comm-probe.sh)"."""
+    """LAY-17: a probe row runs in `probe/<handle>/` under the comm home."""
     folder = Path(session.home.path, "probe", "probe-net-Box-A")
     assert probe(session, "net", "echo é") == Done(
         f"Probe row ws-a-1 (@probe-net-Box-A) at {folder}. Typed; Enter: sent."
@@ -534,8 +532,7 @@ def hub(here: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Peer]:
 def test_notice_when_sent_to_all_then_it_is_published_with_an_empty_to(
     hub: Peer, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """ "agent.send is not mail: it carries the frontend's UI notifications ... with an empty to, published to every
-    connection"."""
+    """RES-10: a notice goes to all clients as an `agent.send` addressed to nobody; it is not mail."""
     capfd.readouterr()
     assert cli.main(["relay", "send", "--all", "the", "build"]) == 0
     assert capfd.readouterr() == ("sent -> fe@desk, sotd-lab\n", "")

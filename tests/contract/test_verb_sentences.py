@@ -1,4 +1,4 @@
-"""The contract's sentences and exit codes of the verbs, word for word, as a session sees them."""
+"""The exact output and exit code of each verb, as a session sees them."""
 
 from __future__ import annotations
 
@@ -78,10 +78,7 @@ def run(comm_home: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureF
 
 @pytest.mark.parametrize("text", ["", "not json", '{"agents":[]}', '{"agents":{}}{"agents":{}}', "{}"])
 def test_verbs_when_the_registry_is_unreadable_then_each_says_so_in_its_own_words(run: Verbs, text: str) -> None:
-    """Contract: "A send on an unreadable registry prints FAILED -> @<to>: ... leave, list, ... print FAILED: the
-    registry could not be read; nothing was <removed|listed|...>, status ... end the same line with stamp discarded ...
-    Each exits 1."
-    """
+    """WRI-16, WRI-17, WRI-18: with an unreadable registry, each verb exits 1 and says what it left undone."""
     run.registry(text)
     run.mail({"from": "peer", "to": "h", "msg": "x"})
     failed = "FAILED: the registry could not be read; "
@@ -152,7 +149,7 @@ def test_verbs_when_the_registry_is_as_deep_as_is_read_then_they_write_it_again(
 
 @pytest.mark.timeout(20)
 def test_verbs_when_what_mail_stands_on_is_a_pipe_then_each_ends_and_says_why(run: Verbs) -> None:
-    """ "FAILED -> @h: <reason>": what is no file is not an empty inbox, and nobody waits for its other end."""
+    """RES-02: a pipe is not treated as an empty inbox, and no verb waits for its other end."""
     os.mkfifo(run.comm / "inbox" / "peer.jsonl")
     os.mkfifo(run.comm / "inbox" / "h.jsonl")
     assert run("send", "@peer", "x") == (1, "", "FAILED -> @peer: the append failed: it is no regular file\n")
@@ -181,8 +178,10 @@ def test_verbs_when_what_mail_stands_on_is_a_pipe_then_each_ends_and_says_why(ru
 
 @pytest.mark.parametrize("depth", [256, 900, 985, 990, 100_000])
 def test_poll_when_a_line_is_nested_too_deep_then_it_is_skipped_and_counts_as_read(run: Verbs, depth: int) -> None:
-    """Contract, Message frame: "nesting past 127" is not strict. A depth that the decoder took and the encoder did not
-    once ended every poll before the cursor moved, for ever."""
+    """FRM-14: JSON more than 127 levels deep is rejected.
+
+    A line that could be decoded but not encoded again used to crash every poll before the cursor moved.
+    """
     inbox = run.comm / "inbox" / "h.jsonl"
     line = '{"from":"peer","to":"h","msg":%s}'
     inbox.write_text(line % '"before"' + "\n" + line % ("[" * depth + "]" * depth) + "\n" + line % '"after"' + "\n")
@@ -191,7 +190,7 @@ def test_poll_when_a_line_is_nested_too_deep_then_it_is_skipped_and_counts_as_re
 
 
 def test_poll_when_the_registry_is_unreadable_then_it_reads_nothing_and_moves_no_cursor(run: Verbs) -> None:
-    """Contract: comm-poll.sh "reads nothing, moving no cursor, for another row's handle or an unreadable registry"."""
+    """HLD-06: unless the registry confirms who may read the inbox, poll shows no mail and keeps the cursor."""
     run.mail({"from": "peer", "to": "h", "msg": "x"})
     run.registry("broken")
     assert run("poll") == (1, "", "FAILED: the registry could not be read; nothing was read\n")
@@ -200,7 +199,7 @@ def test_poll_when_the_registry_is_unreadable_then_it_reads_nothing_and_moves_no
 
 
 def test_poll_when_another_row_holds_the_handle_then_it_reads_nothing_and_moves_no_cursor(run: Verbs) -> None:
-    """The same clause: a stray session in the row's folder reads as nobody."""
+    """HLD-06: working in a row's folder gives no access to its mail."""
     run.mail({"from": "peer", "to": "h", "msg": "x"})
     run.book({"h": run.entry(workspace_id="ws-1"), "peer": run.entry()})
     code, out, err = run("poll")
@@ -212,7 +211,7 @@ def test_poll_when_another_row_holds_the_handle_then_it_reads_nothing_and_moves_
 
 
 def test_context_when_asked_to_rebind_from_outside_then_the_handle_is_discarded_all_the_same(run: Verbs) -> None:
-    """Contract: comm-context.sh --rebind is "honored only with a row id"; else it "emits NAME_HELD_BY=<id>"."""
+    """HLD-05, HLD-18: outside a row, `--rebind` is ignored and the output has `NAME_HELD_BY=<id>`."""
     run.book({"h": run.entry(workspace_id="ws-2")})
     code, out, err = run("context", "--rebind")
     assert code == 0
@@ -222,9 +221,7 @@ def test_context_when_asked_to_rebind_from_outside_then_the_handle_is_discarded_
 
 
 def test_send_and_status_when_another_row_holds_the_handle_then_they_act_as_nobody(run: Verbs) -> None:
-    """Contract: "a stray session in the row's folder, or a process of another row, reads, sends and stamps as
-    nobody".
-    """
+    """HLD-05: outside the owning row, a process can neither send nor set a status under its handle."""
     run.book({"h": run.entry(workspace_id="ws-1"), "peer": run.entry()})
     before = run.agents()
     assert "your sot-comm identity did not resolve" in run("send", "@peer", "x")[2]
@@ -238,7 +235,7 @@ def test_send_and_status_when_another_row_holds_the_handle_then_they_act_as_nobo
 
 
 def test_send_when_filed_then_its_one_result_is_indented(run: Verbs) -> None:
-    """Contract: "filed -> @h (exit 0; a script's own append prints it indented)"."""
+    """RES-01: a direct append prints an indented `filed -> @h` and exits 0."""
     run.book({"h": run.entry(age=100), "peer": run.entry()})
     assert run("send", "@peer", "hello", "there") == (0, "  filed -> @peer\n", "")
     line = json.loads((run.comm / "inbox" / "peer.jsonl").read_text())
@@ -257,9 +254,7 @@ def test_send_when_filed_then_its_one_result_is_indented(run: Verbs) -> None:
 def test_send_when_it_fails_then_one_line_gives_the_reason_and_nothing_is_stamped(
     run: Verbs, target: str, reason: str
 ) -> None:
-    """Contract: "FAILED -> @h: <reason> (exit 1)"; "with no daemon found at all a wire send prints FAILED -> @h: no
-    sotd daemon found; …".
-    """
+    """RES-02, RES-09: a failed send prints `FAILED -> @h: <reason>` and exits 1, also when there is no daemon."""
     run.book({"h": run.entry(age=100), "dead": run.entry(age=700)})
     before = run.agents()
     code, out, err = run("send", target, "x")
@@ -270,9 +265,7 @@ def test_send_when_it_fails_then_one_line_gives_the_reason_and_nothing_is_stampe
 
 
 def test_send_when_the_own_entry_is_gone_then_it_says_how_to_reclaim_it(run: Verbs) -> None:
-    """Contract: after registry.json was moved aside "each session's next send says reclaim it with comm-join.sh --name
-    <handle>".
-    """
+    """WRI-22: once the registry has been moved away, a send points to `comm-join.sh --name <handle>`."""
     (run.comm / "registry.json").unlink()
     code, _, err = run("send", "@peer", "x")
     assert code == 1
@@ -283,7 +276,7 @@ def test_send_when_the_own_entry_is_gone_then_it_says_how_to_reclaim_it(run: Ver
 def test_poll_when_the_inbox_is_being_written_then_it_exits_75_and_leaves_the_cursor(
     run: Verbs, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Contract: "comm-poll.sh says the inbox is being written, leaves the cursor and exits 75"."""
+    """RDR-04, VRB-10: polling a locked inbox reports it as busy, with exit code 75 and the cursor unchanged."""
     import fcntl
 
     monkeypatch.setenv("SOT_INBOX_READ_WAIT_SECS", "0")
@@ -310,9 +303,7 @@ def test_poll_when_its_cursor_cannot_be_written_then_it_says_that_the_mail_shows
 def test_join_when_names_are_said_then_the_option_beats_the_variable_and_that_the_self_file(
     run: Verbs, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Contract: "An explicit --name or $SOT_COMM_NAME overrides the derivation"; "--name <n> is accepted and overrides
-    it".
-    """
+    """CAS-03, VRB-02, NAM-10: a name given by `--name` or `$SOT_COMM_NAME` is used instead of the derived one."""
     said = f"(alpha on box).\n  inbox: {run.comm}/inbox/"
     assert run("join") == (0, f"Joined sot-comm as @h  {said}h.jsonl\nOthers registered: peer\n", "")
     monkeypatch.setenv("SOT_COMM_NAME", "pin")
@@ -325,7 +316,7 @@ def test_join_when_names_are_said_then_the_option_beats_the_variable_and_that_th
 
 
 def test_join_when_expertise_is_said_then_its_items_are_written(run: Verbs, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Contract: "--expertise "a, b"; writes registry + self file"."""
+    """REG-07, VRB-03: a join records the `--expertise` list in the registry and the handle in the self file."""
     monkeypatch.setenv("SOT_COMM_EXPERTISE", "env, only")
     assert run("join")[0] == 0
     assert run.agents()["h"]["expertise"] == ["env", "only"]
@@ -336,14 +327,14 @@ def test_join_when_expertise_is_said_then_its_items_are_written(run: Verbs, monk
 
 @pytest.mark.parametrize("words", [["join"], ["send", "@peer", "x"], ["poll"], ["status", "working"]], ids=" ".join)
 def test_session_when_it_acts_then_its_last_seen_is_stamped(run: Verbs, words: list[str]) -> None:
-    """Contract, Liveness: "The session stamps it (join, send, poll, status, ...)"."""
+    """REG-10, LIV-02: joining, sending, polling and setting a status all refresh `last_seen`."""
     run.book({"h": run.entry(age=500), "peer": run.entry()})
     assert run(*words)[0] == 0
     assert run.agents()["h"]["last_seen"] > run.entry(age=50)["last_seen"]
 
 
 def test_session_when_ten_minutes_idle_then_sends_to_it_fail_until_it_acts(run: Verbs) -> None:
-    """Contract: "after ten idle minutes sends to it fail as "no live session""."""
+    """LIV-07, CAS-05: a session that has been silent for ten minutes no longer receives mail."""
     run.book({"h": run.entry(), "peer": run.entry(age=601)})
     assert run("send", "@peer", "x") == (1, "", "FAILED -> @peer: no live session holds @peer\n")
     run.book({"h": run.entry(), "peer": run.entry(age=580)})
@@ -355,9 +346,7 @@ def test_session_when_ten_minutes_idle_then_sends_to_it_fail_until_it_acts(run: 
 
 @pytest.mark.parametrize("verb", [verb.value for verb in facts.Verb])
 def test_status_when_not_joined_then_an_event_is_silent_and_a_declaration_fails(run: Verbs, verb: str) -> None:
-    """Contract: "In a session that is not a joined comm agent, an event is a silent no-op; a declaration fails with rc
-    1 and comm-status.sh: no registry row for ... stamp discarded."
-    """
+    """WRK-13, WRK-16, WRK-17: before a join, events are ignored, while declarations exit 1 with `stamp discarded`."""
     event = facts.Verb(verb) in facts.EVENTS
 
     def check(who: str) -> None:
@@ -374,7 +363,7 @@ def test_status_when_not_joined_then_an_event_is_silent_and_a_declaration_fails(
 
 @pytest.mark.parametrize("verb", [verb.value for verb in facts.Verb])
 def test_status_when_joined_then_facts_and_both_stamps_are_written_silently(run: Verbs, verb: str) -> None:
-    """Contract: "comm-status.sh <verb> ["text"] writes the facts, merge-only, and stamps status_at and last_seen"."""
+    """WRK-03, WRK-05, WRK-15: a status merges its facts into the entry and refreshes `status_at` and `last_seen`."""
     run.book({"h": run.entry(age=500, extra=[1]), "peer": run.entry(age=500)})
     others = run.agents()["peer"]
     assert run("status", verb, "x") == (0, "", "")
@@ -386,7 +375,7 @@ def test_status_when_joined_then_facts_and_both_stamps_are_written_silently(run:
 
 
 def test_status_when_a_row_binds_the_handle_meanwhile_then_the_look_under_the_lock_decides(run: Verbs) -> None:
-    """Contract: a row's handle is stamped only from inside that row, whatever stood there before the lock was taken."""
+    """HLD-01: ownership is checked again under the lock, so a row's new binding is respected."""
     from sot_tui.verbs import status
 
     run.book({"h": run.entry(workspace_id="ws-1")})
@@ -416,7 +405,7 @@ def test_status_when_a_question_bears_its_calls_id_then_the_heartbeat_after_the_
 
 
 def test_status_when_a_dialog_shows_then_the_row_is_blocked_until_it_is_gone(run: Verbs) -> None:
-    """Contract: dialog and resumed are events of a session's own, as a Codex hook sends them."""
+    """WRK-08: a session may send `dialog` and `resumed` itself, as the Codex hooks do."""
     run("status", "prompt")
     run("status", "dialog", "Allow", "Bash?")
     assert run.agents()["h"]["state"] == "blocked"
@@ -429,9 +418,7 @@ def test_status_when_a_dialog_shows_then_the_row_is_blocked_until_it_is_gone(run
 def test_status_when_a_row_is_named_from_elsewhere_then_nothing_is_stamped(
     run: Verbs, monkeypatch: pytest.MonkeyPatch, verb: str
 ) -> None:
-    """Contract: "SOT_COMM_ROW_HANDLE, which takes only these two verbs and only from a process whose parent is
-    sotd".
-    """
+    """WRK-12: `SOT_COMM_ROW_HANDLE` is reserved for children of `sotd` sending `dialog` or `resumed`."""
     monkeypatch.setenv("SOT_COMM_ROW_HANDLE", "peer")
     before = run.agents()
     code, out, err = run("status", verb, "x")
@@ -444,7 +431,7 @@ def test_status_when_a_row_is_named_from_elsewhere_then_nothing_is_stamped(
 
 
 def test_list_when_read_then_all_agents_live_or_stale_and_the_own_mark(run: Verbs) -> None:
-    """Contract: "all agents + live/stale + (me) marker"."""
+    """VRB-11: the list shows every handle as live or stale and marks the caller with `(me)`."""
     gone = run.entry(age=7300, status_at=stamp(SystemClock().now() - 7300), done=True)
     run.book({"h": run.entry(expertise=["a", "b"]), "gone": gone, "odd": {"last_seen": "never"}, "none": 3})
     code, out, err = run("list")

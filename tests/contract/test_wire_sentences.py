@@ -1,7 +1,4 @@
-"""What a sender is told when a daemon files, refuses, or does not answer: the contract's words, with a scripted peer.
-
-Contract, Delivery, Sending and The one result.
-"""
+"""What a sender is told when a scripted daemon files, refuses or stays silent."""
 
 from __future__ import annotations
 
@@ -84,7 +81,8 @@ def told(peer: Peer, home: Home, answer: object) -> str:
 def test_send_when_the_folder_does_not_list_the_handle_then_one_request_to_the_hub_and_one_answer(
     comm_home: Path, hub: Peer, own: Peer
 ) -> None:
-    """A miss "writes ONE comm.file request to the relay endpoint, the hub, and reads ONE answer"."""
+    """DEL-11, RT2-01: mail for a handle that is not registered here takes a single `comm.file` round trip to the
+    hub."""
     home = home_with(comm_home)
     assert send(home) == Filed("filed -> @h", by_daemon=True)
     assert hub.asked == [("comm.file", {"from": "me", "to": "h", "text": "hi", "broadcast": False})]
@@ -95,7 +93,7 @@ def test_send_when_the_folder_does_not_list_the_handle_then_one_request_to_the_h
 def test_send_when_the_folder_lists_the_handle_and_may_append_then_no_daemon_is_asked(
     comm_home: Path, hub: Peer, own: Peer
 ) -> None:
-    """ "Sending picks one of two routes, by whether the sender's own comm folder lists the receiver"."""
+    """DEL-11: the route depends on whether the receiver is in the local registry."""
     home = home_with(comm_home, h=live())
     assert send(home) == Filed("filed -> @h")
     assert Path(home.inbox("h")).exists()
@@ -105,8 +103,7 @@ def test_send_when_the_folder_lists_the_handle_and_may_append_then_no_daemon_is_
 def test_send_when_the_lock_manager_is_another_then_the_own_daemon_is_handed_the_line(
     comm_home: Path, hub: Peer, own: Peer
 ) -> None:
-    """ "Anything else ... hands the line to the daemon that owns the comm folder as comm.file: this box's own daemon,
-    else the relay endpoint (the hub)"."""
+    """RT1-20: a sender that may not append asks the local daemon, or the hub if there is none."""
     home = home_with(comm_home, appends=False, h=live())
     assert send(home, broadcast=True) == Filed("filed -> @h", by_daemon=True)
     assert own.asked == [("comm.file", {"from": "me", "to": "h", "text": "hi", "broadcast": True})]
@@ -124,8 +121,7 @@ def test_send_when_the_lock_manager_is_another_and_no_own_daemon_runs_then_the_h
 def test_send_when_the_own_daemon_does_not_file_then_no_second_route_is_tried(
     comm_home: Path, hub: Peer, own: Peer, monkeypatch: pytest.MonkeyPatch, answer: object
 ) -> None:
-    """ "A daemon that does not answer is FAILED and no second route is tried"; "one older than the record answers
-    unknown op: comm.file"."""
+    """RT1-21: if the chosen daemon is silent or too old for `comm.file`, the send fails with no fallback."""
     monkeypatch.setenv("SOT_INBOX_LOCK_WAIT_SECS", "0")
     home = home_with(comm_home, appends=False, h=live())._replace(clock=SystemClock() if answer else Late(2.9))
     why = "unknown op: comm.file" if answer else f"the daemon did not answer at {own.endpoint}"
@@ -137,14 +133,14 @@ def test_send_when_the_own_daemon_does_not_file_then_no_second_route_is_tried(
 def test_send_when_the_receiver_is_not_live_then_no_daemon_is_asked_either(
     comm_home: Path, hub: Peer, own: Peer
 ) -> None:
-    """ "Every route checks liveness before it appends"."""
+    """LVC-01: a stale receiver is refused before any daemon is contacted."""
     home = home_with(comm_home, appends=False, h={"host": "box", "last_seen": "2020-01-01T00:00:00Z"})
     assert send(home) == Failed("FAILED -> @h: no live session holds @h")
     assert not hub.asked + own.asked
 
 
 def test_send_when_nobody_can_be_asked_then_each_route_says_so(comm_home: Path) -> None:
-    """ "With no daemon found at all a wire send prints FAILED -> @h: no sotd daemon found; … and exits 1"."""
+    """RES-09: without a daemon, both routes fail, each with its own message."""
     home = home_with(comm_home, appends=False, h=live())
     assert send(home) == Failed(f"FAILED -> @h: {NO_LOCK_HERE}")
     assert send(home, "x").sentence.startswith("FAILED -> @x: no sotd daemon found; ")
@@ -181,7 +177,7 @@ def test_send_when_the_given_endpoint_cannot_be_dialled_then_none_is_in_its_plac
 def test_result_when_the_daemon_has_a_sentence_then_that_is_the_reason(
     comm_home: Path, hub: Peer, sentence: str
 ) -> None:
-    """ "FAILED -> @h: <reason> (exit 1), the reason being the daemon's own sentence whenever there is one"."""
+    """RES-03: the daemon's reason for a refusal reaches the sender unchanged."""
     home = home_with(comm_home)
     assert told(hub, home, {"error": sentence, "code": "file_failed"}) == f"FAILED -> @h: {sentence}"
     assert told(hub, home, {"ok": True, "error": sentence}) == f"FAILED -> @h: {sentence}"
@@ -195,8 +191,7 @@ def test_result_when_the_daemon_says_neither_then_nothing_is_called_filed(comm_h
 
 
 def test_result_when_the_hello_is_refused_then_the_daemon_s_own_words(comm_home: Path, hub: Peer) -> None:
-    """ "a daemon that refused this client's hello and answered nothing else (hello refused: <the daemon's own words>:
-    this host has said hello as two OS accounts, or the two sides speak different protocols"."""
+    """RES-03: if the only reply is a refused hello, the sender sees `hello refused:` and the daemon's reason."""
     home = home_with(comm_home)
     hub.closes_at_hello = True
     hub.hello = TWO_ACCOUNTS
@@ -211,8 +206,7 @@ def test_result_when_the_hello_is_refused_then_the_daemon_s_own_words(comm_home:
 def test_result_when_an_older_daemon_refuses_for_the_protocol_and_answers_then_that_answer_decides(
     comm_home: Path, hub: Peer
 ) -> None:
-    """ "a daemon older than this release refuses only for the protocol and still answers the request, and that answer
-    decides"."""
+    """RES-03: an old daemon may reject the protocol version yet serve the request; its reply then counts."""
     home = home_with(comm_home)
     hub.hello = MISMATCH
     assert send(home) == Filed("filed -> @h", by_daemon=True)
@@ -222,8 +216,7 @@ def test_result_when_an_older_daemon_refuses_for_the_protocol_and_answers_then_t
 def test_result_when_nothing_answers_then_the_endpoint_and_what_the_transport_said(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """ "no answer at all (the daemon did not answer at <endpoint>, followed by the transport's own stderr when it wrote
-    any)"."""
+    """RES-03: when no reply comes, the failure names the endpoint and adds any stderr from the transport."""
     home = home_with(comm_home)
     path = comm_home.parent / "gone.sock"
     monkeypatch.setenv("SOT_RELAY_ENDPOINT", f"unix:{path}")
@@ -234,7 +227,7 @@ def test_result_when_nothing_answers_then_the_endpoint_and_what_the_transport_sa
 def test_result_when_the_transport_ends_badly_and_the_answer_is_there_then_the_answer_decides(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """ "The answer decides, whatever the transport's exit status or stderr say"."""
+    """RES-06: once a reply has arrived, the transport's exit code and stderr are ignored."""
     folder = comm_home.parent / "bin"
     folder.mkdir()
     program = folder / "ssh"
@@ -256,8 +249,7 @@ def test_result_when_the_transport_ends_badly_and_the_answer_is_there_then_the_a
 def test_result_when_the_answer_takes_its_time_then_five_seconds_are_the_bound(
     comm_home: Path, hub: Peer, monkeypatch: pytest.MonkeyPatch, said: dict[str, str], after: float, filed: bool
 ) -> None:
-    """ "No answer within 5 seconds is FAILED ...: the read window is the lock wait plus 3 seconds, 5 at the default 2 s
-    wait"."""
+    """RES-07: a sender waits 3 s longer than the lock wait, which makes 5 s by default."""
     for name, value in said.items():
         monkeypatch.setenv(name, value)
     home = home_with(comm_home)._replace(clock=Late(after))
@@ -300,8 +292,7 @@ def session(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_verb_when_either_is_used_then_both_reach_the_hub_and_say_the_one_result(
     hub: Peer, verb: list[str], capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """ "Either verb routes ..., so a session never has to know which verb reaches a peer"; "a script's own append
-    prints it indented", and a daemon's is not."""
+    """VRB-09: both verbs reach any receiver. The result is indented only after a direct append."""
     capfd.readouterr()
     assert cli.main([*verb, "@far", "numbers", "please"]) == 0
     assert capfd.readouterr() == ("filed -> @far\n", "")

@@ -1,8 +1,8 @@
 """The registry lock, with the disk failing, lying or dying at every single step of take, release, reclaim and clear.
 
 The steps of a run without faults are counted first; then each of them goes wrong once. Whatever happens: there are
-never two holders, nobody alive loses the lock, and the next writers get through. The one exception is the contract's
-own (Residual): a process that dies while it reclaims a lock that names itself.
+never two holders, nobody alive loses the lock, and the next writers get through. The one exception is RSD-03: a process
+that dies while it reclaims a lock that names itself.
 """
 
 from __future__ import annotations
@@ -229,8 +229,7 @@ def test_lock_when_the_process_dies_at_a_step_then_the_next_writer_reclaims(tmp_
             os.unlink(scene.lock)
         outcome = take(scene.home(), Wait.RULED)
         if isinstance(outcome, NotTaken):
-            # contract, Residual: "leaves reclaim.<S> naming S while the lock names S. Every walk then stops at that
-            # marker, and the lock is removed by hand."
+            # RSD-03: the lock and its marker name the same dead process, so only manual removal helps.
             assert point.scene is left_by_a_thread, mode
             assert f"names {me.line.strip()}, which its reclaim chain already holds, so no reclaim can pass it" in (
                 outcome.sentence

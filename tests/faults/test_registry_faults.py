@@ -171,7 +171,7 @@ def test_replace_when_the_process_dies_at_a_step_then_the_registry_is_the_old_or
 def test_replace_when_the_registry_is_unreadable_and_a_step_fails_then_it_stays_as_it_is(
     tmp_path: Path, step: int
 ) -> None:
-    """ "rewriting an unreadable file is the wipe" """
+    """WRI-21: an unreadable registry is never rewritten, since that would erase every entry."""
     for error in ERRORS:
         for number, data in enumerate((b"", b"not json\n", b'{"agents":[]}')):
             folder = tmp_path / f"{error}-{number}"
@@ -246,7 +246,7 @@ def joins_first(found: Registry) -> bool:
 def test_ensure_home_when_two_make_it_at_once_then_one_registry_is_published_and_never_replaced(
     tmp_path: Path, step: int
 ) -> None:
-    """A hard link fails on an existing name, so whoever is second changes nothing."""
+    """LAY-05: both publish by hard link, so the slower one finds the name taken and changes nothing."""
     disk = Beside(step)
     scene = Scene(str(tmp_path), disk, made=False)
     disk.act += [lambda: ensure_home(scene.other), lambda: replace(scene.other, joins_first, Wait.RULED)]

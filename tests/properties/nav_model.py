@@ -1,8 +1,8 @@
-"""What the nav must show, said once more and otherwise: from the contract and the design, with no rule of the product.
+"""An independent model of what the nav must show; it shares no code with the product.
 
-Only the standard library is used here. A world is a few plain values: entries, mailboxes, a lock, a clock. What the
-design leaves to the product (the words beside an old sighting, the width of a column) is left out, or asked for by its
-beginning. All texts in it are one cell a sign, so a width is a length.
+It uses only the standard library. A world is a few plain values: entries, mailboxes, a lock, a clock. Details of
+presentation (the words beside an old sighting, the width of a column) are left out or matched by prefix. Every
+character used here is one cell wide, so width equals length.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
 LIVE_SECS = 600
-"""Contract: a handle is live when its `last_seen` is a stamp under 600 seconds old."""
+"""LIV-01: the age of `last_seen`, in seconds, at which a handle goes stale."""
 DOUBT_SECS = 300
-"""Design: a `working` whose `status_at` is old reads `working?`; the settings' default."""
+"""The default age of `status_at` at which `working` turns into `working?`."""
 WEDGED_SECS = 2
-"""Design: a lock held past two seconds raises a banner."""
+"""A lock held for more than two seconds raises a banner."""
 SHAPES = {
     "blocked": "◆",
     "done": "✓",
@@ -31,11 +31,11 @@ SHAPES = {
     "stale": "╌",
 }
 RANKS = ("blocked", "working", "waiting", "done", "idle", "no signal", "you", "stale")
-"""The order of those who need nobody. The design names working, waiting, idle, stale; the others stand between."""
+"""The sort order of the sessions that do not need the person."""
 UNLISTED = "FAILED: the registry could not be read; nothing was listed"
-"""The contract's sentence."""
+"""WRI-17: the message for an unreadable registry."""
 COMMANDS = ("sot-tui join", "sot-tui status", "sot-tui send")
-"""Design: an empty folder shows the three commands that fill it."""
+"""The three commands suggested while the comm home is empty."""
 
 _STAMP = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ")
 
@@ -65,7 +65,7 @@ def cut(text: str, cells: int) -> str:
 
 
 def by_the_table(entry: dict[str, Any]) -> tuple[str, str]:
-    """Return state and summary by the contract's table, first match first."""
+    """Return the state and summary that follow from the facts; the first match wins (WRK-04)."""
 
     def text(name: str) -> str:
         value = entry.get(name)
@@ -161,7 +161,7 @@ class Line(NamedTuple):
     state: str
     word: str
     summary: str | None
-    """None where the design does not say it."""
+    """None where the model leaves it open."""
     only_begins: bool
     """More may stand behind the summary."""
     mail: str

@@ -130,7 +130,7 @@ class InboxMachine(RuleBasedStateMachine):
 
     @rule(body=BODIES)
     def a_reader_without_our_lock_sees_a_line_that_is_then_cut_back(self, body: str) -> None:
-        """The contract's residual: a reader on a mismatched host shows a line whose sender was told FAILED."""
+        """RDR-10: a reader under a different lock manager can see a line whose append then fails."""
         self.a_reader_polls()
         if not self.path.exists():
             return

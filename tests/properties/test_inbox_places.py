@@ -120,7 +120,7 @@ def test_batch_when_a_big_inbox_was_shown_but_for_one_line_then_only_that_is_hel
 def test_count_when_a_writer_comes_while_lines_are_parsed_then_it_files_at_once_and_the_count_is_of_before(
     comm_home: Path,
 ) -> None:
-    """The lines that are parsed after the lock was let go are whole and flushed (docs/decisions/0020)."""
+    """The lines that are parsed after the lock was let go are whole and flushed (RDR-01)."""
     home = mail_home(comm_home)
     filed: list[object] = []
 

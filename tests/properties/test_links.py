@@ -24,10 +24,10 @@ MISSING = st.lists(HOSTS, unique=True, max_size=3)
 def test_combined_when_any_answers_come_then_the_contract_s_order_decides(
     answers: Sequence[Ok | Refusal | Silent], missing: list[str]
 ) -> None:
-    """Contract, Sending: "the first ok; else the first refusal that is not not_here, that box's own words; else the
-    daemon on <host> did not answer within <n>s; @<h> may still be filed for a link that gave no answer in time; else no
-    box knows that handle: <h>, or, when a box that should hold a link to the hub ... holds none, no linked box knows
-    that handle: <h>; not linked: <boxes>"."""
+    """RT2-03: an `ok` beats a real refusal, which beats a timeout, which beats `not_here`.
+
+    Among equals the earliest wins. If nobody knows the handle, the refusal lists any missing links.
+    """
     said = links.combined("h", answers, 3.0, missing)
     refusals = [one for one in answers if isinstance(one, Refusal) and one.code != "not_here"]
     silent = [one.host for one in answers if isinstance(one, Silent)]
@@ -71,7 +71,7 @@ def test_read_when_any_answer_comes_then_only_a_plain_ok_is_one(payload: object)
 def test_next_pause_when_connections_stand_for_any_time_then_it_doubles_to_its_longest_and_begins_anew(
     lasted: list[float],
 ) -> None:
-    """Daemon wire 3.3: "Reconnect after 1 s, doubling to 30 s, back to 1 s once a connection lasted 60 s"."""
+    """The pause before reconnecting doubles from 1 s up to 30 s, and resets after a link has held for 60 s."""
     pause = 0.0
     for seconds in lasted:
         before, pause = pause, links.next_pause(pause, seconds)

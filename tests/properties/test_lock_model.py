@@ -332,7 +332,7 @@ class Fleet(RuleBasedStateMachine):
             assert self.holder() == inside[0].record.line, "somebody removed the lock of a living holder"
 
     def everybody_gone_then_a_newcomer_gets_through(self) -> None:
-        """When all have died, the next process on the holder's machine clears it, or names the contract's residual."""
+        """When all have died, the next process on the holder's machine clears it, or reports the case of RSD-03."""
         named = parse_record(self.holder().encode())
         for taker in self.living():
             taker.die()
@@ -346,7 +346,7 @@ class Fleet(RuleBasedStateMachine):
             assert self.holder() == newcomer.record.line
 
     def some_marker_closes_a_circle(self) -> bool:
-        """Tell whether the markers from the lock on lead back to a record on the way (contract, Residual)."""
+        """Tell whether the markers from the lock on lead back to a record on the way (RCL-08)."""
         record, passed = parse_record(self.holder().encode()), list[Record]()
         while record is not None and record not in passed:
             passed.append(record)

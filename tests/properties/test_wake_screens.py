@@ -1,4 +1,4 @@
-"""Whatever a program draws, the wake reads it without a fault, and what it takes for free is what the contract says."""
+"""The wake can read any screen a program draws, and calls it free only if it meets WAK-02."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def test_screen_when_anything_is_drawn_then_it_is_read_without_a_fault(text: str
 
 @given(st.lists(st.sampled_from(PIECES), max_size=30).map("".join))
 def test_screen_when_it_is_taken_for_free_then_the_contract_s_words_hold_for_it(text: str) -> None:
-    """Contract, Waking: glyph, no-break space, the two rules, the cursor at the start, nothing that is not dim."""
+    """WAK-02: a free prompt has its glyph and no-break space between two rules, no draft, and the cursor in front."""
     terminal = Terminal(COLUMNS, LINES)
     # A box below whatever is drawn, so that many of the screens come near to a free one.
     terminal.feed(f"{text}\x1b[0m\x1b[6;1H{RULE}\r\n❯\u00a0\r\n{RULE}\x1b[7;3H{text[-1:]}".encode(), 0.0)

@@ -172,7 +172,7 @@ def look_id(home: Home) -> str:
 
 
 def test_left_lock_when_its_process_dies_in_its_own_reclaim_then_only_a_person_can_clear_it(home: Home) -> None:
-    """The contract's residual: "Every walk then stops at that marker, and the lock is removed by hand." """
+    """RSD-03: a marker that points to itself blocks every reclaim until someone deletes the lock."""
     with Actor(home) as one, Actor(home) as other:
         assert one.asks(do="take", wait="HEARTBEAT")["taken"]
         one.asks(do="forget")

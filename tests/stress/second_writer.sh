@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# A second writer of the comm home's files, made from the contract alone with bash, jq, perl, flock and link.
+# A second writer of the comm home's files, made from the protocol alone with bash, jq, perl, flock and link.
 #
 #     second_writer.sh HOME NAME PEER STEPS SEED LOGS
 #
-# It shares no line with the product, so that a misreading of the contract cannot agree with itself. Each step is one of:
+# It shares no line with the product, so that a misreading of the protocol cannot agree with itself. Each step is one of:
 # a registry write under the lock, a filing, a dead writer's partial line, a poll, a look at the peer's unread lines, and
 # now and then a process of its own that dies holding the registry lock. What it did is noted in LOGS, for a judge.
 set -u -o pipefail
@@ -47,7 +47,7 @@ record_of() { # of the process $1
   fi
 }
 
-is_dead() { # "the same boot and pid namespace, with the pid gone or its start tick changed"
+is_dead() { # PRF-01: it ran in this boot and namespace, and its pid is now free or reused
   local name machine boot pidns pid start now
   IFS=: read -r name machine boot pidns pid start <<<"$1" || return 1
   [ "$FRESH" ] && [ "$boot" = "$BOOT" ] && [ "$pidns" = "$PIDNS" ] && [ "$pidns" != - ] && [ "$start" != - ] || return 1

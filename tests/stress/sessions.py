@@ -27,7 +27,7 @@ DRAFT = "half a thought"
 """What a person has in the box while mail comes."""
 WIPED = "\x7f" * len(DRAFT)
 BUDGET_SECS = 0.25
-"""What a hook waits for the daemon's answer at most (contract); one that ends sooner has had it."""
+"""The longest a hook waits for the daemon (NAK-07); one that ends sooner has had its answer."""
 
 
 class Life(NamedTuple):

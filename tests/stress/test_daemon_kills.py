@@ -1,7 +1,7 @@
 """A box at work whose daemon, capsules, agents, hooks and clients are killed and frozen at random: its promises hold.
 
 Each round files mail, ends turns, writes a draft, makes a row and removes it, all at once, and strikes amid that. Then
-the box comes to rest, and everything that README and contract promise is looked at by others than the product: the
+the box comes to rest, and every promise of the README and the protocol is checked from the outside: the
 processes, the files, what the agents were typed, and what the topic was sent. What happens in a round follows from the
 seed, which is told with what befell whom.
 """
@@ -58,7 +58,7 @@ BLOWS_SECS = 4.0
 DRAFT_SECS = 4.5
 """How long a draft stands: when its last key no longer holds the wake (docs/wake.md), the draft itself has to."""
 SENT_SECS = 2.0
-"""How soon what the daemon accepted is at the topic; it is lost when the daemon is killed before that (contract)."""
+"""How soon an accepted push reaches the topic; killing the daemon before then loses it (NFA-04)."""
 FILES = 4
 """Descriptors that a daemon or a capsule at rest may have beyond what the first one had."""
 KINDS = (
@@ -365,7 +365,7 @@ class Box:
         return not self._wipe(handle) and not self.sessions.unread(handle)
 
     def _check_pushes(self) -> None:
-        """See that each turn was pushed once; who may push a second time, and what may be lost, the contract names."""
+        """Check that each turn was pushed once, allowing for the duplicates of NFA-03 and the losses of NFA-04."""
         lost = {number for number, turn in self.turns.items() if turn.is_killed or self._may_be_lost(turn)}
 
         def pushed() -> Counter[tuple[int, str]]:

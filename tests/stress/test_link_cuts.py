@@ -1,7 +1,7 @@
 """A link that is cut again and again while messages are offered over it: every answer agrees with the inbox.
 
 A real hub, a real link, a process in the place of ssh that is killed at any moment. Filed is there once; refused is not
-there; what may still be filed is there once or not at all (contract, Delivery).
+there; what may still be filed is there once or not at all (RES-04, RT2-04).
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """A second, independent writer of the same files beside ours: neither loses, tears, repeats or overtakes anything.
 
-The other side is `second_writer.sh`, written from the contract with the tools that the contract names. What both did is
-judged here from the files and from what each noted, by code that is neither's.
+The other side is `second_writer.sh`, written from the protocol's rules with the shell client's tools (DEP-01). What
+both did is judged here from the files and from what each noted, by code that is neither's.
 """
 
 from __future__ import annotations

@@ -147,7 +147,7 @@ class Day:
         told = Counter(int(found) for body in self.topic.bodies for found in re.findall(r"turn (\d+)\b", body))
         assert sorted(told) == list(range(self.ended))
         self._reap()
-        # A hook that has no answer within its budget pushes by itself: the one duplicate that the contract names.
+        # NFA-03: a hook that gets no answer in time pushes by itself, which may cause a duplicate.
         assert {turn for turn, count in told.items() if count > 1} <= self.slow
         assert max(told.values()) <= 2
         quarter = len(self.samples) // 4
