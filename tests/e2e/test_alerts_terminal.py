@@ -84,7 +84,7 @@ def begun(comm_home: Path) -> Home:
 def test_need_when_it_is_new_then_the_terminal_is_told_once_and_rung_once(
     comm_home: Path, watched: Callable[[str], Watched], osc: str, starts: bytes
 ) -> None:
-    """Product, Notifications: "when asked for, OSC 9/777 and the bell"."""
+    """OSC 9, OSC 777 and the bell are sent only if the settings ask for them."""
     begun(comm_home)
     one = watched(f'osc = "{osc}"\nbell = true\n')
     one.until(lambda said: b"since before" in said and b"operator-" in said, "the fleet and the join")

@@ -169,8 +169,7 @@ def inside(one: str, other: str) -> str:
 
 
 def test_tree_when_at_most_one_agent_is_above_then_it_acts_as_its_handle(trees: Trees) -> None:
-    """ "a process acts as a handle only if at most one agent (claude or codex) lies between it and its row's capsule,
-    or the top of its process tree outside a row"."""
+    """SUB-03: a process may use a handle with one agent above it, but not with two."""
     top = trees.plain("init")
     cli = trees.script("node_modules/@anthropic-ai/claude-code/cli.js")
     for levels in (
@@ -186,8 +185,7 @@ def test_tree_when_at_most_one_agent_is_above_then_it_acts_as_its_handle(trees: 
 
 
 def test_tree_when_an_agent_runs_inside_another_then_it_is_refused_and_writes_nothing(trees: Trees) -> None:
-    """ "Another agent started inside a session (codex exec, claude -p), and anything it starts, has no comm identity"
-    and "no hook of it writes anything under the comm home"."""
+    """SUB-12: a nested agent and its children get no handle, and their hooks leave the comm home untouched."""
     trees.box.mail(b'{"from":"b","to":"alpha-box","msg":"x"}\n')
     top = trees.plain("init")
     codex, claude = trees.plain("codex", "exec"), trees.plain("claude", "-p")
@@ -199,8 +197,7 @@ def test_tree_when_an_agent_runs_inside_another_then_it_is_refused_and_writes_no
 
 
 def test_tree_when_a_node_host_has_its_own_native_child_then_both_are_one_agent(trees: Trees) -> None:
-    """ "it counts once with its native child only when that child is its direct child and its arguments after the
-    binary equal the host's after its script"."""
+    """SUB-04: a node host and the binary it starts directly are one agent if their arguments match."""
     top = trees.plain("init")
     host = ["node", trees.script("lib/node_modules/@openai/codex/bin/codex.js"), trees.run_path, "--model", "a b"]
     native = ["/opt/codex/vendor/codex", trees.run_path, "--model", "a b"]
@@ -221,15 +218,14 @@ VERBS = (
 
 @pytest.mark.parametrize("row", ["", ROW], ids=["an agent inside an agent", "a row it is not shown to run in"])
 def test_tree_when_refused_then_no_verb_of_it_changes_anything(trees: Trees, row: str) -> None:
-    """ "A refused process may neither spawn nor despawn rows (comm-probe.sh's included) nor run comm-worktree-new.sh,
-    which refuses it before any git write"; "The process is refused, and nothing is read, sent or stamped"."""
+    """SUB-12, ROW-05: after a refusal, no verb touches mail, the registry, rows or git."""
     trees.box.mail(b'{"from":"b","to":"alpha-box","msg":"secret"}\n')
     subprocess.run(["git", "init", "-q", str(trees.box.work)], check=True)
     before, work = trees.snapshot(), sorted(trees.box.work.rglob("*"))
     levels = (trees.plain("init"), trees.plain("claude"), *([] if row else [trees.plain("codex", "exec")]))
     for words in VERBS:
         code, out, err = trees.run(levels, {"SOT_WORKSPACE_ID": row}, (COMMAND, *words))
-        event = words == ("status", "prompt")  # "an event is a silent no-op"
+        event = words == ("status", "prompt")  # WRK-16: events succeed without doing or printing anything
         assert code == (0 if event or words == ("session-start",) else 1), (words, err)
         assert ((outside() if row else inside("codex", "claude")) in err) is not event, words
         assert "secret" not in out, words
@@ -241,8 +237,7 @@ def test_tree_when_refused_then_no_verb_of_it_changes_anything(trees: Trees, row
 
 
 def test_tree_when_its_row_is_proved_by_the_capsule_above_then_it_acts_as_the_rows_handle(trees: Trees) -> None:
-    """ "A capsule is that row's when one of its arguments before -- ... ends in /workspaces/<id> or contains
-    /workspaces/<id>/voyages/"."""
+    """ROW-04: a capsule's row is identified by a workspace path in the arguments ahead of `--`."""
     trees.claim(ROW)
     top, claude = trees.plain("init"), trees.plain("claude")
     said = {"SOT_WORKSPACE_ID": ROW}
@@ -255,8 +250,7 @@ def test_tree_when_its_row_is_proved_by_the_capsule_above_then_it_acts_as_the_ro
 
 
 def test_tree_when_the_row_it_names_is_not_proved_then_refused(trees: Trees) -> None:
-    """ "refused ... when its walk ends in any of three ways: at the top, at another row's capsule, or at a capsule
-    whose command line cannot be read"."""
+    """ROW-05: claiming a row fails unless the walk reaches a capsule that provably belongs to it."""
     trees.claim(ROW)
     top, claude = trees.plain("init"), trees.plain("claude")
     said = {"SOT_WORKSPACE_ID": ROW}
@@ -273,7 +267,7 @@ def test_tree_when_the_row_it_names_is_not_proved_then_refused(trees: Trees) -> 
 
 
 def test_tree_when_an_id_is_exported_over_a_private_self_file_then_it_is_no_row_id(trees: Trees) -> None:
-    """ "with a private self file that names no row, the exported id is no row id"."""
+    """HLD-21: an exported id is ignored when the pinned self file belongs to no row."""
     private = trees.box.comm / "self" / "private.txt"
     shutil.copy(trees.box.comm / "self" / "box__nopane.txt", private)
     said = {"SOT_COMM_SELF_FILE": str(private), "SOT_WORKSPACE_ID": ROW}
@@ -289,8 +283,7 @@ def test_tree_when_an_id_is_exported_over_a_private_self_file_then_it_is_no_row_
 def test_tree_when_a_process_was_reparented_away_from_its_row_then_refused_and_outside_rows_it_passes(
     trees: Trees,
 ) -> None:
-    """ "two kinds of early stop no longer pass: being reparented away from the row"; for a process that names no row
-    the check does not see "an agent above a reparenting"."""
+    """ROW-06, LIM-01: reparenting cuts a process off from its row; outside rows, it hides the agents above."""
     trees.claim(ROW)
     levels = (trees.capsule(), trees.plain("bash"), ["orphan"])
     assert orphaned(trees, levels, {"SOT_WORKSPACE_ID": ROW}) == (1, "", f"comm-context: {outside()}\n")
@@ -317,7 +310,7 @@ def orphaned(trees: Trees, levels: tuple[list[str], ...], environ: dict[str, str
 
 @pytest.mark.parametrize("deep", [64, 65])
 def test_tree_when_deeper_than_64_processes_then_refused(trees: Trees, deep: int) -> None:
-    """ "an ancestry it cannot read in full (a walk past 64 processes, ...) is refused, not trusted"."""
+    """SUB-07: a chain of more than 64 processes is too long to verify, so the caller is refused."""
     code, out, err = trees.run((trees.plain("sh"),) * deep, {})
     if deep == 64:
         assert (code, "NAME=alpha-box\n" in out) == (0, True), err
@@ -328,7 +321,7 @@ def test_tree_when_deeper_than_64_processes_then_refused(trees: Trees, deep: int
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root hides the processes of one account from another")
 @pytest.mark.parametrize("hidden", [False, True])
 def test_tree_when_an_ancestor_of_another_account_is_hidden_then_refused(joined: Box, hidden: bool) -> None:
-    """ "an unreadable /proc record ... is refused, not trusted"."""
+    """SUB-07: the caller is refused if an ancestor's entry in /proc cannot be read."""
     option = "hidepid=invisible" if hidden else "hidepid=off"
     mount = f'mount -t proc -o {option} proc /proc && exec "$@"'
     trees = Trees(joined, "unshare", "-pfm", "--propagation", "private", "sh", "-c", mount, "sh")

@@ -1,7 +1,7 @@
 """Boxes that are linked: real daemons, real commands of sessions, and a script in the place of ssh between them.
 
-The script runs the command that it is given in the other box's environment: its own home, comm home and runtime folder.
-Contract, Delivery, route 2.
+The script runs its command in the other box's environment, with that box's home, comm home and runtime folder. Covers
+RT2-01 to RT2-07.
 """
 
 from __future__ import annotations
@@ -192,8 +192,7 @@ def boxes(comm_home: Path) -> Iterator[Two]:
 
 
 def test_send_when_the_boxes_are_linked_then_each_reaches_the_other_and_the_line_is_there_once(boxes: Two) -> None:
-    """DEL-02: "a box with its own comm folder ... holds its own link to the hub, and its daemon files for that folder
-    the requests the hub offers it over the link"."""
+    """DEL-02: mail for a box with a separate comm home travels down its hub link and is filed by its daemon."""
     boxes.serve()
     assert boxes.hub.send("api-lab", "there: ‘two\nlines’") == "filed -> @api-lab"
     assert boxes.lab.inbox("api-lab") == ["there: ‘two\nlines’"]
@@ -211,7 +210,7 @@ def test_send_when_the_boxes_are_linked_then_each_reaches_the_other_and_the_line
 def test_request_when_the_scripts_bytes_come_through_a_real_bridge_then_the_hub_files_it_or_a_link_does(
     boxes: Two,
 ) -> None:
-    """The bytes of the scripts' one exchange (daemon wire 2.4): hello and request in one burst, both with id 1."""
+    """The scripts send the hello and the request in one burst, both with id 1."""
     boxes.serve()
     for to, box in (("api-hub", boxes.hub), ("api-lab", boxes.lab)):
         mail = {"from": "web-desk", "to": to, "text": "build is green", "broadcast": False}
@@ -231,7 +230,7 @@ def test_request_when_the_scripts_bytes_come_through_a_real_bridge_then_the_hub_
 
 
 def test_send_when_no_box_lists_the_handle_under_its_own_name_then_nobody_knows_it(boxes: Two) -> None:
-    """DEL-08: "A box whose daemon runs no rows holds no addresses." RT2-06: listed under another box is not here."""
+    """DEL-08, RT2-06: a box without rows takes no mail, and no box files for a handle registered to another."""
     boxes.lab.list_there(**{"web-moon": live("moon"), "old-lab": {**live("lab"), "last_seen": "2026-01-01T00:00:00Z"}})
     boxes.serve()
     for box in (boxes.hub, boxes.lab):
@@ -244,7 +243,7 @@ def test_send_when_no_box_lists_the_handle_under_its_own_name_then_nobody_knows_
 
 
 def test_send_when_the_inbox_over_there_is_held_then_its_words_and_no_other_answer_waits(boxes: Two) -> None:
-    """RT2-07: "It files each offer as it comes, so one held lock delays no other answer." """
+    """RT2-07: a locked inbox does not hold up offers for other inboxes."""
     boxes.lab.list_there(**{"free-lab": live("lab")})
     boxes.serve()
     lock = os.open(boxes.lab.comm / "inbox" / "api-lab.lock", os.O_RDWR | os.O_CREAT, 0o600)
@@ -262,7 +261,7 @@ def test_send_when_the_inbox_over_there_is_held_then_its_words_and_no_other_answ
 def test_send_when_the_linked_daemon_stands_still_then_it_may_still_be_filed_and_is_there_at_most_once(
     boxes: Two,
 ) -> None:
-    """RT2-04: "the daemon on <host> did not answer within <n>s; @<h> may still be filed": the one exception."""
+    """RT2-04: a link that times out is the only failure after which the message might still arrive."""
     boxes.serve()
     assert boxes.lab.daemon is not None
     boxes.lab.daemon.send_signal(signal.SIGSTOP)
@@ -277,7 +276,7 @@ def test_send_when_the_linked_daemon_stands_still_then_it_may_still_be_filed_and
 
 
 def test_send_when_the_link_is_lost_then_the_box_is_named_and_it_comes_back(boxes: Two) -> None:
-    """RT2-05: "no linked box knows that handle: <h>; not linked: <boxes>"."""
+    """RT2-05: the refusal lists the boxes whose links are down."""
     boxes.serve()
     boxes.lab.end()
     nobody = "FAILED -> @api-lab: no linked box knows that handle: api-lab; not linked: lab"

@@ -1,7 +1,7 @@
 """Sessions in real rows of a real daemon: each declares its handle, keeps it through the daemon's death, and loses it.
 
-Contract, Words and Cases: "the daemon keeps it through restarts, compactions and clears, gives each handle to one row
-only, and a newer declaration moves it"; "A handle a row holds is read and taken only from inside that row."
+DEL-06: a handle survives restarts and belongs to the row that declared it last. HLD-01: nothing outside that row can
+read its mail or claim it.
 """
 
 from __future__ import annotations
@@ -149,7 +149,7 @@ def test_handle_when_the_daemon_was_killed_then_the_row_has_it_still_and_a_newer
 
 
 def test_done_when_a_person_views_the_row_then_it_is_cleared_and_a_mere_look_leaves_it(daemons: Daemons) -> None:
-    """Daemon wire 3.10."""
+    """WRK-18: `done` is cleared only when a person views the row."""
     daemons.serve()
     box = daemons.box
     row = spawned(daemons, "docs")
@@ -190,8 +190,7 @@ def test_person_s_command_when_a_row_s_session_asks_for_it_then_it_is_refused(da
 def test_files_when_a_daemon_and_its_rows_run_then_each_has_its_mode_and_another_account_reaches_none(
     daemons: Daemons,
 ) -> None:
-    """Contract, Layout: "0700 (a folder) or 0600 (a file), created so by every writer"; here with a umask that hides
-    nothing."""
+    """LAY-18: folders get mode 0700 and files 0600, even under a permissive umask."""
     was = os.umask(0)
     try:
         daemons.serve()
@@ -229,7 +228,7 @@ def test_files_when_a_daemon_and_its_rows_run_then_each_has_its_mode_and_another
 
 
 def test_daemon_s_environment_when_it_starts_a_row_then_only_what_a_row_is_told(daemons: Daemons) -> None:
-    """Daemon wire 4.2."""
+    """Variables meant for the daemon do not leak into its rows."""
     daemons.serve(NOTIFY_SOCKET="/nowhere", STEWARD_KEY="secret", LISTEN_FDS="3", SOT_RELAY_ENDPOINT="ssh:hub")
     row = spawned(daemons, "docs")
     types(daemons, row, "env")

@@ -79,7 +79,7 @@ def test_foreign_text_when_it_is_hostile_then_acts_on_nothing_and_shifts_nothing
 def test_notice_when_sent_to_all_then_the_host_and_every_other_window_show_it_and_are_named(
     joined: Box, open_dashboard: Callable[[], Terminal]
 ) -> None:
-    """Contract, The one result: `agent.send` is "published to every connection"; the window that hosts has none."""
+    """An `agent.send` notice reaches all clients, including the hosting window, which has no connection."""
     host = open_dashboard()
     one = f"dashboard-{host.dashboard()}"
 

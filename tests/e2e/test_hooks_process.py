@@ -298,9 +298,7 @@ def test_hooks_when_turned_off_then_they_read_and_write_nothing(hooked: Box) -> 
 
 @pytest.mark.parametrize("row", ["", "ws-stray-1"])
 def test_hooks_of_a_refused_process_then_nothing_is_written_under_the_comm_home(hooked: Box, row: str) -> None:
-    """Contract, Cases: "no hook of it writes anything under the comm home"; two agents above, or a row that is not
-    shown.
-    """
+    """SUB-12: below two agents, or in an unproven row, hooks leave the comm home untouched."""
     hooked.mail(MAIL)
     hooked.comm.joinpath("state", "askq-t.marker").touch()
     before = listing(hooked.comm)
@@ -472,7 +470,7 @@ def test_notifiers_hooks_when_steward_is_run_already_then_ours_stay_away(agents:
 def test_claude_when_it_runs_the_notifiers_hooks_as_installed_then_one_push_for_a_turn_and_none_for_a_subagent(
     agents: Box,
 ) -> None:
-    """Product: exactly one push for each finished turn or need, never one per sub-agent."""
+    """Each finished turn or need causes exactly one push; subagents cause none."""
     assert agents.run("hooks", "install", "--notify", "--agent", "claude")[0] == 0
     events = json.loads((Path(agents.env["HOME"]) / ".claude" / "settings.json").read_text())["hooks"]
     said = {"session_id": "s", "cwd": str(agents.work), "last_assistant_message": "built", "message": "Allow it?"}
@@ -517,7 +515,7 @@ def test_newcomer_when_the_pages_three_commands_are_typed_then_a_push_comes_and_
 
 
 def test_turn_when_it_is_held_for_new_mail_then_its_end_alone_is_pushed(hooked: Box) -> None:
-    """Product: exactly one push for each finished turn; one that is held goes on."""
+    """Each finished turn causes exactly one push, and a held turn has not finished."""
     end = {"hook_event_name": "Stop", "session_id": "s", "last_assistant_message": "first"}
     with ntfy.serving() as topic:
         hooked.env["STEWARD_NTFY_URL"] = topic.url

@@ -111,7 +111,7 @@ def test_mouse_when_it_is_switched_off_then_stays_the_terminals(terminal_with: C
 def test_title_when_the_counts_change_then_says_them_and_is_given_back_at_the_end(
     comm_home: Path, terminal_with: Callable[..., Terminal]
 ) -> None:
-    """Product: the window title carries the counts."""
+    """The window title carries the counts."""
     terminal = terminal_with()
     terminal.until(lambda: terminal.flag("pane_title") == "sot box: 2 need you, 1 working, 1 done", "the counts")
     put(comm_home, asks=None)

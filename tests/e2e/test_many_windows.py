@@ -1,6 +1,6 @@
 """Many windows on one engine, in real terminals: the host is killed, told to end, closed, and the others go on.
 
-What the duties did meanwhile is counted by others than the product: a script that files without a pause, whose every
+What the duties did meanwhile is counted by independent observers: a script that files without a pause, whose every
 line is looked for in the inbox, a look at the registry that sees each stamp, and an agent that tells each key it gets.
 """
 
@@ -40,11 +40,11 @@ pytestmark = [pytest.mark.daemon, pytest.mark.e2e]
 SOTD = str(Path(sys.executable).with_name("sotd"))
 DEADLINE_S = 20.0
 TAKEN_OVER_SECS = 3.0
-"""How soon another window has the duties after the end of the one that hosted them (product)."""
+"""Time allowed for another window to take over the duties once the host is gone."""
 STAMP_SECS = 60.0
-"""Between two stamps of one handle (contract, Liveness)."""
+"""Interval between two stamps of a handle (LIV-04)."""
 WAKE_SECS = 9.0
-"""Of a wake that nothing stands in the way of, with much to do: the tick, the hold, the look (product: 4)."""
+"""Time allowed for an unobstructed wake under load: tick, hold and look. The target without load is 4 s."""
 LOOK_SECS = 0.02
 """Between two looks at the stamp of a handle."""
 QUIET_SECS = 4.5
@@ -223,7 +223,7 @@ def test_window_when_its_engine_hangs_then_says_that_what_is_shown_may_be_old(wi
 def test_duties_when_each_host_ends_in_its_own_way_then_the_next_has_them_and_none_is_done_twice(
     windows: Windows, comm_home: Path
 ) -> None:
-    """Product: another window has the duties within three seconds; mail is filed once or not at all."""
+    """Another window takes over within three seconds, and no message is filed twice."""
     daemon = windows.daemon()
     assert daemon.stderr is not None
     assert select.select([daemon.stderr], [], [], DEADLINE_S)[0]
@@ -365,7 +365,7 @@ class Told(NamedTuple):
 
 @pytest.mark.timeout(300)
 def test_wakes_when_each_host_ends_in_its_own_way_then_none_is_missed_and_none_comes_twice(windows: Windows) -> None:
-    """Product: the host leaves or dies, and no duty is done twice: here a row's wake, and the stamp of its handle."""
+    """When the host quits or dies, neither a row's wake nor its handle's stamp is repeated."""
     ways = [
         Way("killed", "window", 0.0),
         Way("left", "window", 2.1),

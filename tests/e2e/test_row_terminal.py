@@ -98,7 +98,7 @@ def opened(open_dashboard: Callable[[], Terminal]) -> Terminal:
 def test_row_when_opened_then_typed_resized_and_left_by_one_visible_key(
     with_row: Callable[..., None], open_dashboard: Callable[[], Terminal]
 ) -> None:
-    """Product, Rows: Enter opens the row's live screen; the person's keys go to the agent, a visible detach key."""
+    """Enter opens the row's live screen, keys go to the agent, and the detach key is shown."""
     with_row("/bin/bash", "--norc", "--noprofile", "-i")
     terminal = opened(open_dashboard)
     terminal.type("echo a-/?q'b'")

@@ -189,7 +189,7 @@ def test_run_when_its_predecessor_was_killed_then_the_dead_socket_is_made_anew(d
 def test_run_when_a_daemon_that_is_not_ours_listens_then_nothing_is_hosted_and_its_socket_stays(
     daemons: Daemons,
 ) -> None:
-    """Daemon wire 1.2: "another daemon is already listening on <path>; refusing to start on its socket"."""
+    """The daemon will not start on a socket where another one is listening."""
     daemons.socket.parent.mkdir(mode=0o700, parents=True)
     daemons.socket.parent.parent.chmod(0o700)
     with socket.socket(socket.AF_UNIX) as other:
@@ -229,7 +229,7 @@ def test_run_when_its_state_root_is_gone_then_it_ends_before_there_are_two(daemo
 
 
 def test_run_when_its_folder_is_not_private_then_it_does_not_start(daemons: Daemons) -> None:
-    """Daemon wire 1.2: "a failed test stops the start"."""
+    """The socket's folder must pass the privacy check before the daemon starts."""
     folder = daemons.socket.parent.parent
     folder.mkdir()
     folder.chmod(0o755)
@@ -362,7 +362,7 @@ def test_version_when_asked_then_one_line(box: Box) -> None:
 
 
 def test_relay_endpoint_when_each_kind_of_box_asks_then_its_own(box: Box) -> None:
-    """Daemon wire 1.7 and 10.7."""
+    """The relay endpoint depends on the box's role in hosts.toml, and defaults to its own socket."""
     run = box.env["XDG_RUNTIME_DIR"]
     own = f"unix:{run}/sot/sessions/sot.sock\n"
     assert sotd(box, "topology", "relay-endpoint") == (0, own, "")
@@ -384,7 +384,7 @@ def test_relay_endpoint_when_each_kind_of_box_asks_then_its_own(box: Box) -> Non
 
 
 def test_plan_when_asked_then_a_line_for_each_thing_a_box_has_to_know(box: Box) -> None:
-    """Daemon wire 1.5."""
+    """The plan is derived from hosts.toml; without that file the command fails."""
     assert sotd(box, "topology", "plan", "--self", "hub") == (1, "", "sotd: there is no hosts.toml, so no plan\n")
     file = Path(box.env["XDG_CONFIG_HOME"], "sot", "hosts.toml")
     file.parent.mkdir()
@@ -476,7 +476,7 @@ def test_bridge_when_a_script_speaks_through_it_then_each_answer_comes_and_its_e
 
 
 SCRIPT = """\
-# One exchange as the scripts have it (daemon wire 2.4): a fresh bridge, two lines in one burst, stdin kept open by a
+# One exchange as the scripts have it: a fresh bridge, two lines in one burst, stdin kept open by a
 # sleep, the output looked through every 100 ms for the text of the op, and the bridge killed.
 out=$(mktemp)
 ( printf '%s\\n%s\\n' "$HELLO" "$REQUEST"; exec sleep 5 ) | "$SOTD_BIN" stdio-bridge --endpoint "$ENDPOINT" >"$out" &
@@ -517,7 +517,7 @@ def test_bridge_when_a_shell_script_has_its_one_exchange_then_the_answer_is_foun
 
 
 def test_socket_when_the_runtime_folder_is_too_deep_then_both_sides_use_the_same_short_name(daemons: Daemons) -> None:
-    """Dependencies, 9: a socket's path has 107 bytes at most."""
+    """A socket's path is limited to 107 bytes."""
     deep = daemons.box.comm.parent / "run" / ("d" * 100)
     deep.mkdir(mode=0o700)
     daemons.box.env["XDG_RUNTIME_DIR"] = str(deep)
@@ -554,7 +554,7 @@ def test_bridge_when_nobody_listens_then_one_line_and_status_1(box: Box) -> None
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="another account can only be acted by root")
 def test_bridge_when_another_account_listens_then_not_a_byte_is_sent(box: Box) -> None:
-    """Daemon wire 1.5: "<path>: not connecting: another OS account listens on this socket"."""
+    """The bridge refuses a socket whose listener runs as another user."""
     folder = box.comm.parent / "theirs"
     folder.mkdir()
     os.chown(folder, 65534, 65534)

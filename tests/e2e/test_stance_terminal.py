@@ -23,7 +23,7 @@ pytestmark = pytest.mark.e2e
 
 DONE: dict[str, object] = {"state": "done", "done": True, "summary": "built"}
 TAKEN_OVER_SECS = 3.0
-"""How soon a viewer has the duties after the end of the one that hosted them (product)."""
+"""Time allowed for a viewer to take over the duties once the host is gone."""
 
 
 @pytest.fixture
@@ -44,7 +44,7 @@ def terminals(comm_home: Path) -> Iterator[Callable[..., Terminal]]:
 def test_read_only_when_there_is_a_comm_home_then_shows_it_and_changes_no_byte(
     comm_home: Path, terminals: Callable[..., Terminal]
 ) -> None:
-    """Product: `sot-tui --readonly` hosts nothing, joins nobody, writes nothing."""
+    """`sot-tui --readonly` hosts nothing, joins nobody, writes nothing."""
     put(comm_home, ready=DONE)
     folders = (comm_home, comm_home.parent / "state", comm_home.parent / "config", comm_home.parent / "home")
     before = everything(*folders)
@@ -117,7 +117,7 @@ def test_second_dashboard_when_the_first_ends_then_takes_its_duties_over(
 def test_dashboard_when_it_is_started_below_an_agent_then_only_looks_and_says_so(
     comm_home: Path, terminals: Callable[..., Terminal]
 ) -> None:
-    """Contract, Cases: the walk; what an agent would do here as the operator, nobody asked for."""
+    """An agent must not act as the operator, so a dashboard with one among its ancestors is read-only."""
     put(comm_home, ready=DONE)
     agent = comm_home.parent / "claude"
     agent.symlink_to(sys.executable)

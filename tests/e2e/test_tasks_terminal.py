@@ -42,7 +42,7 @@ def row_of(terminal: Terminal, words: str) -> int:
 def test_glance_when_opened_then_who_needs_a_person_stands_first_and_each_state_is_told(
     comm_home: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:
-    """Product: in one glance who needs me, who works, who is done, who is deaf."""
+    """One glance shows who needs attention, who is working, who is done and who is deaf."""
     home = put(
         comm_home,
         Asks_box={"state": "blocked", "dialog": "Allow Bash?", "summary": "Allow Bash?"},

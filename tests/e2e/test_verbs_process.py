@@ -378,7 +378,7 @@ def beneath(name: str, argument: str, words: list[str]) -> list[str]:
 
 
 def test_row_event_when_sent_by_a_daemon_then_it_shows_on_the_row(joined: Box) -> None:
-    """Contract: SOT_COMM_ROW_HANDLE takes only dialog and resumed, and only from a process whose parent is sotd."""
+    """WRK-12: only a direct child of sotd may use SOT_COMM_ROW_HANDLE, and only for `dialog` or `resumed`."""
     joined.env["SOT_COMM_ROW_HANDLE"] = "beta-box"
 
     def said(parent: str, *words: str) -> tuple[int, bytes]:

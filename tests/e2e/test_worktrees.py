@@ -1,4 +1,4 @@
-"""Worktrees with real repositories: made where the contract says, and never removed while anything could be lost."""
+"""Worktrees in real repositories: placed as NAM-08 requires, and never removed if work could be lost."""
 
 from __future__ import annotations
 
@@ -91,8 +91,7 @@ def repo(joined: Box) -> Repository:
 def test_new_when_asked_then_it_lies_beside_the_repository_on_its_branch_and_its_session_has_its_name(
     repo: Repository,
 ) -> None:
-    """ "create it with the /worktree skill (comm-worktree-new.sh), at <repo-parent>/worktrees/<repo>-wt-<shortname> on
-    branch wt/<shortname>"."""
+    """NAM-08: the worktree goes in `worktrees/` beside the repository, and its branch name starts with `wt/`."""
     out, err = repo.run("worktree-new", "rotation")
     tree = repo.tree("rotation")
     assert out == (
@@ -169,8 +168,7 @@ def test_new_when_branch_folder_or_base_is_in_the_way_then_refused_and_nothing_i
 def test_worktree_verb_when_the_process_may_have_no_identity_then_refused_before_any_git_write(
     repo: Repository, words: tuple[str, ...]
 ) -> None:
-    """ "A refused process may neither spawn nor despawn rows ... nor run comm-worktree-new.sh, which refuses it before
-    any git write"."""
+    """SUB-12: a caller that fails the ancestry check is stopped before git changes anything."""
     repo.worked("gone")
     before = repo.refs()
     _, err = repo.run(*words, code=1, SOT_WORKSPACE_ID="ws-1")  # names a row, and no capsule is above it
@@ -348,7 +346,7 @@ def test_sync_when_a_worktree_is_behind_then_its_live_session_is_reminded_once(r
 
 
 def test_sync_when_the_registry_cannot_be_read_then_nobody_was_reminded(repo: Repository) -> None:
-    """ "status and worktree-sync end the same line with stamp discarded and nobody was reminded"."""
+    """WRI-19: if the registry is unreadable, the sync fails with `nobody was reminded`."""
     repo.box.comm.joinpath("registry.json").write_text("{")
     _, err = repo.run("worktree-sync", code=1)
     assert err.endswith("FAILED: the registry could not be read; nobody was reminded\n")

@@ -1,4 +1,4 @@
-"""Every behaviour of the notifier's reference, section 12, is a test named after it; none is lost by renaming."""
+"""Each behaviour number, B01 to B80, appears in a test's name, so a rename cannot silently drop one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reference, section 7: what is claimed, for how long, and who may give it back."""
+"""Claims: what is claimed, for how long, and who may release it."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ K = Key("pi", "s1", "completion", "x")
 
 
 def test_claim_when_a_day_has_passed_then_admitted_anew_and_a_duplicate_refreshes_nothing() -> None:
-    """Contract, claims: "Claims expire 24 hours after their first claim." """
+    """NCL-05, NCL-06: a claim lasts 24 hours, and duplicates do not extend it."""
     clock = JumpingClock()
     claims = Claims(clock)
     first = claims.claim(K)
@@ -29,7 +29,7 @@ def test_claim_when_a_day_has_passed_then_admitted_anew_and_a_duplicate_refreshe
 
 
 def test_release_when_the_token_is_the_claims_own_then_the_key_is_free_with_a_new_time() -> None:
-    """Contract, claims: "A final Sender failure releases only that job's ownership token"."""
+    """NCL-09: a job whose delivery fails for good can release its own claim and no other."""
     clock = JumpingClock()
     claims = Claims(clock)
     first = claims.claim(K)
@@ -47,7 +47,7 @@ def test_release_when_the_token_is_the_claims_own_then_the_key_is_free_with_a_ne
 
 
 def test_claim_when_full_then_the_oldest_goes_and_a_duplicate_made_nothing_younger() -> None:
-    """Contract, claims: "at most 10,000 claims and evicts the oldest first"."""
+    """NFY-01, NCL-06, NCL-07: beyond 10,000 claims, each new one displaces the oldest."""
     clock = JumpingClock()
     claims = Claims(clock)
     keys = [K._replace(completion_id=str(number)) for number in range(10_001)]
@@ -64,14 +64,14 @@ def test_claim_when_full_then_the_oldest_goes_and_a_duplicate_made_nothing_young
 
 
 def test_claim_when_session_or_harness_differs_then_independent() -> None:
-    """Contract, claims: "Different completion IDs, harnesses, or sessions remain independent."."""
+    """NCL-02, NCL-04: two events are duplicates only if harness, session and completion id all match."""
     claims = Claims(JumpingClock())
     others = [K, K._replace(session_id="s2"), K._replace(harness="claude-code"), K._replace(completion_id="y")]
     assert all(claims.claim(key) for key in others)
 
 
 def test_key_when_only_the_text_differs_then_the_same() -> None:
-    """Contract, claims: "message text is not part of it"."""
+    """NCL-02: changing the text does not change the claim's key."""
     assert key_of(PI_TURN) == key_of(PI_TURN._replace(assistant="else", user="", cwd="/"))
 
 

@@ -1,4 +1,4 @@
-"""Reference, section 8, behaviours B71 to B76: real programs that compose, hang, lie and flood."""
+"""The composer (tests B71 to B76), with real programs that compose, hang, lie and flood."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def test_b71_configuration_when_variables_are_set_then_they_count_and_empty_ones
 
 
 def test_b72_request_when_a_program_reads_it_then_the_exact_line_and_no_argument(tmp_path: Path) -> None:
-    """Contract, Failure semantics: "attempted at most once per accepted reliable completion"."""
+    """NFA-07: the composer never gets a second try at a completion."""
     code = f"open({str(tmp_path / 'got')!r}, 'ab').write(sys.stdin.buffer.read() + repr(sys.argv[1:]).encode())\n"
     assert composed(program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")) == Composed("Tests pass.")
     assert (tmp_path / "got").read_bytes() == (

@@ -1,4 +1,4 @@
-"""Reference, section 5: the table of decisions, and the words of a push."""
+"""Which events cause a push, and what the push says."""
 
 from __future__ import annotations
 
@@ -104,5 +104,5 @@ def test_notice_when_the_assistant_said_nothing_readable_then_turn_complete(said
     ],
 )
 def test_is_claimable_when_any_event_then_only_named_completions_that_are_sent(event: Event, is_one: bool) -> None:
-    """Contract, claims: "Only non-dry, structurally eligible completions with non-empty reliable identity"."""
+    """NCL-01: a claim needs an eligible completion with a trustworthy id, outside a dry run."""
     assert is_claimable(event) is is_one

@@ -170,7 +170,7 @@ async def test_hook_when_the_engine_serves_then_it_is_sent_once_and_not_by_the_h
 async def test_decisions_when_a_hook_makes_them_then_each_is_a_line_and_what_stood_there_is_none(
     comm_home: Path,
 ) -> None:
-    """Product, Notifications: the events screen shows the same decisions."""
+    """The notifier's decisions also appear on the events screen."""
     home, base = put(comm_home), settings.state_base(os.environ)
     event = events.Event(
         1, "claude-code", "s", events.IGNORED, "Stop", "", "c", "", "", "", "", "", "", goal_active=False
@@ -350,7 +350,7 @@ async def test_mail_when_the_topic_fails_then_the_push_waits_and_survives_a_rest
 async def test_mail_when_the_topic_asked_a_hooks_push_for_patience_then_it_waits_too(
     comm_home: Path, topic: Ntfy
 ) -> None:
-    """Contract facts, 9.2: a 429 fails at once, and its Retry-After holds the next different send."""
+    """A 429 fails immediately, and its Retry-After delays the next push."""
     home = put(comm_home)
     topic.script, topic.headers = [429], {"Retry-After": "3600"}
     async with engine(home, topic) as one:

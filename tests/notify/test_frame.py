@@ -1,4 +1,4 @@
-"""Reference, section 2, behaviours B12 to B34: what is a request, what is none, and the lines that answer."""
+"""Valid and invalid requests, and the lines that answer them (tests B12 to B34)."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def spoiled(**changed: object) -> bytes:
 
 
 def test_b12_frame_when_written_and_read_then_it_is_the_same_and_holds_nothing_else() -> None:
-    """Contract, Framing: "There is intentionally no compatibility with the former hook_input wire shape."."""
+    """NFY-01, NFR-11: the old `hook_input` format is rejected."""
     written = frames.encode(Frame(PI_TURN, "earth:3", True))
     assert frames.decode(written) == Frame(PI_TURN, "earth:3", True)
     for word in (b"hook_input", b"transcript_path", b"environ", b"parent_pid"):
@@ -51,14 +51,14 @@ def test_frame_when_any_legal_shape_then_it_comes_back(event: Event, dry_run: bo
 
 
 def test_b13_frame_when_a_further_key_then_rejected() -> None:
-    """Contract, Framing: "dry_run is the only optional key."."""
+    """NFR-05, NFR-06: a request may omit `dry_run` and nothing else."""
     refused(line(fields(future=1)))
     assert frames.decode(line(fields(dry_run=False))).dry_run is False
 
 
 @pytest.mark.parametrize("name", ["event", "workspace", *Event._fields])
 def test_keys_when_any_is_missing_then_rejected(name: str) -> None:
-    """Contract, Framing: "All event keys and workspace are required, even when their values are empty."."""
+    """NFR-07: `workspace` and the event's fields may be empty but not missing."""
     said = fields()
     del (said if name in said else said["event"])[name]
     refused(line(said))
@@ -79,7 +79,7 @@ def test_b16_event_when_a_key_is_foreign_twice_or_an_alias_then_rejected() -> No
 
 
 def test_b17_frame_when_two_objects_on_one_line_then_rejected() -> None:
-    """Contract, Framing: "A request is exactly one UTF-8 JSON object"."""
+    """NFR-01, NFR-10: a line must hold a single JSON object, encoded as UTF-8."""
     refused(REFERENCE[:-1] + REFERENCE)
     refused(REFERENCE[:-1] + REFERENCE[:-1] + b"\n")
 
@@ -97,7 +97,7 @@ def test_b09_b19_event_when_it_is_no_object_then_rejected(value: object) -> None
 @pytest.mark.parametrize("name", [*STRINGS, "workspace"])
 @pytest.mark.parametrize("value", [None, 7, True, [], {}])
 def test_b20_string_when_of_another_type_then_rejected(name: str, value: object) -> None:
-    """Contract, Framing: "Every scalar must have its declared JSON type and be non-null."."""
+    """NFR-08: a null or a value of the wrong type is rejected."""
     refused(line(fields(workspace=value)) if name == "workspace" else spoiled(**{name: value}))
 
 
@@ -109,14 +109,14 @@ def test_b21_bool_when_of_another_type_then_rejected(value: object) -> None:
 
 @pytest.mark.parametrize("value", [None, "1", 2, 0, 1.0, True, -1, 10**400])
 def test_b22_version_when_not_the_integer_one_then_rejected(value: object) -> None:
-    """Contract, Framing: "event.version versions the request."."""
+    """NFR-08, NFR-12: the request's version is the number in `event.version`."""
     refused(REFERENCE.replace(b'"version":1', b'"version":' + json.dumps(value).encode()[:5000]))
 
 
 @pytest.mark.parametrize("name", ["session_id", "completion_id", "agent_id", "user", "assistant", "message"])
 @pytest.mark.parametrize("half", [r"\ud800", r"\udfff", r"\uD83Dx", r"\ud83dA"])
 def test_b23_string_when_half_a_surrogate_pair_then_rejected(name: str, half: str) -> None:
-    """Contract, Framing: "an unpaired UTF-16 surrogate escape"."""
+    """NFR-10: half of an escaped surrogate pair makes a request invalid."""
     said = fields(ASKED if name == "message" else PI_TURN)
     said["event"][name] = "@@"
     refused(line(said).replace(b"@@", half.encode()))
@@ -140,7 +140,7 @@ def test_b25_workspace_when_too_long_or_unfit_then_nothing_is_written(workspace:
     [("session_id", 256), ("cwd", 4096), ("completion_id", 256), ("agent_id", 256), ("agent_type", 256)],
 )
 def test_b26_metadata_when_at_its_limit_then_accepted_and_one_more_rejected(name: str, limit: int) -> None:
-    """Contract, Framing: "identifiers are at most 256 bytes", "cwd at most 4096 bytes"."""
+    """NFR-19, NFR-20, NFR-21: metadata has byte limits, such as 256 for an id and 4096 for `cwd`."""
     for value in ("x" * limit, "é" * (limit // 2)):
         assert frames.decode(spoiled(**{name: value})).event._asdict()[name] == value
         refused(spoiled(**{name: value + "x"}))
@@ -188,7 +188,7 @@ def test_b27_ignored_when_at_its_limits_then_accepted_and_a_longer_message_rejec
     ],
 )
 def test_b28_b29_b30_event_when_its_shape_is_none_then_rejected(event: Event) -> None:
-    """Contract, Framing: "invalid event shapes"."""
+    """NFR-10, NFR-13: a malformed event is neither decoded nor encoded."""
     refused(line(fields(event)))
     with pytest.raises(frames.InvalidFrame):
         frames.encode(Frame(event, ""))
@@ -210,7 +210,7 @@ def test_ignored_when_the_triple_is_of_no_other_kind_then_accepted(harness: str,
 
 
 def test_b31_completion_when_both_ids_are_empty_then_valid() -> None:
-    """Contract, Framing: "An absent session or reliable completion ID is accepted as degraded input"."""
+    """NFR-22: an event is still valid without a session id or a completion id."""
     assert frames.decode(spoiled(session_id="", completion_id="")).event.completion_id == ""
 
 
@@ -221,7 +221,7 @@ def test_b32_event_when_invalid_then_the_sentence_is_fixed() -> None:
 
 
 def test_line_when_its_length_is_around_the_limit_then_one_byte_decides() -> None:
-    """Contract, Framing: "The complete line, including the newline, is at most 64 KiB."."""
+    """NFR-01, NFR-02: the 64 KiB limit on a request counts its newline."""
     assert frames.decode(REFERENCE[:-1].ljust(65535) + b"\n").event == PI_TURN
     refused(REFERENCE[:-1].ljust(65536) + b"\n")
     refused(REFERENCE[:-1])
@@ -230,7 +230,7 @@ def test_line_when_its_length_is_around_the_limit_then_one_byte_decides() -> Non
 
 @pytest.mark.parametrize("data", [b"\xef\xbb\xbf" + REFERENCE, REFERENCE.replace(b"user", b"\xed\xa0\x80"), b"\xff\n"])
 def test_line_when_no_utf8_or_a_mark_then_rejected(data: bytes) -> None:
-    """Contract, Framing: "invalid UTF-8"."""
+    """NFR-10: bytes that do not decode as UTF-8 are rejected."""
     refused(data)
 
 
@@ -241,7 +241,7 @@ def test_longest_legal_event_when_encoded_then_it_fits_a_line() -> None:
 
 @pytest.mark.parametrize("status", ["accepted", "duplicate", "rejected"])
 def test_b33_ack_when_encoded_then_the_exact_bytes(status: str) -> None:
-    """Contract, Acknowledgements: "{"version":1,"status":"accepted"}" and its like, one JSON line."""
+    """NAK-02: each answer is one JSON line with a version and a status."""
     assert frames.encode_ack(status) == b'{"version":1,"status":"%s"}\n' % status.encode()
     assert frames.decode_ack(frames.encode_ack(status)) == status
 
@@ -277,5 +277,5 @@ def test_b34_ack_when_anything_else_then_refused(data: bytes) -> None:
 
 
 def test_ack_when_padded_to_its_limit_then_read() -> None:
-    """Contract, Acknowledgements: "at most 256 bytes including its newline"."""
+    """NAK-02: an answer and its newline must fit in 256 bytes."""
     assert frames.decode_ack(b'{"version":1,"status":"duplicate"}'.ljust(255) + b"\n") == "duplicate"

@@ -56,7 +56,7 @@ LIMITS = {
     "notification_type": 128,
     "message": 160,
 }
-"""Bytes (contract, Framing)."""
+"""Limits in bytes (NFR-19, NFR-20)."""
 
 
 def around(limit: int, name: str) -> Iterator[tuple[bytes, bytes]]:
@@ -74,7 +74,7 @@ def around(limit: int, name: str) -> Iterator[tuple[bytes, bytes]]:
 
 
 def test_daemon_when_a_field_is_of_every_length_around_its_limit_then_taken_up_to_it(topic: Ntfy) -> None:
-    """Contract, Framing: "Workspace is at most 256 bytes, cwd at most 4096 bytes" and its other limits."""
+    """NFR-19, NFR-20: each field is accepted up to its byte limit and rejected beyond it."""
     daemon = Notifyd(topic.url)
     try:
         for name, limit in {**LIMITS, "workspace": 256}.items():
@@ -85,7 +85,7 @@ def test_daemon_when_a_field_is_of_every_length_around_its_limit_then_taken_up_t
 
 
 def test_daemon_when_the_texts_are_of_every_length_around_their_budget_then_they_share_it(topic: Ntfy) -> None:
-    """Contract, Framing: "User and assistant text share an 8192-byte UTF-8 budget"."""
+    """NFR-17: the two texts together must fit in 8192 bytes."""
     daemon = Notifyd(topic.url)
     try:
         for user in (0, 1, 4095, 4096, 4097, 8191, 8192):
@@ -101,7 +101,7 @@ def test_daemon_when_the_texts_are_of_every_length_around_their_budget_then_they
 
 
 def test_daemon_when_a_line_is_of_every_length_around_the_limit_then_taken_up_to_it(topic: Ntfy) -> None:
-    """Contract, Framing: "The complete line, including the newline, is at most 64 KiB."."""
+    """NFR-02: the 64 KiB limit on a request counts its newline."""
     daemon = Notifyd(topic.url)
     bare = line(fields(IDLE)).rstrip(b"\n")
     try:
@@ -121,7 +121,7 @@ def test_daemon_when_a_line_is_of_every_length_around_the_limit_then_taken_up_to
 
 
 def test_daemon_when_a_line_is_split_at_every_byte_then_it_is_one_request(topic: Ntfy) -> None:
-    """Contract, Framing: "The daemon begins decoding when the newline arrives and does not wait for EOF."."""
+    """NFR-03: the newline ends a request, even if the connection stays open."""
     daemon = Notifyd(topic.url)
     whole = line(fields(IDLE._replace(cwd="/é/完/😀")))
     try:
@@ -154,7 +154,7 @@ def test_daemon_when_a_client_says_one_byte_at_a_time_then_it_is_one_request(top
 
 
 def test_daemon_when_clients_half_close_at_any_byte_then_rejected_and_after_the_line_accepted(topic: Ntfy) -> None:
-    """Contract, Acknowledgements: "rejected means the request was not admitted.": an unfinished line is none."""
+    """NAK-06: an unfinished line is rejected, so nothing is done with it."""
     daemon = Notifyd(topic.url)
     whole = line(fields(PI_TURN))
     try:
@@ -169,7 +169,7 @@ def test_daemon_when_clients_half_close_at_any_byte_then_rejected_and_after_the_
 
 
 def test_daemon_when_a_client_never_stops_dripping_then_rejected_at_the_read_deadline(room: Path) -> None:
-    """Contract, Framing: "A connection that never completes a line expires at the daemon read deadline."."""
+    """NFR-04: a client that stalls in mid-line is timed out."""
     served = Daemon(room, read_secs=0.3)
     dripped = 0
     try:
@@ -383,7 +383,7 @@ def besiege(topic: Ntfy, room: Path, count: int, seed: int) -> None:
 def test_daemon_when_twenty_thousand_requests_are_spoiled_then_each_has_its_answer_and_each_push_goes_once(
     topic: Ntfy, room: Path
 ) -> None:
-    """Contract, Framing and Acknowledgements: one of three lines, and "the duplicate causes no model or send work"."""
+    """NAK-02, NAK-05, NFA-09: there are only three answers, and a duplicate is neither composed nor pushed."""
     besiege(topic, room, 20_000, 10)
 
 

@@ -1,4 +1,4 @@
-"""Reference, sections 3 and 4, behaviours B44 to B55: from a hook's stdin and its transcript to one event."""
+"""How a hook's stdin and transcript become one event (tests B44 to B55)."""
 
 from __future__ import annotations
 
@@ -130,7 +130,7 @@ def test_b52_refusal_when_any_payload_then_it_holds_nothing_of_it(said: dict[str
 
 
 def test_b53_stop_when_the_transcript_names_the_answer_then_that_is_its_id(tmp_path: Path) -> None:
-    """Contract, Framing: "a Claude Stop scans its transcript once to capture ... reliable completion identity"."""
+    """NFR-15: Claude's Stop hook finds the completion id in a single pass over the transcript."""
     said = {**STOP, "completion_id": "of the hook"}
     path = written(tmp_path, user("question"), assistant("answer", "assistant-uuid", "message-id"))
     got = prepared({**said, "transcript_path": path})
@@ -140,7 +140,7 @@ def test_b53_stop_when_the_transcript_names_the_answer_then_that_is_its_id(tmp_p
 
 
 def test_b54_stop_when_the_transcript_is_not_reliable_then_the_hooks_own_text_and_no_id(tmp_path: Path) -> None:
-    """Contract, Framing: "An absent session or reliable completion ID is accepted as degraded input"."""
+    """NFR-22: an event is still valid without a session id or a completion id."""
     (tmp_path / "empty").write_bytes(b"")
     (tmp_path / "half").write_bytes(b"{")
     (tmp_path / "folder").mkdir()
@@ -161,7 +161,7 @@ def test_b55_stop_when_a_user_record_comes_last_then_degraded_with_the_hooks_tex
 
 
 def test_d1_assistant_text_when_a_character_stands_at_the_cut_then_it_goes_whole(tmp_path: Path) -> None:
-    """Contract, Framing: "truncation keeps rune-safe tails"."""
+    """NFR-17: long text is cut from the front, between characters."""
     for said, kept in (("é" * 1000 + "a", 1999), ("界" * 700, 1998), ("a" + "é" * 1000, 2000)):
         got = prepared({**STOP, "transcript_path": written(tmp_path, assistant(said))})
         assert text.size(got.assistant) == kept
@@ -185,7 +185,7 @@ def test_native_event_when_it_is_no_completion_then_its_kind(name: str, kind: st
 
 @pytest.mark.parametrize("changed", [{"session_id": "s" * 257}, {"cwd": "a\nb"}, {"agent_id": "\x7f"}])
 def test_prepare_when_metadata_is_unfit_then_no_event(changed: dict[str, object]) -> None:
-    """Contract, Framing: "Metadata rejects control characters."."""
+    """NFR-21: no metadata field may contain a control character."""
     with pytest.raises(events.InvalidEvent):
         prepared({**STOP, **changed})
 

@@ -1,4 +1,4 @@
-"""Reference, section 8.9 and 8.10, behaviours B76 to B80: the names of sessions, in real files and by real programs."""
+"""Session labels (tests B76 to B80), with real files and real programs."""
 
 from __future__ import annotations
 
@@ -316,7 +316,7 @@ def pushes(base: Path, tmp_path: Path) -> Pushes:
 
 
 def test_b77_session_when_nine_exchanges_succeed_then_a_name_is_asked_for_at_one_five_and_nine(pushes: Pushes) -> None:
-    """Contract, Failure semantics: "attempted at most once per accepted reliable completion"."""
+    """NFA-07: the composer never gets a second try at a completion."""
     titles = [pushes.tell(turn(number))[0] for number in range(1, 10)]
     assert len(pushes.asked) == 9
     assert [number for number, asked in enumerate(pushes.asked, 1) if asked["refresh"]] == [1, 5, 9]

@@ -1,6 +1,6 @@
-"""The end of a daemon, and each loss and each duplicate that the contract itself names, with real processes.
+"""Daemon shutdown, and the losses and duplicates that NFA-03 to NFA-05 allow, with real processes.
 
-What is not named there must not happen: what was accepted before a daemon is told to stop is brought to its end.
+No others may occur: a daemon that is told to stop finishes the work it has accepted.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ def delivering(daemon: Notifyd, count: int) -> Iterator[list[socket.socket]]:
 def test_sigterm_when_fifty_pushes_are_under_way_then_each_is_finished_and_nobody_new_is_taken(
     topic: Ntfy, room: Path, *, waits_for_the_topic: bool
 ) -> None:
-    """Contract, Acknowledgements: "will process it under its bounded graceful-shutdown tracker"."""
+    """NAK-03: a graceful shutdown gives accepted events a limited time to finish."""
     topic.go.clear()
     daemon = Notifyd(topic.url)
     with delivering(daemon, DELIVERIES) as peers:
@@ -86,7 +86,7 @@ def test_sigterm_when_fifty_pushes_are_under_way_then_each_is_finished_and_nobod
 
 
 def test_stop_when_a_line_is_half_said_then_its_other_half_is_heard_and_the_event_is_pushed(room: Path) -> None:
-    """Product: a connection that was taken is served to its end, within its read deadline."""
+    """An accepted connection is served to the end, within its read deadline."""
     draining = Flag()
     served = Daemon(room, cancel=draining.set)
     whole = turn(0)
@@ -104,7 +104,7 @@ def test_stop_when_a_line_is_half_said_then_its_other_half_is_heard_and_the_even
 
 
 def test_sigterm_when_hooks_come_all_the_while_then_just_what_was_accepted_is_pushed(topic: Ntfy, room: Path) -> None:
-    """Contract, Acknowledgements: "accepted means the daemon admitted the event and will process it"."""
+    """NAK-03: answering `accepted` commits the daemon to handling the event."""
     daemon = Notifyd(topic.url)
     taken: set[str] = set()
     refused: set[str] = set()
@@ -144,7 +144,7 @@ def test_sigterm_when_hooks_come_all_the_while_then_just_what_was_accepted_is_pu
 def test_sigterm_when_the_topic_never_answers_then_it_ends_all_the_same_and_says_what_failed(
     topic: Ntfy, room: Path
 ) -> None:
-    """Contract, Failure semantics: it "waits only a bounded interval for tracked handlers to finish"."""
+    """NFA-06: a stuck handler cannot delay shutdown indefinitely."""
     topic.script = [-1] * 2 * DELIVERIES
     daemon = Notifyd(topic.url)
     with delivering(daemon, DELIVERIES):
@@ -154,14 +154,13 @@ def test_sigterm_when_the_topic_never_answers_then_it_ends_all_the_same_and_says
     assert not daemon.strange
 
 
-# -- what the contract allows, and each of it alone -------------------------------------------------------------------
+# -- what the protocol allows, and each of it alone -------------------------------------------------------------------
 
 
 def test_loss_when_the_daemon_is_killed_between_answer_and_push_then_that_one_alone_and_a_retry_is_taken(
     topic: Ntfy,
 ) -> None:
-    """Contract, Failure semantics: "If notifyd crashes after accepted was observed but before delivery, the client does
-    not fall back and that notification can be lost."."""
+    """NFA-04: a crash between `accepted` and the push loses it, because the client has already handed it over."""
     with socket.create_server(("127.0.0.1", 0)) as nobody:  # takes a request, and no one ever reads it
         daemon = Notifyd(f"http://127.0.0.1:{nobody.getsockname()[1]}/topic")
         with delivering(daemon, 1) as (peer,):
@@ -180,8 +179,7 @@ def test_loss_when_the_daemon_is_killed_between_answer_and_push_then_that_one_al
 def test_duplicate_when_a_daemon_starts_anew_then_it_takes_what_another_delivered_and_no_further_one(
     topic: Ntfy,
 ) -> None:
-    """Contract, Failure semantics: "After restart, the empty claim store can admit an event delivered before the crash,
-    so a later source retry can duplicate an earlier successful send."."""
+    """NFA-05: a restarted daemon has forgotten its claims, so a repeated event is pushed again."""
     for number in (signal.SIGKILL, signal.SIGTERM):
         daemon = Notifyd(topic.url)
         try:
@@ -193,8 +191,7 @@ def test_duplicate_when_a_daemon_starts_anew_then_it_takes_what_another_delivere
 
 
 def test_duplicate_when_the_answer_is_lost_then_hook_and_daemon_both_push(topic: Ntfy, room: Path) -> None:
-    """Contract, Failure semantics: "If an accepted acknowledgement is lost, the client falls back while the daemon may
-    also finish the accepted work, so duplicate delivery is possible."."""
+    """NFA-03: a client that misses the `accepted` answer pushes too, so the push may arrive twice."""
     daemon = Notifyd(topic.url, XDG_STATE_HOME=str(room / "other"))
     os.rename(daemon.path, f"{daemon.path}.there")
     answers: list[bytes] = []

@@ -1,7 +1,7 @@
-"""Thousands of random orders of what can happen to a completion, against a model of what the contract allows.
+"""Thousands of random orders of what can happen to a completion, against a model of what the protocol allows.
 
 Each order is played by real servers on a real socket that push to a real topic; a restart is another server at the same
-path. The hook's side is the contract's own rule: what is neither accepted nor a duplicate is delivered inline, once.
+path. The hook's side is the protocol's own rule: what is neither accepted nor a duplicate is delivered inline, once.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ class Asked(NamedTuple):
 
 
 class Model:
-    """What the contract says must come of each event."""
+    """What the protocol says must come of each event."""
 
     def __init__(self) -> None:
         self.is_up = True
@@ -74,7 +74,7 @@ class Model:
         self.asked: list[Asked] = []
         self.delivered: Counter[tuple[str, ...]] = Counter()
         self.excused: Counter[tuple[str, ...]] = Counter()
-        """Pushes of a completion that was told already, each for a reason that the contract names."""
+        """Pushes of a completion that was told already, each for a reason that the protocol names."""
 
     def push(self, event: Event) -> bool:
         """Note the requests of one push, and tell whether it is delivered."""
@@ -177,7 +177,7 @@ class Order:
 
     def check(self) -> None:
         assert Counter(self.topic.bodies) == Counter(each.body for each in self.model.asked)
-        # Every completion was told, once but for what the contract excuses.
+        # Every completion was told, once but for what the protocol excuses.
         for event in self.known:
             key = key_of(event)
             assert self.model.delivered[key] == 1 + self.model.excused[key]
@@ -304,7 +304,7 @@ def orders(topic: Ntfy, room: Path, count: int, seed: int) -> None:
 def test_completions_in_two_hundred_orders_of_things_then_each_is_told_once_but_for_what_the_contract_names(
     topic: Ntfy, room: Path
 ) -> None:
-    """Contract, claims and Failure semantics: "In-flight and successful claims deduplicate."."""
+    """NCL-03: a repeat is a duplicate both during delivery and after it succeeds."""
     orders(topic, room, 200, 1)
 
 

@@ -66,7 +66,7 @@ def test_mail_when_many_come_at_once_then_one_push_tells_of_all() -> None:
 
 
 def test_mail_when_the_last_line_was_cut_back_then_the_others_are_not_told_again_and_the_next_is() -> None:
-    """A failed append is cut back to the length before it; the next message has the number of the one that was cut."""
+    """RT1-05: a failed write is rolled back, so the next message reuses its line number."""
     book = after(after(Book()), found(1), found(2))
     cut = after(book, found(1))
     assert cut.waiting == book.waiting

@@ -1,4 +1,4 @@
-"""Reference, section 9, behaviours B42, B43, B65 to B70: a real server, real requests, and the log of decisions."""
+"""The sender (tests B42, B43, B65 to B70): a real server, real requests, and the decision log."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ def test_b64_push_when_a_composed_body_is_long_then_it_fits_and_ends_in_an_ellip
 def test_b65_send_when_the_connection_breaks_twice_then_two_attempts_and_no_secret_in_the_log(
     topic: Ntfy, tmp_path: Path
 ) -> None:
-    """Contract, Failure semantics: "never native payloads, prompt bodies, credentials, or raw errors"."""
+    """NFA-09: the log is free of payloads, prompts, secrets and unfiltered error text."""
     topic.script = [0, 0]
     url = topic.url.replace("//", "//SECRETUSER:SECRETWORD@").replace("/topic", "/SECRETTOPIC")
     sends = Sender(Target(url, "SECRETTOKEN"), "earth", JumpingClock())
@@ -132,7 +132,7 @@ def test_b65_send_when_the_connection_breaks_twice_then_two_attempts_and_no_secr
 def test_b66_send_when_the_server_answers_then_only_its_own_faults_are_tried_once_more(
     topic: Ntfy, script: list[int], status: int, requests: int
 ) -> None:
-    """Contract, Failure semantics: "Sender retains its existing bounded HTTP retry behavior."."""
+    """NFA-08: a failed HTTP request is retried a limited number of times."""
     topic.script, topic.headers = list(script), {"Location": topic.url + "/else"}
     clock = JumpingClock()
     assert sender(topic, clock).send(NOTICE) == Sent(delivered=status < 300, status=status)

@@ -1,4 +1,4 @@
-"""Reference, sections 1, 5.2 and 7, behaviours B03 to B11 and B35 to B39: a real socket, real threads, a real topic."""
+"""The server (tests B03 to B11 and B35 to B39), with a real socket, real threads and a real topic."""
 
 from __future__ import annotations
 
@@ -127,7 +127,7 @@ def test_server_when_nothing_is_under_way_then_it_waits_without_an_end(daemon: D
 
 
 def test_b03_listen_when_a_stale_file_lies_there_then_folder_and_socket_are_private(room: Path) -> None:
-    """Contract: "communicate over a private Unix socket"."""
+    """NFY-01: only the owner can reach the notifier's socket."""
     folder = room / "run" / "steward"
     folder.mkdir(mode=0o700)
     (folder / "notifyd.sock").write_text("stale")
@@ -170,7 +170,7 @@ def test_d6_close_when_another_socket_stands_at_the_path_then_it_stays(room: Pat
 
 
 def test_b06_line_when_it_never_ends_then_rejected_at_the_read_deadline(room: Path) -> None:
-    """Contract, Framing: "A connection that never completes a line expires at the daemon read deadline."."""
+    """NFR-04: a client that stalls in mid-line is timed out."""
     served = Daemon(room, read_secs=0.1)
     assert served.answer(b'{"event":') == REJECTED
     assert served.logged == ['msg="notify frame rejected" reason=read_deadline']
@@ -206,7 +206,7 @@ def test_b07_read_deadline_when_accepted_then_five_seconds_in_all(room: Path, ah
 
 
 def test_b08_line_when_malformed_then_rejected_and_nothing_of_it_is_logged(daemon: Daemon) -> None:
-    """Contract, Failure semantics: "never native payloads, prompt bodies, credentials, or raw errors"."""
+    """NFA-09: the log is free of payloads, prompts, secrets and unfiltered error text."""
     assert daemon.answer(b"SECRET-MALFORMED\n") == REJECTED
     assert daemon.answer(line({"event": None, "workspace": ""})) == REJECTED
     assert daemon.answer(b"x" * frames.LINE_BYTES) == REJECTED
@@ -215,7 +215,7 @@ def test_b08_line_when_malformed_then_rejected_and_nothing_of_it_is_logged(daemo
 
 
 def test_b10_line_when_the_write_side_stays_open_then_answered_at_the_newline(daemon: Daemon) -> None:
-    """Contract, Framing: "begins decoding when the newline arrives and does not wait for EOF"."""
+    """NFR-03: the newline ends a request, even if the connection stays open."""
     with daemon.asked(line(fields(IDLE)) + b"more that is never looked at") as peer:
         assert heard(peer) == ACCEPTED
 
@@ -242,7 +242,7 @@ def test_b11_serve_when_no_more_can_be_accepted_then_it_says_why() -> None:
 
 
 def test_claim_when_the_same_completion_comes_again_then_duplicate_and_nothing_is_done(daemon: Daemon) -> None:
-    """Contract, Acknowledgements: "the duplicate causes no model or send work"."""
+    """NAK-05, NCL-03: a duplicate is neither composed nor pushed."""
     assert daemon.tell(PI_TURN) == ACCEPTED
     assert daemon.tell(PI_TURN._replace(assistant="else")) == DUPLICATE
     assert [notice.body for notice in daemon.sent] == ["assistant"]
@@ -254,7 +254,7 @@ def test_claim_when_the_same_completion_comes_again_then_duplicate_and_nothing_i
 
 
 def test_ack_when_the_push_takes_long_then_it_comes_before_and_a_retry_is_a_duplicate(daemon: Daemon) -> None:
-    """Contract, Acknowledgements: "It writes this acknowledgement before model composition or ntfy delivery."."""
+    """NAK-01, NAK-04, NCL-03: the client gets its answer first; composing and pushing come afterwards."""
     go = Flag()
     daemon.while_sending = lambda: go.wait(DEADLINE_SECS)
     with daemon.asked(line(fields(PI_TURN))) as peer:
@@ -267,7 +267,7 @@ def test_ack_when_the_push_takes_long_then_it_comes_before_and_a_retry_is_a_dupl
 
 
 def test_claim_when_the_push_fails_then_given_back(daemon: Daemon) -> None:
-    """Contract, claims: "so a later source event can retry"."""
+    """NCL-09: a failed delivery frees the claim, so the event can be submitted again."""
     daemon.delivers = False
     assert daemon.tell(PI_TURN) == ACCEPTED
     assert daemon.logged[-1].startswith('msg="notify send failed" harness="pi"')
@@ -278,14 +278,14 @@ def test_claim_when_the_push_fails_then_given_back(daemon: Daemon) -> None:
 
 
 def test_claim_when_the_session_ends_then_it_stays(daemon: Daemon) -> None:
-    """Contract, claims: "SessionEnd does not clear claims."."""
+    """NCL-10: claims outlive the session they came from."""
     assert daemon.tell(STOP) == ACCEPTED
     assert daemon.tell(ENDED) == ACCEPTED
     assert daemon.tell(STOP) == DUPLICATE
 
 
 def test_claim_when_a_new_daemon_serves_then_it_knows_of_none(room: Path) -> None:
-    """Contract, claims: "every daemon restart starts empty"."""
+    """NCL-11: claims do not survive a restart."""
     for _ in range(2):
         served = Daemon(room)
         assert served.tell(PI_TURN) == ACCEPTED
@@ -294,7 +294,7 @@ def test_claim_when_a_new_daemon_serves_then_it_knows_of_none(room: Path) -> Non
 
 
 def test_completion_when_its_identity_is_incomplete_then_never_a_duplicate(daemon: Daemon) -> None:
-    """Contract, Framing: "never shares an empty deduplication key"."""
+    """NFR-22: events without an id are never duplicates of each other."""
     for changed in (PI_TURN._replace(session_id=""), PI_TURN._replace(completion_id="")):
         assert daemon.tell(changed) == ACCEPTED
         assert daemon.tell(changed) == ACCEPTED
@@ -315,7 +315,7 @@ def test_b63_silent_event_when_it_comes_then_accepted_logged_once_and_not_sent(d
 
 
 def test_rehearsal_when_the_frame_says_so_then_nothing_is_claimed_or_sent(daemon: Daemon) -> None:
-    """Contract, claims: "Only non-dry, structurally eligible completions"."""
+    """NCL-01: dry runs and ineligible events take no claim."""
     assert daemon.tell(PI_TURN, dry_run=True) == ACCEPTED
     assert daemon.tell(PI_TURN, dry_run=True) == ACCEPTED
     assert not daemon.sent
@@ -330,7 +330,7 @@ def test_b22_frame_when_rejected_then_no_claim_and_no_push(daemon: Daemon) -> No
 
 
 def test_stop_when_pushes_are_under_way_then_each_that_was_accepted_is_finished(room: Path) -> None:
-    """Contract, Failure semantics: "waits only a bounded interval for tracked handlers to finish"."""
+    """NFA-06: a stuck handler cannot delay shutdown indefinitely."""
     served = Daemon(room)
     go = Flag()
     served.while_sending = lambda: go.wait(DEADLINE_SECS)
@@ -364,8 +364,7 @@ def test_stop_when_a_push_hangs_then_it_ends_within_its_bound(room: Path) -> Non
 
 
 def test_ack_when_nobody_hears_it_then_the_push_goes_all_the_same(daemon: Daemon) -> None:
-    """Contract, Failure semantics: "If an accepted acknowledgement is lost, the client falls back while the daemon may
-    also finish the accepted work, so duplicate delivery is possible."."""
+    """NFA-03: a client that misses the `accepted` answer pushes too, so the push may arrive twice."""
     go = Flag()
     daemon.while_sending = lambda: go.set()  # noqa: PLW0108  (whatever it returns is not what a push answers)
     with daemon.asked(line(fields(PI_TURN))):
@@ -375,7 +374,7 @@ def test_ack_when_nobody_hears_it_then_the_push_goes_all_the_same(daemon: Daemon
 
 
 def test_claim_when_nobody_could_compose_but_the_push_went_then_it_stays(room: Path) -> None:
-    """Contract, claims: "A successful fallback send after helper failure retains the claim."."""
+    """NCL-08: the claim stands if the composer fails but the plain push goes out."""
     served = Daemon(room, words=lambda _: Words(error="helper timed out"))
     assert served.tell(PI_TURN) == ACCEPTED
     assert served.tell(PI_TURN) == DUPLICATE
@@ -431,7 +430,7 @@ def answering(path: Path, reply: bytes | None, before: Callable[[], object] = bo
 
 @pytest.mark.parametrize("reply", [ACCEPTED, DUPLICATE])
 def test_b35_b38_hand_over_when_taken_then_at_once_though_the_daemon_stays(room: Path, reply: bytes) -> None:
-    """Contract, Acknowledgements: "Only accepted and duplicate transfer responsibility to the daemon."."""
+    """NAK-08: the client must deliver the event itself unless it hears `accepted` or `duplicate`."""
     with answering(room, reply) as path:
         assert client.hand_over(Frame(PI_TURN, ""), path, SystemClock(), budget=DEADLINE_SECS)
 
@@ -440,13 +439,13 @@ def test_b35_b38_hand_over_when_taken_then_at_once_though_the_daemon_stays(room:
     "reply", [REJECTED, b"bad\n", ACCEPTED[:-1], b'{"version":1,"status":"done"}\n', b"", None, b"x" * 257, b" " * 300]
 )
 def test_b36_hand_over_when_anything_else_comes_then_not_taken(room: Path, reply: bytes | None) -> None:
-    """Contract, Acknowledgements: "malformed, truncated, oversized or unknown acknowledgements, disconnects"."""
+    """NAK-08, NAK-09: an invalid answer or a dropped connection leaves delivery to the client."""
     with answering(room, reply) as path:
         assert not client.hand_over(Frame(PI_TURN, ""), path, SystemClock(), budget=0.1)
 
 
 def test_b37_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(room: Path) -> None:
-    """Contract, Acknowledgements: "shortened by any earlier caller deadline"."""
+    """NAK-07: the caller's deadline applies if it is less than 250 ms away."""
     clock = SystemClock()
     with answering(room, None) as path:
         end = clock.monotonic() + 0.02
@@ -456,7 +455,7 @@ def test_b37_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(ro
 
 
 def test_hand_over_when_there_is_no_socket_or_no_event_then_not_taken(room: Path, daemon: Daemon) -> None:
-    """Contract, Failure semantics: "If the socket is unavailable, the hook performs one inline fallback."."""
+    """NFA-02: with no daemon to reach, the hook sends the push itself, once."""
     clock = SystemClock()
     assert not client.hand_over(Frame(PI_TURN, ""), f"{room}/absent", clock)
     assert not client.hand_over(Frame(PI_TURN, ""), "/" + "x" * 300, clock)

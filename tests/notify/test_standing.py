@@ -169,7 +169,7 @@ def test_rehearsal_when_it_is_of_anything_then_is_never_told_as_a_push(
 
 
 def test_rehearsal_when_a_frame_asks_for_it_then_is_told_as_one(topic: Ntfy) -> None:
-    """Contract, Framing: "dry_run is the only optional key"."""
+    """NFR-06: a request may omit `dry_run` and nothing else."""
     daemon = Notifyd(topic.url)
     try:
         assert daemon.answer(frames.encode(frames.Frame(PI_TURN, "", dry_run=True))) == ACCEPTED

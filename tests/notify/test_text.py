@@ -1,4 +1,4 @@
-"""Reference, section 6, in its own worked numbers: budgets, plain text, and cuts with an ellipsis."""
+"""Worked examples of text budgets, conversion to plain text, and truncation with an ellipsis."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from sot_tui.notify import text
 def test_b56_shared_when_texts_are_long_then_each_keeps_the_tail_of_its_budget(
     user: str, assistant: str, kept: tuple[int, int]
 ) -> None:
-    """Contract, Framing: "4096-byte reservations that donate unused space to the other side"."""
+    """NFR-17: each text is guaranteed 4096 bytes and may use whatever the other leaves."""
     got = text.shared(user, assistant)
     assert (text.size(got[0]), text.size(got[1])) == kept
     assert user.endswith(got[0])
@@ -36,7 +36,7 @@ def test_b56_shared_when_texts_are_long_then_each_keeps_the_tail_of_its_budget(
 
 @given(st.text(), st.text(), st.integers(0, 40))
 def test_shared_and_tail_when_any_text_then_characters_stay_whole(user: str, assistant: str, limit: int) -> None:
-    """Contract, Framing: "truncation keeps rune-safe tails"."""
+    """NFR-17: long text is cut from the front, between characters."""
     kept = text.shared(user * 200, assistant * 300)
     assert text.size(kept[0]) + text.size(kept[1]) <= 8192
     assert text.size(text.kept_tail(user, limit)) <= limit
@@ -92,7 +92,7 @@ MARKED = st.text(st.sampled_from('ab*_~`#>[](){}!-+1. \n\t\x07\x85…é😀"/\\'
 
 @given(st.one_of(MARKED, st.text(max_size=400)))
 def test_message_when_any_text_then_it_is_its_own_message_within_its_limit(said: str) -> None:
-    """Contract, Framing: "An input message is normalized plain text of at most 160 bytes."."""
+    """NFR-18: the message of an input event is stripped of markup and limited to 160 bytes."""
     got = text.message(said)
     assert text.message(got) == got
     assert text.is_message(got)

@@ -1,6 +1,6 @@
 """What a topic's server can do to a push, on real connections: break off, redirect, dawdle, drip, and never end.
 
-Contract, Failure semantics: "Sender retains its existing bounded HTTP retry behavior."
+NFA-08: a failed HTTP request is retried a limited number of times.
 """
 
 from __future__ import annotations
@@ -152,7 +152,7 @@ def test_send_when_the_server_redirects_then_refused_and_the_token_goes_to_no_on
 
 
 def test_send_when_the_answers_body_never_ends_then_its_first_line_counts() -> None:
-    """Product: what the server says beside its code is not waited for."""
+    """The sender needs only the status code and does not wait for the body."""
     heard_enough = Flag()
 
     def never_ends(server: Server, peer: socket.socket) -> None:
@@ -195,7 +195,7 @@ def test_send_when_the_patience_asked_for_is_none_then_the_next_push_goes_at_onc
 
 
 def test_send_when_a_server_was_patient_then_what_waited_goes_once_and_none_of_the_refused_ones(topic: Ntfy) -> None:
-    """Product: 429 fails at once; its Retry-After holds the next, different push."""
+    """A 429 fails immediately, and its Retry-After delays the next push."""
     topic.script, topic.headers = [429, 200, 200], {"Retry-After": "5"}
     clock = JumpingClock()
     sends = Sender(Target(topic.url, ""), "", clock)
@@ -209,7 +209,7 @@ def test_send_when_a_server_was_patient_then_what_waited_goes_once_and_none_of_t
 def test_send_when_held_for_most_of_its_time_then_what_is_left_bounds_its_attempts(
     topic: Ntfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Product: one delivery takes at most its eleven seconds, whatever it waits for."""
+    """A delivery ends within eleven seconds, wherever it stalls."""
     monkeypatch.setattr(senders, "TOTAL_SECS", 0.5)
     topic.go.clear()
     clock = SystemClock()

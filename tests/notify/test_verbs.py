@@ -1,4 +1,4 @@
-"""Reference, section 9.4 and 9.5, behaviours B05, B35 to B42 and B47: the commands as real processes."""
+"""The notifier's commands as real processes (tests B05, B35 to B42 and B47)."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def serving(url: str, *words: str, **more: str) -> Iterator[subprocess.Popen[byt
 
 
 def test_b41_notify_when_there_is_no_daemon_then_one_push_from_here(room: Path, topic: Ntfy) -> None:
-    """Contract, Failure semantics: "If the socket is unavailable, the hook performs one inline fallback."."""
+    """NFA-02, NFA-07: with no daemon to reach, the hook sends the push itself, once."""
     said = {**STOP, "transcript_path": str(transcript(room, "scanned answer"))}
     helper = composing(room, f'echo x > "{room}/composed"')
     assert notify("--harness", "claude-code", said=said, url=topic.url, STEWARD_HELPER_BIN=helper) == (0, "", "")
@@ -97,7 +97,7 @@ def test_b35_notify_when_the_daemon_takes_the_event_then_nothing_is_sent_from_he
             assert (code, out, err) == (0, "", "")
     finally:
         served.end()
-    # A machine that is busy for 250 ms lets the client send by itself, which the contract names; never both silent.
+    # After a 250 ms stall the client sends the push itself (NAK-07, NAK-09); at least one side always does.
     assert len(served.sent) + len(topic.got) >= 1
     assert len(served.sent) <= 1
 
@@ -105,7 +105,7 @@ def test_b35_notify_when_the_daemon_takes_the_event_then_nothing_is_sent_from_he
 def test_b36_b39_notify_when_the_daemon_rejects_after_the_transcript_is_gone_then_the_captured_text(
     room: Path, topic: Ntfy
 ) -> None:
-    """Contract, Framing: "The daemon and inline fallback use the same prepared snapshot and never rescan"."""
+    """NFR-14, NFR-16, NAK-09, NAK-10: the event is built once, whichever side ends up delivering it."""
     path = transcript(room, "captured")
     (room / "run" / "steward").mkdir(mode=0o700)
     with answering(room / "run" / "steward", frames.encode_ack("rejected"), path.unlink) as listening:
@@ -123,7 +123,7 @@ def test_b36_b39_notify_when_the_daemon_rejects_after_the_transcript_is_gone_the
 def test_b36_notify_when_the_daemon_does_not_take_the_event_then_exactly_one_push_from_here(
     room: Path, topic: Ntfy, reply: bytes | None
 ) -> None:
-    """Contract, Acknowledgements: "all cause exactly one model-free inline fallback"."""
+    """NAK-09: after a failed handover the hook pushes once, without the composer."""
     (room / "run" / "steward").mkdir(mode=0o700)
     with answering(room / "run" / "steward", reply) as listening:
         os.rename(listening, room / "run" / "steward" / "notifyd.sock")
@@ -146,7 +146,7 @@ def test_b41_notify_when_it_is_a_rehearsal_then_one_line_and_nothing_sent(room: 
 def test_notify_when_it_tells_of_a_permission_then_the_session_s_facts_stay_as_they_are(
     room: Path, topic: Ntfy
 ) -> None:
-    """Contract, Work state: "A Claude Code session sends no event when a dialog shows"."""
+    """WRK-11: Claude Code's dialogs are detected on screen, so a notification changes no work state."""
     home = put(room / "comm", anna={"state": "working", "floor": True, "summary": "at it"})
     before = home.disk.read_up_to(home.registry, 1 << 20)
     asks = {**STOP, "hook_event_name": "Notification", "notification_type": "permission_prompt", "message": "Allow it?"}
@@ -207,7 +207,7 @@ def test_notify_test_when_asked_for_then_it_says_what_the_server_answered(topic:
 
 
 def test_notify_when_a_daemon_took_the_event_then_what_sends_was_never_loaded(room: Path) -> None:
-    """Product: no asyncio and nothing of a third party, and no HTTP where the daemon sends."""
+    """The hook imports neither asyncio nor third-party code, and no HTTP client when the daemon sends."""
     served = Daemon(room)
     code = (
         "import sys, io, os; from sot_tui.notify import client; client.BUDGET_SECS; "
@@ -247,8 +247,7 @@ def test_notifyd_when_told_to_stop_then_it_ends_well_and_its_socket_is_gone(room
 def test_notifyd_when_it_is_killed_after_the_answer_then_that_push_is_lost_and_a_retry_is_taken_anew(
     room: Path, topic: Ntfy
 ) -> None:
-    """Contract, Failure semantics: "If notifyd crashes after accepted was observed but before delivery, ... that
-    notification can be lost", and "the empty claim store can admit an event delivered before the crash"."""
+    """NCL-11, NFA-01: a crash can lose an accepted push, and the next daemon may repeat a delivered one."""
     for is_killed in (True, False):
         topic.script = [-1] if is_killed else []
         with serving(topic.url) as process, socket.socket(socket.AF_UNIX) as peer:
@@ -270,8 +269,7 @@ def composing(room: Path, code: str) -> str:
 
 
 def test_notifyd_when_a_program_composes_then_its_body_is_pushed_and_told_to_be_so(room: Path, topic: Ntfy) -> None:
-    """Contract, Failure semantics: "It cannot alter eligibility or urgency. Helper failure uses captured assistant
-    text"."""
+    """NFA-07, NFA-08: the composer affects only the wording; if it fails, the assistant's own text is sent."""
     said = '{"version":1,"ok":true,"body":"It is done.","label":"Fix the parser"}'
     helper = composing(room, f"read line; echo '{said}'")
     for body, reason in (("It is done.", " (enriched)"), ("assistant", " (enrichment failed: helper unavailable)")):
@@ -290,7 +288,7 @@ def test_notifyd_when_a_program_composes_then_its_body_is_pushed_and_told_to_be_
 def test_notifyd_when_told_to_stop_while_a_program_composes_then_the_captured_text_goes(
     room: Path, topic: Ntfy
 ) -> None:
-    """Contract, Failure semantics: "notifyd shutdown cancels composition"."""
+    """NFA-06: stopping the daemon aborts a running composer."""
     os.mkfifo(room / "started")
     helper = composing(room, f'echo > "{room}/started"; exec sleep 1000')
     with serving(topic.url, STEWARD_HELPER_BIN=helper) as process, socket.socket(socket.AF_UNIX) as peer:

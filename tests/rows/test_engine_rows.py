@@ -32,7 +32,7 @@ def last_seen(home: Path, handle: str) -> str:
 async def test_engine_when_it_hosts_then_its_rows_are_in_the_fleet_live_and_outlive_it(
     supervised: Supervised, comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Contract, Liveness: "the daemon that runs a Starting or Ready row stamps that row's handle every minute"."""
+    """LIV-04, DEL-04: while a row is starting or ready, its daemon refreshes `last_seen` once a minute."""
     del supervised  # it ends what this test starts
     monkeypatch.setenv("SOT_SELF_HOST", "box")
     project = comm_home.parent / "api"
@@ -84,7 +84,7 @@ async def test_engine_when_a_recover_dialog_is_open_then_no_row_is_stamped(
 async def test_engine_when_a_stamp_fails_then_the_log_says_so_with_the_handles(
     supervised: Supervised, comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Contract, Liveness: "Its warning says so each minute"."""
+    """LIV-06: the warning is repeated every minute that stamping fails."""
     del supervised
     monkeypatch.setenv("SOT_SELF_HOST", "box")
     project = comm_home.parent / "api"

@@ -162,7 +162,7 @@ async def test_create_when_the_project_has_a_row_then_it_gets_no_second_one(comm
 async def test_create_when_an_agent_is_asked_for_then_its_derived_handle_is_announced(
     comm_home: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Contract, registry.json: `"status": "idle"`, lifecycle: idle | spawning."""
+    """REG-08: an entry's `status` is either `spawning` or `idle`."""
     programs = tmp_path / "bin"
     programs.mkdir()
     (programs / "claude").write_text("#!/bin/sh\necho hello\nread x\n")

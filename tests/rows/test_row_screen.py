@@ -128,7 +128,7 @@ def logger(path: Path, modes: str = "") -> tuple[str, ...]:
 
 
 async def test_row_when_opened_then_what_is_typed_is_echoed_and_its_size_is_that_of_the_panel(comm_home: Path) -> None:
-    """Product, Rows: Enter opens the row's live screen: the person's keys go to the agent."""
+    """Enter opens the row's live screen, and keys then go to the agent."""
     async with rowed(comm_home, *BASH) as one:
         view = one.screen.view
         await one.opened.until(lambda: one.agent_size == (view.size.width, view.size.height), "the size of the panel")
@@ -246,7 +246,7 @@ async def test_mark_when_dragged_then_it_is_copied_without_the_blanks_behind_it(
 
 
 async def test_row_when_its_agent_ends_then_its_last_screen_its_end_and_the_way_back_are_shown(comm_home: Path) -> None:
-    """Product, Rows: a row whose agent ended stays, with its last screen, exit and the command that would resume it."""
+    """After its agent exits, a row still shows the last screen, the exit status and the command to resume."""
     async with rowed(comm_home, "/bin/sh", "-c", "echo the last words; read x; exit 3") as one:
         await one.until_shown("the last words")
         await one.type("enter")

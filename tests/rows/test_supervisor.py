@@ -116,7 +116,7 @@ async def test_text_when_typed_with_enter_then_the_agent_has_the_line(supervised
 async def test_create_when_something_speaks_against_it_then_nothing_changes(
     supervised: Supervised, project: Path, comm_home: Path
 ) -> None:
-    """Daemon wire 3.8: every refusal, in its words, before any state change."""
+    """Each refusal has its own message and comes before any change of state."""
     file = project.parent / "file"
     file.write_text("")
     other = project.parent / "other"
@@ -188,7 +188,7 @@ async def test_create_when_the_program_cannot_be_run_then_is_rolled_back(supervi
 async def test_row_when_destroyed_then_it_has_ended_and_its_entry_and_file_are_gone(
     supervised: Supervised, project: Path, comm_home: Path
 ) -> None:
-    """Daemon wire 3.9: the entries of this host that name the row, and the one of its stored name."""
+    """This covers the local host's entries that point to the row, and the entry under the row's stored name."""
     async with supervised() as rows:
         row = await made(rows, project, name="api-box")
         entry = {"host": "BOX", "last_seen": ""}
@@ -385,7 +385,7 @@ async def test_run_when_it_ended_while_no_daemon_ran_then_is_not_started_again(
 async def test_capsule_when_it_crashes_too_often_then_the_row_is_given_up(
     supervised: Supervised, project: Path
 ) -> None:
-    """Daemon wire 4.3: at most 5 in 60 s, then terminal."""
+    """After five restarts in 60 s, the row is left in its terminal state."""
     async with supervised(crash_pauses=(0.05, 0.05)) as rows:
         row = await made(rows, project)
         run = row.run
@@ -580,7 +580,7 @@ async def test_record_when_it_is_damaged_then_nothing_is_started_and_it_is_told_
 async def test_handle_when_a_second_row_declares_it_then_the_first_has_it_no_more(
     supervised: Supervised, project: Path
 ) -> None:
-    """Contract, Delivery: "gives each handle to one row only, and a newer declaration moves it"."""
+    """DEL-06, DEL-07: a handle belongs to whichever row declared it last."""
     two = project.parent / "two"
     two.mkdir()
     async with supervised() as rows:

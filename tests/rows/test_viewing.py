@@ -74,7 +74,7 @@ async def test_viewer_when_there_is_no_such_row_then_it_is_refused(row: CapsuleR
 
 
 async def test_viewer_when_the_agent_has_ended_then_its_last_screen_and_its_end_are_told(row: CapsuleRow) -> None:
-    """Product, Rows: a row whose agent ended stays in the nav with its last screen and exit."""
+    """After its agent exits, a row stays in the nav with its last screen and exit status."""
     assert row.start("sh", "-c", "echo the last words; exit 3").code == 0  # and no lane: it may be over by then
     row.ended()
     found = await looked()

@@ -39,7 +39,7 @@ async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_messag
     monkeypatch: pytest.MonkeyPatch,
     capfd: pytest.CaptureFixture[str],
 ) -> None:
-    """Contract, Waking: the daemon wakes; product: a row with unread mail and no wake says why in nav and `explain`."""
+    """WAK-06: waking is the daemon's job. If unread mail causes no wake, the nav and `explain` say why."""
     del supervised  # it ends what this test starts
     monkeypatch.setenv("SOT_SELF_HOST", "box")
     monkeypatch.setenv("PATH", f"{scripted(tmp_path / 'bin')}:{os.environ['PATH']}")

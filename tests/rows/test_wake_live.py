@@ -187,7 +187,7 @@ async def _woken(awake: Awake, row: Row, handle: str) -> None:
 
 
 async def test_mail_when_a_row_is_idle_then_it_is_woken_once_and_by_line_and_enter_apart(awake: Awake) -> None:
-    """Contract, Waking: "One line per new batch of mail"; Enter is a write of its own."""
+    """WAK-04, WAK-06, WAK-07: each batch of messages gets one notice, with Enter written separately."""
     row = await awake.row("alpha")
     awake.begin()
     awake.mail("alpha")
@@ -200,7 +200,7 @@ async def test_mail_when_a_row_is_idle_then_it_is_woken_once_and_by_line_and_ent
 
 
 async def test_row_when_no_claude_row_then_it_is_never_typed_into_and_says_why(awake: Awake) -> None:
-    """Contract, Cases: "Only a Claude Code row is typed into"."""
+    """CAS-01: the wake skips every agent except Claude Code."""
     row = await awake.row("alpha", agent="codex")
     awake.begin()
     awake.mail("alpha")
@@ -247,7 +247,7 @@ async def test_vim_when_it_stands_in_the_agent_s_settings_then_nothing_is_typed(
 
 
 async def test_stop_hook_when_it_runs_then_nothing_is_typed_until_the_mark_is_gone(awake: Awake) -> None:
-    """Contract, Waking: "A row whose registry entry carries a stop_at under a minute old"."""
+    """WAK-11: a `stop_at` from the last 60 seconds postpones the wake."""
     row = await awake.row("alpha")
     awake.edit("alpha", stop_at=stamp(time.time()))
     awake.begin()
@@ -259,7 +259,7 @@ async def test_stop_hook_when_it_runs_then_nothing_is_typed_until_the_mark_is_go
 
 
 async def test_daemon_when_it_restarts_then_a_box_that_holds_the_line_gets_enter_alone(awake: Awake) -> None:
-    """Contract, Waking: "sends Enter alone if main's input box holds exactly the wake line"."""
+    """WAK-10: if the notice is already at the prompt, with nothing else, only Enter is sent."""
     row = await awake.row("alpha")
     await awake.press(row, WAKE_LINE)
     awake.begin()
@@ -274,9 +274,9 @@ async def test_daemon_when_it_restarts_then_a_box_that_holds_the_line_gets_enter
 
 
 async def test_agent_when_it_hangs_then_nothing_is_typed_behind_keys_that_it_has_not_read(awake: Awake) -> None:
-    """Contract, Waking: "a draft is not free wherever its cursor sits"; its terminal holds one that no screen shows.
+    """WAK-02: a draft blocks the wake, even one that is still queued in the terminal and not on screen.
 
-    The line itself is such input: a daemon that restarts meanwhile has forgotten it, and typed it a second time.
+    The notice itself can be queued that way, and a restarted daemon must not type it a second time.
     """
     row = await awake.row("alpha")
     agent = next(one["began"] for one in awake.log(row) if "began" in one)
@@ -306,7 +306,7 @@ async def test_rows_when_two_claim_one_handle_then_neither_is_typed_into(awake: 
 
 
 async def test_row_when_nothing_hints_then_it_is_looked_at_every_two_seconds(awake: Awake) -> None:
-    """Contract, Waking: "Every two seconds each daemon looks at every row it runs"."""
+    """WAK-01: all rows are checked on a two-second tick."""
     row = await awake.row("alpha")
     awake.begin()
     await asyncio.sleep(0.1)
@@ -316,7 +316,7 @@ async def test_row_when_nothing_hints_then_it_is_looked_at_every_two_seconds(awa
 
 
 async def test_inbox_when_it_is_being_written_then_the_wake_checks_again_at_its_next_tick(awake: Awake) -> None:
-    """Contract, Delivery: "a wake reader checks again on its next tick"."""
+    """RDR-06: a busy inbox is retried one tick later."""
     row = await awake.row("alpha")
     awake.mail("alpha")
     with (Path(awake.home.path) / "inbox" / "alpha.lock").open("r+") as lock:
@@ -332,7 +332,7 @@ async def test_inbox_when_it_is_being_written_then_the_wake_checks_again_at_its_
 async def test_cursor_when_of_any_form_then_the_wake_counts_by_it_and_never_writes_it(
     awake: Awake, cursor: bytes
 ) -> None:
-    """Contract, frames: "The daemon's wake reads every form exactly as sot_cursor_offset does and never writes"."""
+    """FRM-09: the wake understands all cursor formats and leaves the file unchanged."""
     await awake.row("alpha")
     awake.mail("alpha")
     awake.mail("alpha")
@@ -346,7 +346,7 @@ async def test_cursor_when_of_any_form_then_the_wake_counts_by_it_and_never_writ
 
 
 async def test_daemon_when_it_restarts_then_read_mail_wakes_nobody_and_new_mail_does(awake: Awake) -> None:
-    """Contract, Cases: "the handle stays with the row and the count is a file"."""
+    """CAS-02: the handle and the cursor both persist, so the wake needs no setting up again."""
     row = await awake.row("alpha")
     awake.begin()
     awake.mail("alpha")
@@ -451,7 +451,7 @@ async def test_rounds_when_a_thousand_then_no_line_goes_astray(awake: Awake) -> 
 @pytest.mark.torture
 @pytest.mark.timeout(900)
 async def test_wakes_when_four_rows_get_mail_at_once_then_the_figures_are_told(awake: Awake) -> None:
-    """Product: at most 4 s in 99 of 100, and 2 s in the middle, with at most four rows at once."""
+    """With up to four rows at once, a wake takes at most 2 s at the median and 4 s at the 99th percentile."""
     took = sorted(await _rounds(awake, rows=4, rounds=200, disturbances=("",)))
     p99 = took[int(len(took) * 0.99)]
     sys.stderr.write(f"{len(took)} wakes of four rows: median {statistics.median(took):.2f} s, p99 {p99:.2f} s\n")

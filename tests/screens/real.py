@@ -127,7 +127,7 @@ async def joined(
 
 
 def put_row(path: Path, row_id: str, handle: str) -> None:
-    """Put the file of a row that never ran, and that holds a handle all the same (daemon wire 3.4)."""
+    """Write the file of a row that holds a handle although it has never run."""
     row = Row(row_id, "row", "row", str(path.parent), 1, agent_handle=handle)
     Store(Home(str(path)), os.environ, HOST).save(row)
 

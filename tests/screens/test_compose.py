@@ -278,7 +278,7 @@ async def test_message_when_more_was_written_while_it_was_sent_then_that_stays_a
 
 
 async def test_send_when_the_registry_cannot_be_read_then_nothing_is_sent(comm_home: Path) -> None:
-    """Contract: "the registry could not be read, so identity @<me> is unverified; nothing was sent"."""
+    """WRI-16: an unreadable registry cannot confirm who the sender is, so the send fails."""
     put(comm_home, anna=IDLE)
     async with joined(comm_home) as opened:
         opened.lines.select("anna")

@@ -65,7 +65,7 @@ async def test_events_when_something_happens_then_it_appears_and_who_reads_highe
 
 
 async def test_duty_when_it_fails_then_each_try_and_the_mending_stand_in_the_events(comm_home: Path) -> None:
-    """Product: a fault in a duty shows in the events and restarts with back-off, never a silent task."""
+    """A failing duty never dies silently: it appears in the events and restarts with back-off."""
     put(comm_home, anna=DONE)
     async with joined(comm_home, (140, 30)) as opened:
         lines = await open_events(opened)

@@ -57,7 +57,7 @@ def test_line_when_the_unread_mail_has_no_room_then_is_told_in_thousands(
 
 
 async def test_filter_when_typed_then_shows_what_fits_and_says_so_and_esc_shows_all(comm_home: Path) -> None:
-    """Product: `/` filters (`state:blocked`, `host:box`, `!text`), shown in a line; Esc clears."""
+    """`/` sets a filter (`state:blocked`, `host:box`, `!text`), which gets its own line; Esc clears it."""
     put(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING, far={"host": "laptop", **WORKING})
     async with joined(comm_home) as opened:
         everyone = handles(opened)
@@ -212,7 +212,7 @@ async def ask(opened: Opened, handle: str) -> None:
 
 
 async def test_remove_when_confirmed_then_the_entry_goes_and_the_mail_stays(comm_home: Path) -> None:
-    """Product: on a stale handle `x` offers leave, with a confirm that names what goes and what stays."""
+    """On a stale handle, `x` offers to remove it and says first what goes and what stays."""
     put(comm_home, gone=STALE, busy=WORKING)
     inbox = comm_home / "inbox" / "gone.jsonl"
     inbox.write_text("x\n")
@@ -291,7 +291,7 @@ async def test_copy_when_the_name_is_no_handle_then_says_why(comm_home: Path) ->
 
 
 async def test_wheel_when_turned_over_the_list_then_scrolls_the_list_alone(comm_home: Path) -> None:
-    """Product: the wheel stays in its panel."""
+    """The mouse wheel scrolls only its own panel."""
     put(comm_home, **{f"h{number:02}": WORKING for number in range(40)})
     async with joined(comm_home) as opened:
         selected = opened.lines.selected

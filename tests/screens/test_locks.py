@@ -61,7 +61,7 @@ async def test_locks_when_nothing_is_held_then_says_so(comm_home: Path) -> None:
 async def test_inbox_lock_when_held_then_its_holder_and_waiter_are_named_while_it_lasts(
     comm_home: Path, lockers: list[Locker]
 ) -> None:
-    """Product, Locks: every inbox lock that is held, its holder, its age, known waiters, the verdict in words."""
+    """Each held inbox lock is listed with its holder, age, known waiters and a verdict."""
     put(comm_home, anna=IDLE)
     path = comm_home / "inbox" / "anna.lock"
     async with joined(comm_home) as opened:

@@ -86,7 +86,7 @@ async def test_own_mail_when_only_what_nobody_counts_came_then_it_is_read_too(co
 async def test_own_mail_when_a_writer_holds_the_inbox_then_nothing_is_skipped(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Contract: a timeout means try again, never a skip."""
+    """A read that times out is retried, so no mail is skipped."""
     put(comm_home, anna=IDLE)
     monkeypatch.setenv("SOT_INBOX_READ_WAIT_SECS", "0")
     async with joined(comm_home) as opened:

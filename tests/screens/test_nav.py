@@ -51,7 +51,7 @@ async def test_glance_when_opened_then_every_handle_has_shape_word_summary_and_m
 
 
 async def test_click_when_it_is_the_first_or_the_second_then_clears_done_and_nothing_else(comm_home: Path) -> None:
-    """Product: a click is "a person viewed this row", the first click as well as the second."""
+    """WRK-18: both the first click and the second count as viewing the row."""
     home = put(comm_home, aa=DONE, bb=DONE, zz=WORKING)
     async with joined(comm_home) as opened:
         opened.lines.select("zz")
@@ -197,7 +197,7 @@ async def test_operator_when_a_dashboard_opens_then_joins_by_the_same_rules(comm
 
 
 async def test_operator_when_the_registry_was_made_anew_then_joins_again(comm_home: Path) -> None:
-    """Contract: "move registry.json aside; the next script creates an empty one"; nobody is left out for long."""
+    """WRI-22: a registry that was set aside is replaced by an empty one, and nobody stays unlisted for long."""
     async with joined(comm_home) as opened:
         (comm_home / "registry.json").rename(comm_home / "aside.json")
         await opened.until(lambda: opened.says("#registry-banner"))
@@ -207,7 +207,7 @@ async def test_operator_when_the_registry_was_made_anew_then_joins_again(comm_ho
 
 
 async def test_operator_while_a_dashboard_is_open_then_is_stamped_and_nothing_else_is(comm_home: Path) -> None:
-    """Contract, Liveness: stamped while it runs; the entry holds no facts, and a stamp adds none."""
+    """The entry is stamped while the dashboard runs; it has no work-state facts, and stamping adds none."""
     async with joined(comm_home, stamp_s=0.1) as opened:
         before = entry(opened.home, "operator-box")
         put(comm_home, operator_box={**before, "last_seen": "2001-01-01T00:00:00Z", "status_at": None})
@@ -261,7 +261,7 @@ async def test_empty_fleet_when_the_name_is_not_found_then_its_commands_are_show
 async def test_registry_when_it_cannot_be_read_then_says_so_and_keeps_the_last_good_picture(
     comm_home: Path, damage: bytes | None
 ) -> None:
-    """Contract: "FAILED: the registry could not be read; nothing was listed"; it is fixed by hand, never by us."""
+    """WRI-21: an unreadable registry is reported and left for a person to repair."""
     put(comm_home, aa=WORKING)
     path = comm_home / "registry.json"
     async with joined(comm_home) as opened:

@@ -149,7 +149,7 @@ def test_action_when_it_works_everywhere_then_the_app_can_do_it(action: actions.
 
 
 def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None:
-    """Product: a key means one thing everywhere; what a screen calls it may differ, what it does may not."""
+    """A key does the same thing on every screen, though its label may differ."""
     meanings: dict[str, set[str]] = {}
     for action in TABLE:
         # Any key that a person might press closes the help; Enter in a list of locks goes into the first of them.

@@ -54,7 +54,7 @@ async def test_locks_of_an_inbox(size: Size, theme: str, svg: SnapshotAssertion,
 @SIZES
 @THEMES
 async def test_locks_of_another_machine(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
-    """No recover is promised: the next step is the contract's own sentence, whole."""
+    """No recovery is offered; the screen shows the FAILED line's advice in full."""
     async with opened(size, fleet(lock=ALIEN), "l", theme=theme) as pilot:
         check(pilot, svg, txt)
 

@@ -78,7 +78,7 @@ async def test_screen_when_nothing_changes_then_it_is_not_asked_for(monkeypatch:
 
 
 async def test_row_when_the_dashboard_may_only_look_then_nothing_is_typed_and_no_size_changed() -> None:
-    """Product: `--readonly` hosts nothing, joins nobody, writes nothing."""
+    """`--readonly` hosts nothing, joins nobody, writes nothing."""
     viewer = FakeViewer(b"prompt", (120, 40))
     fleet = with_rows(stance=Stance.READ_ONLY, stance_why="it was opened to look")
     async with opened((80, 24), fleet, *TO_IT, "enter", laid_out=showing(viewer)) as pilot:
@@ -138,7 +138,7 @@ LONG = " ".join(str(number) for number in range(60))
 
 
 async def test_marked_when_the_terminal_wrapped_a_line_then_one_line_is_copied() -> None:
-    """Product, Rows: what is copied is what the agent wrote: a line that the terminal wrapped is one line."""
+    """Copying gives the text as the agent wrote it, with wrapped lines joined."""
     viewer = FakeViewer(f"first\r\n{LONG}\r\nlast".encode(), steady=True)
     async with opened((80, 24), with_rows(), *TO_IT, "v", laid_out=showing(viewer)) as pilot:
         await pilot.pause(0.3)
@@ -174,7 +174,7 @@ async def test_copy_when_nothing_is_marked_then_wrapped_lines_are_whole_also_whe
 
 
 async def test_enter_when_no_row_runs_here_then_it_opens_the_mail() -> None:
-    """Product: Enter opens the row's screen, or its mail where no row runs here."""
+    """Enter opens the row's screen, or the handle's mail if it has no row here."""
     async with opened((80, 24), with_rows(), "down", "enter") as pilot:
         assert type(pilot.app.screen).__name__ == "MailScreen"
 

@@ -53,7 +53,7 @@ async def test_nav_empty(size: Size, theme: str, svg: SnapshotAssertion, txt: Sn
 @SIZES
 @THEMES
 async def test_nav_unreadable(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
-    """The contract's sentence and the way out; below it the last good lines, dimmed."""
+    """The protocol's error message and the remedy, above the last good lines, which are dimmed."""
     unreadable = RegistryState(Reading.UNREADABLE, NOW - 14, why="it is not one JSON document with an object .agents")
     async with opened(size, fleet(registry=unreadable), theme=theme) as pilot:
         check(pilot, svg, txt)

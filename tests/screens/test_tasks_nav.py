@@ -68,7 +68,7 @@ def is_listed(home: Home, handle: str) -> bool:
 
 
 async def test_detail_when_a_handle_is_selected_then_says_why_as_explain_does(comm_home: Path) -> None:
-    """Product: `why` is on every row, the same answer as `sot-tui explain @handle` gives."""
+    """Every row offers `why`, with the same answer as `sot-tui explain @handle`."""
     put(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING, gone=STALE, plain={})
     async with joined(comm_home, ROOMY) as opened:
         for handle in opened.lines.keys:

@@ -64,7 +64,7 @@ def test_walk_when_this_very_process_then_its_parent_comes_first() -> None:
 @linux_only
 @pytest.mark.parametrize("deep", [64, 65])
 def test_walk_when_longer_than_64_ancestors_then_it_is_refused(deep: int) -> None:
-    """Contract: "a walk past 64 processes ... is refused, not trusted"."""
+    """SUB-07, SUB-09: a chain of more than 64 processes is too long to verify, so the caller is refused."""
     table = {number: Entry(number + 1 if number < deep else 0) for number in range(deep + 1)}
     walk = walked(table, 0)
     assert walk.complete is (deep == 64)
@@ -137,12 +137,12 @@ def judged(*chain: tuple[str, ...], row: str = "") -> ancestry.Judgement:
 def test_node_when_an_argument_lies_in_an_agents_package_then_it_is_that_agent(
     script: str, agents: tuple[str, ...]
 ) -> None:
-    """Contract: "a node process is an agent when any of its arguments names one or lies in its npm package"."""
+    """SUB-04: node counts as an agent if an argument is an agent's name or a path inside its package."""
     assert judged(("bash", "x"), ("node", "--inspect", script, "a")).agents == agents
 
 
 def test_node_when_it_is_the_child_of_another_node_host_then_both_count() -> None:
-    """Contract: a host counts once "with its native child only"."""
+    """SUB-04: a node host merges with the agent binary it started, and with nothing else."""
     assert judged(("node", "codex.js", "a"), ("node", "codex.js", "a")).agents == ("codex", "codex")
 
 
@@ -153,7 +153,7 @@ def test_capsule_when_its_folder_stands_after_the_dashes_then_it_is_another() ->
 
 
 def test_arguments_when_unknown_then_they_equal_nothing() -> None:
-    """Contract: recorded "with arguments unknown, which equals nothing": an agent is one layer, a node is refused."""
+    """SUB-10, ROW-05: with unreadable arguments, an agent counts as one layer and node causes a refusal."""
     native, host = Process(("codex",), whole=False), Process(("node", "codex"))
     assert ancestry.judge(Walk((native, host), complete=True), "").agents == ("codex", "codex")
     assert ancestry.judge(Walk((native,), complete=True), "").verdict is Verdict.OK
@@ -164,7 +164,7 @@ def test_arguments_when_unknown_then_they_equal_nothing() -> None:
 
 @linux_only
 def test_walk_when_a_whole_command_line_is_the_end_mark_then_it_ends_as_at_the_top() -> None:
-    """Contract: "On Linux a process whose whole command line is exactly !end ends the walk as if it were the top."."""
+    """LIM-06: on Linux, the command line `!end` is mistaken for the root of the process tree."""
     above = {5: Entry(3, b"claude\0"), 3: Entry(2, b"!end\0"), 2: Entry(1, b"codex\0")}
     walk = walked({9: Entry(5), **above})
     assert walk == Walk((Process(("claude",)),), complete=True)
@@ -176,7 +176,7 @@ def test_walk_when_a_whole_command_line_is_the_end_mark_then_it_ends_as_at_the_t
 @pytest.mark.parametrize("mark", ["\x1f", "\x1e", "\x1c", "\x1b", "\n", "\r"])
 @linux_only
 def test_walk_when_an_argument_holds_a_records_mark_then_it_is_one_argument_all_the_same(mark: str) -> None:
-    """Contract: such an argument "reads as a separator" in a record; there is no record here (docs/decisions/0016)."""
+    """LIM-04: marker bytes cannot split an argument, as our walk uses no text record."""
     hidden = f"x{mark}codex{mark}!end".encode()
     table = {9: Entry(5), 5: Entry(4, b"node\0" + hidden + b"\0"), 4: Entry(0, b"init\0")}
     walk = walked(table)

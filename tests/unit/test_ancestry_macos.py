@@ -54,9 +54,10 @@ CASES: dict[str, tuple[int, str, tuple[str, ...], Verdict]] = {
 def test_listing_when_it_holds_a_case_of_the_contract_then_it_is_judged_as_on_linux(
     pid: int, row: str, agents: tuple[str, ...], verdict: Verdict
 ) -> None:
-    """Contract, Cases: on macOS "an unreadable command line is recorded as the program name with arguments unknown,
-    which equals nothing: a native agent so recorded never counts once with its node host, though a standalone one is
-    one layer, and a node so recorded is refused"."""
+    """SUB-09: if macOS hides a process's arguments, only its name is known.
+
+    Such an agent counts as a layer of its own, even below its node host. Such a node process causes a refusal.
+    """
     walk = ancestry.walk_in_listing(LISTING, pid)
     assert len(walk.chain) <= ancestry.WALK_LIMIT
     assert ancestry.judge(walk, row) == Judgement(agents, verdict)
@@ -78,19 +79,20 @@ def test_golden_ancestry_when_as_ps_prints_it_then_judged_as_observed(row: dict[
     assert (list(judgement.agents), judgement.verdict.value) == (row["agents"], row["verdict"])
 
 
-# -- what the check does not see --------------------------------------------------------------------------------------
+# -- known limits of the walk -----------------------------------------------------------------------------------------
 
 
 def test_listing_when_an_argument_differs_only_in_blanks_then_host_and_child_are_one_agent() -> None:
-    """Contract: "the walk reads ps, which folds runs of white space, so a native agent started directly by its node
-    host with arguments that differ only in white space counts as one layer with it"."""
+    """LIM-03: `ps` collapses white space, so a host and child that differ only in spacing count as one agent."""
     assert judged(822).agents == ("codex",)
 
 
 def test_listing_when_a_path_holds_a_space_then_its_agent_is_not_seen_and_its_capsule_refuses() -> None:
-    """Contract: not seen is "a macOS agent whose argv[0] contains a space"; "a capsule binary installed under a path
-    that holds a space is not recognized (ps splits its argv[0]), and a state path holding a standalone -- word ends the
-    argument scan early; either way a process naming its row is refused there"."""
+    """LIM-01: `ps` loses argument boundaries on macOS.
+
+    A space in the program's path hides an agent or a capsule, and a lone `--` in the state path hides the row's id.
+    Processes in a row that is hidden either way are refused.
+    """
     assert judged(963) == Judgement(("codex",), OK)
     assert judged(932, GAMMA).verdict is TOP
     assert judged(942, DELTA).verdict is OTHER
@@ -99,16 +101,17 @@ def test_listing_when_a_path_holds_a_space_then_its_agent_is_not_seen_and_its_ca
 
 
 def test_listing_when_a_state_root_lies_in_another_rows_voyages_then_it_matches_that_row_too() -> None:
-    """Contract: "An argument whose state root itself lies inside another row's voyages folder ... matches that row
-    too." """
+    """LIM-02: a state root nested under a second row's `voyages` makes the capsule pass for both rows."""
     assert judged(952, EPS).verdict is OK
     assert judged(952, ALPHA).verdict is OK
 
 
 def test_listing_when_an_agent_goes_by_another_name_then_it_is_not_seen() -> None:
-    """Contract: not seen are "an agent whose name is not in the list" and, "on macOS, an agent whose arguments ps
-    cannot read and whose program file is not named after it"; "a shim that starts node under the agent's own name ...
-    may be refused instead"."""
+    """LIM-01: agents are recognised by name.
+
+    An unlisted agent is missed, as is a renamed one with unreadable arguments. Node running under an agent's name can
+    cause a false refusal.
+    """
     assert judged(995).agents == ("claude",)
     assert judged(987).agents == ("codex",)
     assert judged(998).agents == ("codex", "codex")
@@ -220,7 +223,7 @@ def test_verbs_when_the_listing_proves_a_row_then_it_joins_reads_and_leaves_as_i
 
 
 def test_parent_when_the_listing_names_a_daemon_then_it_may_send_a_rows_event(comm_home: Path) -> None:
-    """Contract: SOT_COMM_ROW_HANDLE is taken "only from a process whose parent is sotd"."""
+    """WRK-12: only a direct child of sotd may use SOT_COMM_ROW_HANDLE."""
     assert ancestry.parent_name(on_mac(comm_home.parent, 916).home, 916) == "sotd"
     assert ancestry.parent_name(on_mac(comm_home.parent, 732).home, 732) == "zsh"
 

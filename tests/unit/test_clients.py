@@ -270,7 +270,7 @@ async def test_socket_when_the_engine_ends_then_its_fleet_says_so_and_nothing_is
 async def test_operator_when_the_engine_has_no_window_of_its_own_then_is_there_while_another_process_s_is(
     comm_home: Path, pool: Pool
 ) -> None:
-    """Product: the person is live while a dashboard is open, wherever the engine runs."""
+    """The person is live while a dashboard is open, wherever the engine runs."""
     home = put(comm_home)
     async with engine_at(home, window=False) as engine:
         client = await served(home, engine, pool)

@@ -66,7 +66,7 @@ def test_lock_when_its_file_says_something_else_then_the_kernel_still_decides(ho
 
 @pytest.mark.parametrize("kind", ["nfs4", "nfs", "9p", "fuse.sshfs"])
 def test_lock_when_the_state_root_is_on_a_network_mount_then_is_refused_with_a_hint(home: Home, kind: str) -> None:
-    """Architecture: "`daemon.lock` lies under the state root, never on a network mount"."""
+    """`daemon.lock` belongs in the state root and must not be on a network mount."""
     shared = home._replace(disk=MountedDisk(f"27 1 0:40 / / rw - {kind} srv:/ rw\n".encode()))
     refused = daemon_lock.take(shared, os.environ)
     assert isinstance(refused, NotHere)

@@ -1,4 +1,4 @@
-"""Which lines of a screen are a dialog, by the safe choices of daemon wire 5."""
+"""Which lines of a screen count as a dialog, erring on the safe side."""
 
 from __future__ import annotations
 

@@ -211,7 +211,7 @@ def test_owner_of_the_folder_when_both_are_there_then_the_own_daemon_first(home:
 
 
 def test_session_socket_when_no_socket_can_have_the_path_then_a_short_name_of_its_own(home: Home) -> None:
-    """Dependencies, 9: a path of 107 bytes at most (103 on macOS), else a short hashed name under `/tmp/sot-<uid>`."""
+    """A path over 107 bytes (103 on macOS) is replaced by a short hashed name under `/tmp/sot-<uid>`."""
     run = Path(os.environ["XDG_RUNTIME_DIR"])
     found = set()
     for name in ("a" * 120, "b" * 120):

@@ -1,4 +1,4 @@
-"""Work state: the contract's table, and what each verb does, where the golden table does not reach."""
+"""Work state (WRK-04) and the effect of each verb, in cases the golden table does not cover."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def test_dialog_when_set_then_it_reads_blocked_over_anything_and_keeps_the_rest(
 
 @pytest.mark.parametrize("entry", COMBINATIONS, ids=lambda entry: "+".join(entry) or "none")
 def test_dialog_when_resumed_then_the_state_is_that_of_the_other_facts(entry: dict[str, Any]) -> None:
-    """Contract: resumed clears dialog, "as prompt and stop also do"."""
+    """WRK-08: each of `resumed`, `prompt` and `stop` removes the `dialog` fact."""
     rest = {name: value for name, value in entry.items() if name != "dialog"}
     after = told(entry, Verb.RESUMED)
     assert {name: after[name] for name in facts.FACTS if name in after} == rest

@@ -83,7 +83,7 @@ def test_row_when_an_entry_stands_for_it_then_has_no_line_of_its_own(
     ids=lambda one: one.phase if isinstance(one, RowSeen) else "",
 )
 def test_line_when_no_session_has_joined_then_is_never_idle(row: RowSeen, state: State, summary: str) -> None:
-    """Product, The nav: a state without evidence is never shown as idle: it says what is missing."""
+    """Without evidence of a state, the nav says what is missing and never shows idle."""
     fleet = fleet_of(row)
     one = line_of(fleet, row_key(row.id))
     assert one is not None

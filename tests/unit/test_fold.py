@@ -54,7 +54,7 @@ def test_registry_when_read_then_its_agents_stand_in_the_order_of_their_handles(
 
 
 def test_registry_when_unreadable_then_the_last_good_agents_stay_with_their_age() -> None:
-    """Contract: "Unreadable is never absent"."""
+    """WRI-11: failing to read the registry does not mean that an entry is gone."""
     fleet = folded(read(ANNA), RegistryUnread(missing=False, why="it is empty"))
     assert list(fleet.agents) == ["anna"]
     assert fleet.registry == RegistryState(Reading.UNREADABLE, 10.0, missing=False, why="it is empty", version=1)

@@ -30,7 +30,7 @@ def any_umask(request: pytest.FixtureRequest) -> object:
 
 @pytest.mark.usefixtures("any_umask")
 def test_home_when_missing_then_is_made_private_whatever_the_umask(tmp_path: Path) -> None:
-    """ "Every entry above ... is 0700 (a folder) or 0600 (a file), created so by every writer"."""
+    """LAY-18: folders get mode 0700 and files 0600, whoever creates them."""
     home = Home(str(tmp_path / "comm"))
     ensure_home(home)
     for folder in ("", "inbox", "read", "self"):
@@ -41,7 +41,7 @@ def test_home_when_missing_then_is_made_private_whatever_the_umask(tmp_path: Pat
 
 
 def test_home_when_open_then_its_own_entries_are_closed_and_foreign_ones_keep_their_mode(tmp_path: Path) -> None:
-    """ "ensure_home closes an older folder's entries at the next join. Anything else in the folder keeps its mode"."""
+    """LAY-19, LAY-20: a join tightens the modes of the protocol's own files and leaves other files alone."""
     ours = [
         "inbox/a.jsonl",
         "inbox/a.lock",
@@ -122,14 +122,14 @@ def test_home_when_an_entry_is_a_link_then_what_it_names_keeps_its_mode(tmp_path
 
 @pytest.mark.parametrize("content", [b"", b"not json", b"[]", b'{"agents":{}}\n{"agents":{}}\n'])
 def test_registry_when_it_exists_then_is_never_replaced_truncated_or_repaired(tmp_path: Path, content: bytes) -> None:
-    """ "it never replaces, truncates or repairs a registry"."""
+    """WRI-08: `ensure_home` leaves an existing registry alone, even a broken one."""
     (tmp_path / "registry.json").write_bytes(content)
     ensure_home(Home(str(tmp_path)))
     assert (tmp_path / "registry.json").read_bytes() == content
 
 
 def test_path_when_the_variable_says_so_then_is_the_comm_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """ "$SOT_COMM_HOME, default ~/.sot-comm"."""
+    """LAY-01: `$SOT_COMM_HOME` overrides the usual location, `~/.sot-comm`."""
     monkeypatch.chdir(tmp_path)
     assert home_path({"SOT_COMM_HOME": "/srv/comm", "HOME": "/h"}) == "/srv/comm"
     assert home_path({"SOT_COMM_HOME": "rel", "HOME": "/h"}) == f"{tmp_path}/rel"

@@ -106,9 +106,7 @@ def test_settings_when_of_another_shape_then_they_are_refused_and_not_repaired(s
 
 
 def test_claudes_entries_when_listed_then_they_are_the_contracts_and_the_subagents_guard() -> None:
-    """Contract, registry.json: "The hooks Claude Code runs are UserPromptSubmit (prompt), PreToolUse on AskUserQuestion
-    (blocked), Stop (stop) and a PostToolUse heartbeat"; Cases: a PreToolUse hook on Bash for subagents.
-    """
+    """WRK-14, SUB-02: Claude Code gets hooks for prompts, questions, turn ends, heartbeats and subagent commands."""
     assert commands(hook_entries.installed({}, "claude", "sot-tui")) == [
         ("SessionStart", "", "sot-tui hook session-start"),
         ("UserPromptSubmit", "", "sot-tui hook prompt"),
@@ -122,8 +120,9 @@ def test_claudes_entries_when_listed_then_they_are_the_contracts_and_the_subagen
 
 
 def test_codexs_entries_when_listed_then_they_are_the_contracts_and_nothing_stands_beside_them() -> None:
-    """Contract, registry.json: "A Codex session's PermissionRequest hook sends dialog and the heartbeat sends resumed".
-    Codex refuses a file with anything but `hooks` at its top.
+    """WRK-10: in Codex, a permission request sets `dialog` and the next heartbeat clears it.
+
+    Codex rejects a file with any top-level key other than `hooks`.
     """
     there = hook_entries.installed({}, "codex", "sot-tui")
     assert list(there) == ["hooks"]
@@ -154,8 +153,10 @@ BARE = [entry for entry in HOOKED["claude"].hooks if entry.event != "Stop"]
 
 
 def test_notifiers_entries_when_asked_for_then_claude_has_three_and_codex_none() -> None:
-    """Contract, Framing: "harness is claude-code or pi"; a push for a turn that is over or a need, never for a
-    sub-agent: none is at SubagentStop. A turn's end has one entry for both, as one that is held is not over.
+    """NFR-13: the notifier knows two harnesses, `claude-code` and `pi`.
+
+    Finished turns and needs cause a push; subagents do not, so SubagentStop has no entry. One entry both checks and
+    announces a turn's end, because a held turn has not finished.
     """
     assert pushes(hook_entries.installed({}, "claude", "sot-tui", notify=True)) == PUSHES
     stops = [one for one in commands(hook_entries.installed({}, "claude", "sot-tui", notify=True)) if one[0] == "Stop"]
@@ -215,7 +216,7 @@ def test_notifiers_entries_when_they_stand_and_nobody_asks_then_an_install_keeps
     ],
 )
 def test_notifiers_entry_when_another_pushes_at_its_event_then_it_stays_away_and_the_others_come(command: str) -> None:
-    """Product: one need, one push."""
+    """Each need causes one push."""
     settings = {"hooks": {"Stop": [{"hooks": [hook(command)]}]}}
     before = copy.deepcopy(settings)
     there = hook_entries.installed(settings, "claude", "sot-tui", notify=True)

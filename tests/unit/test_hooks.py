@@ -57,7 +57,7 @@ def test_prompt_when_it_may_be_a_persons_then_the_turn_is_theirs(session: Joined
 def test_prompt_when_it_is_the_notice_of_a_hold_then_the_turn_that_runs_goes_on(
     session: JoinedSession, notice: str
 ) -> None:
-    """Contract, Waking: "the check's own held-turn notices do not start a new turn"."""
+    """WAK-15: the turn continues across the notice that holds it."""
     session.facts(floor="user", note="n")
     session.says()
     session.mail("peer")
@@ -71,9 +71,7 @@ def test_prompt_when_it_is_the_notice_of_a_hold_then_the_turn_that_runs_goes_on(
 def test_prompt_when_the_session_is_no_agent_yet_then_its_join_finds_the_turn_running(
     comm_home: Path, session: JoinedSession
 ) -> None:
-    """Contract, Layout: `turn-<self slot>` is kept "while a turn runs"; the prompt that makes a session join comes
-    before its entry.
-    """
+    """LAY-16: `turn-<self slot>` lasts for the turn, even when its prompt arrives before the session has joined."""
     del comm_home
     session.slot.unlink()
     assert session.prompt("/sot-session-start") == ""
@@ -155,9 +153,7 @@ def test_answer_when_it_cannot_be_stamped_then_its_mark_stays(
 
 
 def test_dialog_when_codex_asks_for_a_permission_then_it_reads_red_until_a_tool_ran(session: JoinedSession) -> None:
-    """Contract, registry.json: "A Codex session's PermissionRequest hook sends dialog and the heartbeat sends
-    resumed."
-    """
+    """WRK-10: in Codex, a permission request sets `dialog` and the next heartbeat clears it."""
     session.facts(floor="user", note="n")
     here = session.who_am_i()
     assert hook_events.show_dialog(session.home, here, session.event(tool_name="Bash"), "s") == ""
@@ -216,9 +212,7 @@ def test_heartbeat_when_it_looks_again_then_its_tick_is_new(session: JoinedSessi
 
 
 def test_heartbeat_when_the_lock_is_held_then_it_makes_one_try_and_is_silent(session: JoinedSession) -> None:
-    """Contract, Bounds: "0 for the heartbeat"; One writer: it is made "under the same lock with one try, and stays
-    silent".
-    """
+    """WRI-06, BND-05: the heartbeat tries the registry lock once, without waiting or complaining."""
     session.facts(floor="user")
     Path(session.home.lock).write_text("box-b:m:b:1:1:1\n")
     before = session.h

@@ -117,7 +117,7 @@ async def test_engine_when_it_is_the_first_then_hosts_and_its_lock_lies_under_th
 
 
 async def test_engine_when_another_one_hosts_then_only_looks_and_takes_over_when_that_ends(comm_home: Path) -> None:
-    """Product: a second dashboard opens as a live viewer, and has the duties within three seconds."""
+    """A second dashboard opens as a live viewer and can take over the duties within three seconds."""
     home = put(comm_home, anna=DONE)
     why = f"the dashboard of pid {os.getpid()} hosts; this one only looks until it ends"
     async with AsyncExitStack() as stack:
@@ -175,7 +175,7 @@ async def test_mail_of_the_operator_when_two_dashboards_are_open_then_one_alone_
 
 
 async def test_engine_when_read_only_then_changes_no_byte_anywhere(comm_home: Path) -> None:
-    """Product: `sot-tui --readonly` hosts nothing, joins nobody, writes nothing."""
+    """`sot-tui --readonly` hosts nothing, joins nobody, writes nothing."""
     home = put(comm_home, anna=DONE, gone=STALE)
     line = frames.frame("anna", "gone", "r", "hello", stamp(home.clock.now()))
     (comm_home / "inbox" / "gone.jsonl").write_bytes(line)
@@ -269,7 +269,7 @@ _BELOW = (
 
 
 def test_dashboard_when_started_below_an_agent_then_only_looks_and_says_so(tmp_path: Path) -> None:
-    """Product: a dashboard started below an agent opens read-only and says so (contract, Cases: the walk)."""
+    """A dashboard with an agent among its ancestors opens read-only and says so."""
     agent = tmp_path / "claude"
     agent.symlink_to(sys.executable)
     start = f"import subprocess, sys; subprocess.run([{sys.executable!r}, '-c', {_BELOW!r}], check=True)"
@@ -494,7 +494,7 @@ async def test_engine_when_one_of_another_state_root_serves_the_socket_then_told
 def test_hosting_when_the_state_root_is_shared_by_machines_then_nobody_hosts_and_the_hint_says_what_to_set(
     comm_home: Path, what: str
 ) -> None:
-    """Architecture: "`daemon.lock` lies under the state root, never on a network mount"."""
+    """`daemon.lock` belongs in the state root and must not be on a network mount."""
     nfs = MountedDisk(b"27 1 0:40 / / rw,relatime - nfs4 server:/export rw\n")
     found = hosting.Hosting(Home(str(comm_home), nfs), environ(), "", what=what).settle()
     assert found.stance is Stance.READ_ONLY

@@ -150,7 +150,7 @@ def test_self_file_when_it_cannot_be_read_then_it_is_not_taken_for_absent(sessio
 def test_self_file_when_an_older_version_named_it_by_the_raw_host_then_it_is_read_if_it_names_this_project(
     session: Session,
 ) -> None:
-    """Contract: "Raw host text is a derived-handle component and validated legacy-slot input only"."""
+    """REG-23: the raw host name serves only to derive handles and to find a valid legacy slot."""
     older = Path(session.home.selves) / "Box-A__nopane.txt"
     session.claims("h\nrepo=alpha\nroot={root}\n", older).book({"h": None})
     here = session.who_am_i()
@@ -189,7 +189,7 @@ def test_row_when_the_variable_is_no_row_id_then_it_is_misuse(session: Session, 
     ],
 )
 def test_row_when_a_self_file_is_pinned_then_its_name_alone_says_which(session: Session, file: str, row: str) -> None:
-    """Contract: an id exported over a private self file names no row."""
+    """ROW-02, ROW-09, HLD-02: a private self file overrides an exported row id, leaving the process without a row."""
     session.in_row(row or "ws-9").environ["SOT_COMM_SELF_FILE"] = str(session.folder / file)
     here = session.who_am_i()
     assert (here.row, here.refusal) == (row, None)
@@ -348,9 +348,7 @@ def test_join_when_what_it_steps_past_is_live_then_it_warns_how_to_take_it_back(
 
 
 def test_join_when_it_steps_past_a_rows_handle_then_there_is_no_stranding_warning(session: Session) -> None:
-    """Contract: it "steps past a held tier to the session's own, with one line, ..., no stranding warning and no
-    MISMATCH".
-    """
+    """HLD-12: a join that skips a row's handle prints one note and no warnings."""
     session.book({"alpha-Box-A": session.entry(workspace_id="ws-1"), "alpha-work-Box-A": session.entry(root="/x")})
     outcome = session.joined()
     assert not outcome.stranded
@@ -365,7 +363,7 @@ def test_join_when_every_tier_is_anothers_then_it_fails_and_takes_none(session: 
 
 
 def test_join_when_a_row_then_it_takes_its_handle_back_from_another_row(session: Session) -> None:
-    """Contract: a respawned row, or one that a newer row's join displaced, takes the handle back."""
+    """REG-04: a row gets its handle back after a respawn, or after losing it to a newer row."""
     session.in_row("ws-2").claims("h\nrepo=alpha\nroot={root}\n").book({"h": session.entry(workspace_id="ws-1")})
     assert session.who_am_i().name == ""
     outcome = session.joined()

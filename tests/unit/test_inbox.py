@@ -89,7 +89,7 @@ def test_file_line_when_there_is_no_inbox_then_it_is_made_private_and_its_name_f
 def test_file_line_when_the_inbox_has_lines_then_opened_inside_the_lock_and_closed_before_release(
     comm_home: Path,
 ) -> None:
-    """Contract: "The inbox is opened inside the lock and closed before it is released"."""
+    """RT1-02: the lock is held for as long as the inbox file is open."""
     disk = WatchedDisk()
     home = mail_home(comm_home, disk=disk)
     put(comm_home, WHOLE)
@@ -344,7 +344,7 @@ def test_read_batch_when_another_reader_holds_the_lock_then_read(comm_home: Path
 
 
 def test_read_batch_when_it_has_read_then_a_writer_passes_at_once(comm_home: Path) -> None:
-    """Contract: poll "reads its batch once under the lock, lets go, shows the batch"."""
+    """RDR-03: poll reads once and releases the lock before it prints."""
     home = mail_home(comm_home)
     put(comm_home, WHOLE)
     assert isinstance(inbox.read_batch(home, "a"), Batch)

@@ -130,7 +130,7 @@ def test_take_when_free_then_held_until_release_and_no_thread_started(
 def test_take_when_any_grip_then_every_descriptor_is_opened_read_write(
     comm_home: Path, lock_file: Path, manager: str, grip: Grip
 ) -> None:
-    """Contract: "Every inbox lock descriptor, a reader's or a writer's, is opened read-write"."""
+    """RDR-02: readers open the lock file for reading and writing, just as writers do."""
     disk = LockDisk()
     home = mail_home(comm_home, disk=disk)
     disk.flags.clear()
@@ -153,7 +153,7 @@ def test_take_when_readers_share_then_readers_pass_and_writers_do_not(
 
 
 def test_take_when_nfs4_then_tries_every_15_to_25_ms_until_the_bound(comm_home: Path, lock_file: Path) -> None:
-    """Contract: "try the lock without blocking every 15-25 ms (jittered) until the bound"."""
+    """WAI-03: the lock is polled at random intervals of 15 to 25 ms until time runs out."""
     clock, disk = JumpingClock(), LockDisk()
     home = mail_home(comm_home, clock=clock, disk=disk)
     with other_holder(lock_file):
@@ -227,7 +227,7 @@ def test_take_when_the_lock_file_cannot_be_opened_then_a_fault_that_says_so(
 
 @pytest.mark.parametrize("manager", [LOCAL, NFS])
 def test_take_when_flock_fails_then_its_code_and_its_own_text(comm_home: Path, manager: str) -> None:
-    """Contract: a flock error is named, "flock's code and its own error text"."""
+    """RDR-08: a flock failure is reported with its error code and message."""
     disk = LockDisk(OSError(37, "No locks available"))
     home = mail_home(comm_home, disk=disk)
     assert take(home, "a", Grip.READER, manager, 1.0) == Fault("flock 37: No locks available")

@@ -1,7 +1,6 @@
 """A box's link to its hub: the real duty and a real process in the place of ssh; the hub is the test.
 
-Contract, Delivery: "A linked daemon answers not_here unless its own folder lists the handle under its own box; only
-then does it file the offer by the rules of route 1, and it never offers or forwards it again."
+RT2-06: an offer is filed only for a handle registered to this box. Any other gets `not_here` and goes no further.
 """
 
 from __future__ import annotations
@@ -192,8 +191,7 @@ def is_gone(pid: int) -> bool:
 async def test_link_when_this_box_is_a_frontend_then_it_says_who_it_is_over_one_ssh_of_its_own(
     comm_home: Path, hub: Hub
 ) -> None:
-    """Daemon wire 1.5 and 3.3: "run the ssh bridge of 1.5 to the hub, hello with client_id:"sotd-hub-link-<pid>",
-    name:"sotd-<host>", role link"."""
+    """The link reaches the hub over ssh and says hello with the role `link` (docs/wire.md)."""
     async with kept(home_at(comm_home)) as one:
         said = (await hub.meet())["payload"]
         assert said["client_id"] == f"sotd-hub-link-{os.getpid()}"
@@ -218,8 +216,7 @@ async def test_link_when_this_box_is_a_frontend_then_it_says_who_it_is_over_one_
 async def test_link_when_this_box_is_none_that_holds_one_then_no_ssh_is_started(
     comm_home: Path, hub: Hub, text: str, host: str
 ) -> None:
-    """Daemon wire 1.7: "its box is listed, is not the hub, and its relay endpoint is ssh: ...; decided once at
-    start"."""
+    """Only a listed box that is not the hub and relays over ssh opens a link. This is decided at startup."""
     file = Path(os.environ["XDG_CONFIG_HOME"], "sot", "hosts.toml")
     file.unlink()
     if text:
@@ -259,7 +256,7 @@ async def test_link_when_a_login_greets_before_the_hub_then_its_words_are_passed
 
 
 async def test_link_when_the_hub_refuses_the_hello_then_its_words_are_why(comm_home: Path, hub: Hub) -> None:
-    """Daemon wire 3.3: "a reply with error counts as a failed connection"."""
+    """An error in reply to the hello is treated as a failure to connect."""
     hub.welcome = {"error": "this host has said hello as two OS accounts", "code": "os_user_conflict"}
     async with kept(home_at(comm_home)) as one:
         await hub.meet()
@@ -512,7 +509,7 @@ async def test_offer_when_its_folder_refuses_then_in_the_words_of_route_1(comm_h
 async def test_offer_when_this_daemon_may_not_append_then_refused_and_never_forwarded_again(
     comm_home: Path, hub: Hub
 ) -> None:
-    """ "and it never offers or forwards it again" """
+    """RT2-06: an offer is never passed on to another box."""
     home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=Machine("m9"), h=live())
     (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm2\n")
     async with kept(home):
@@ -529,7 +526,7 @@ async def test_offer_when_this_daemon_may_not_append_then_refused_and_never_forw
 async def test_offer_when_an_inbox_is_held_then_no_other_answer_waits(
     comm_home: Path, hub: Hub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """ "It files each offer as it comes, so one held lock delays no other answer." """
+    """RT2-07: a locked inbox does not hold up offers for other inboxes."""
     monkeypatch.setenv("SOT_INBOX_LOCK_WAIT_SECS", "2")
     home = home_at(comm_home, h=live(), other=live())
     held = inbox_lock.take(home, "h", Grip.WRITER, "none@m1", 0)

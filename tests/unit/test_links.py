@@ -1,4 +1,4 @@
-"""Which box holds a link to the hub, and which boxes should: by the list of boxes alone (daemon wire 1.7)."""
+"""Which boxes link to the hub, and which ones it expects, judged from the list of boxes alone."""
 
 from __future__ import annotations
 
@@ -41,8 +41,7 @@ def test_to_hub_when_the_list_cannot_be_used_or_is_not_there_then_none() -> None
 def test_not_linked_when_some_are_then_the_other_frontends_in_the_order_of_the_list(
     linked: tuple[str, ...], missing: tuple[str, ...]
 ) -> None:
-    """Contract, Sending: "a box that should hold a link to the hub (a frontend box other than the hub, by
-    hosts.toml)"."""
+    """RT2-05: the hub expects a link from every other frontend in hosts.toml."""
     assert links.not_linked(BOXES, "hub", linked) == missing
 
 
@@ -66,7 +65,7 @@ def test_combined_when_a_link_s_name_holds_control_bytes_then_none_of_them_is_in
 def test_next_pause_when_a_link_was_lost_then_it_doubles_unless_the_link_had_lasted_a_minute(
     before: float, lasted_s: float, pause: float
 ) -> None:
-    """Daemon wire 3.3: from 1 s, doubling up to 30 s, and anew after 60 s."""
+    """The retry delay doubles from 1 s to 30 s, and resets once a link has lasted 60 s."""
     assert links.next_pause(before, lasted_s) == pause
 
 

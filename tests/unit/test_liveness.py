@@ -37,7 +37,7 @@ def agents(home: Home) -> dict[str, Any]:
 
 
 def test_stamp_when_rows_run_then_only_their_last_seen_is_new(home: Home) -> None:
-    """Contract, Liveness: the daemon "stamps that row's handle every minute"; daemon wire 8.3: no work-state fact."""
+    """LIV-04: a row's `last_seen` is refreshed once a minute, and its work state is left alone."""
     entry = {"host": "BOX", "last_seen": "2020-01-01T00:00:00Z", "state": "idle", "floor": "user", "x": [1]}
     put(home, {"a-box": entry, "b-box": entry, "c-mac": {**entry, "host": "mac"}})
     assert liveness.stamp_rows(home, ["a-box", "c-mac", "nobody"], "box") == ""
@@ -49,7 +49,7 @@ def test_stamp_when_rows_run_then_only_their_last_seen_is_new(home: Home) -> Non
 
 
 def test_stamp_when_the_lock_is_held_then_nothing_is_written_and_the_warning_says_whose(home: Home) -> None:
-    """Contract, Liveness: "A daemon that cannot take the registry lock ... stamps nothing. Its warning says so"."""
+    """LIV-05: if the lock is unavailable, the daemon skips the stamp and warns."""
     put(home, {"a-box": {"host": "box", "last_seen": ""}})
     with open(home.lock, "w", encoding="utf-8") as file:
         file.write("no record")
@@ -76,7 +76,7 @@ def test_stamp_when_no_row_runs_then_takes_no_lock(home: Home) -> None:
 
 
 def test_pass_when_handles_change_or_a_minute_goes_by_then_is_due() -> None:
-    """Daemon wire 8.3: due when the set differs from that of the last pass, or 60 s have passed."""
+    """A stamp is due after 60 s, or as soon as the set of handles changes."""
     clock = JumpingClock()
     passes = liveness.Passes(clock)
     assert not passes.is_due(())

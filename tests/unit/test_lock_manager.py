@@ -136,7 +136,7 @@ def test_lock_identity_when_the_mounts_cannot_be_told_then_none_of_a_mount(comm_
 def test_appends_here_when_each_record_then_line_1_alone_decides(
     comm_home: Path, record: str | None, appends: str | None
 ) -> None:
-    """Contract: "Every route compares line 1 only"."""
+    """RT1-11, RT1-18, RT1-19: only the record's first line decides whether two lock managers match."""
     home = home_on(comm_home, "ext4")
     if record is not None:
         (comm_home / "inbox-lock-manager").write_text(record)
@@ -144,7 +144,7 @@ def test_appends_here_when_each_record_then_line_1_alone_decides(
 
 
 def test_appends_here_when_both_are_bare_none_then_never(comm_home: Path) -> None:
-    """Contract: "bare none, with no machine id, never matches"."""
+    """RT1-07: `none` without a machine id is not even equal to itself."""
     home = home_on(comm_home, "tmpfs", procs=NAMELESS)
     (comm_home / "inbox-lock-manager").write_text("none\n")
     assert mounts.appends_here(home) is None
@@ -157,7 +157,7 @@ def test_appends_here_when_the_record_cannot_be_read_then_not(comm_home: Path) -
 
 
 def test_appends_here_when_not_on_linux_then_the_daemon_alone(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Contract: "A script adds the line itself only when ... the box is Linux"; a non-Linux daemon is `none@<id>`."""
+    """RT1-09: off Linux, scripts never append directly, and the daemon records `none@<id>`."""
     home = home_on(comm_home, "ext4")
     (comm_home / "inbox-lock-manager").write_text("none@m1\n")
     monkeypatch.setattr("sys.platform", "darwin")
@@ -260,7 +260,7 @@ def test_record_when_the_hub_has_no_machine_id_then_nothing_and_the_recovery(
 def test_record_when_another_daemon_is_first_then_its_record_is_read_again(
     comm_home: Path, winner: str, *, fault: bool
 ) -> None:
-    """Contract: "of two daemons starting at once only one writes it; the other reads the winner's"."""
+    """RT1-14: when two daemons race to create the record, the loser uses the one that got there first."""
     home = home_on(comm_home, "ext4")
     assert isinstance(home.disk, MountedDisk)
     home.disk.winner = winner
@@ -280,7 +280,7 @@ def test_record_when_it_cannot_be_written_then_said_and_no_draft_left(comm_home:
 
 
 def test_record_when_the_mac_cannot_tell_whose_disk_it_is_then_a_guest(comm_home: Path) -> None:
-    """Contract: "anything else, or an error: not own disk"."""
+    """RT1-12: a disk is treated as remote unless it is known to be local."""
 
     class Untold(MountedDisk):
         def is_on_local_mount(self, path: str) -> bool:

@@ -1,4 +1,4 @@
-"""Which mount a path lies on, and whether it makes a read fresh (contract, Proof of death)."""
+"""Which mount holds a path, and whether reads from it are fresh (PRF-04 to PRF-06)."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ def test_mount_of_when_mounts_nest_then_takes_the_one_the_kernel_takes(
 def test_fresh_when_a_mount_is_listed_then_only_the_contracts_kinds_count(
     kind: str, options: str, *, fresh: bool
 ) -> None:
-    """ "ext2, ext3, ext4, xfs, btrfs, zfs, f2fs or tmpfs, or nfs or nfs4 without nocto" """
+    """PRF-04, PRF-05: reads are fresh on the known local file systems, and on NFS unless `nocto` is set."""
     (mount,) = parse_mountinfo(_line(30, 27, "/x", kind or "-", options).encode())
     assert is_fresh(mount) is fresh
 

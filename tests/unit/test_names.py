@@ -75,9 +75,7 @@ def test_derived_handle_when_the_root_is_the_top_folder_then_it_still_has_a_base
 
 
 def test_derived_handle_when_the_folder_is_an_added_work_tree_then_it_is_that_name_and_the_host() -> None:
-    """Contract: "A worktree is a folder named <repo>-wt-<shortname> (...), so its handle is
-    <repo>-wt-<shortname>-<host>".
-    """
+    """NAM-07, NAM-11: a worktree derives its handle like any project, from the folder name and the host."""
     assert names.derived("/home/me/worktrees/MyRepo-wt-rotation", "myhost", 1) == "MyRepo-wt-rotation-myhost"
 
 

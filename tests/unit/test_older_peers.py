@@ -1,4 +1,4 @@
-"""An older version's waiter beside our lock (contract, Older peers)."""
+"""An older version waiting for our lock (OLD-02)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from sot_tui.comm.registry_lock import Held, LockIs, NotTaken, Wait, look, relea
 
 
 def test_older_waiter_when_our_lock_stands_then_its_mkdir_fails_and_ours_stays(tmp_path: Path) -> None:
-    """ "An older waiter's mkdir fails on the file and waits as before."."""
+    """OLD-02: our lock file blocks an older version's `mkdir`, so that version keeps waiting."""
     home = Home(str(tmp_path))
     ensure_home(home)
     held = take(home, Wait.HEARTBEAT)

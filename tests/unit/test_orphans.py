@@ -66,7 +66,7 @@ def recorded(folder: Path, pid: int, boot: str, start: str) -> str:
 def test_process_when_it_may_be_another_then_it_is_left_alone(
     tmp_path: Path, process: subprocess.Popen[bytes], boot: str, start: str | None
 ) -> None:
-    """What cannot be read equals nothing, itself included: as in every proof of the contract."""
+    """As in LCK-04, an unreadable value matches nothing, not even itself."""
     said_boot, said_start = ("-" if boot == "-" else "b1"), ("-" if start == "-" else "7")
     row = recorded(tmp_path, process.pid, said_boot, said_start)
     assert end_orphan(Disk(), JumpingClock(), Told(boot, start), row) == ""

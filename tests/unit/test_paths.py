@@ -1,4 +1,4 @@
-"""Where our own files are (daemon wire 1.6)."""
+"""Where sot-tui keeps its own files."""
 
 from __future__ import annotations
 

@@ -155,7 +155,7 @@ def test_look_back_when_the_cursor_is_an_old_timestamp_then_lines_are_compared_t
 def test_peek_when_whole_blocks_are_as_many_bytes_as_may_be_then_no_further_one_is_read(
     comm_home: Path, before: int
 ) -> None:
-    """ "They may be fewer than asked, when so many would be more than `most_bytes`" """
+    """A peek returns fewer lines than requested rather than exceed `most_bytes`."""
     lines = [b"%4d " % number + b"x" * 122 for number in range(1, 1025)]
     most = 1 << 16
     home = put(comm_home, joined(lines))

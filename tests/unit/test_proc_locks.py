@@ -169,7 +169,7 @@ def test_look_when_another_file_is_locked_or_none_is_then_nothing_is_told(
 
 
 def test_look_when_made_then_no_lock_is_taken_and_no_file_is_opened(home: Home, lockers: list[Locker]) -> None:
-    """Product, Locks: "from /proc/locks, never by trying one"."""
+    """Holders are looked up in /proc/locks; no lock is taken to find out."""
 
     class Watching(MountedDisk):
         opened: list[str] = []  # noqa: RUF012  (one test's own)

@@ -72,8 +72,7 @@ TABLE = [
 def test_judge_when_a_holder_is_of_a_kind_then_says_what_the_contract_says(
     holder: Record, me: Record, start_now: object, proof: Proof
 ) -> None:
-    """ "the same boot and pid namespace, with the pid gone or its start tick changed; or the same machine-id AND the
-    same host name with a different boot" """
+    """PRF-01: a holder is dead if its pid has vanished or been reused, or its machine has rebooted."""
     asked = []
 
     def table(pid: int) -> str | None:
@@ -155,7 +154,7 @@ def test_record_when_it_is_not_one_whole_line_of_six_fields_then_is_none(data: b
 
 
 def test_own_when_all_fields_are_equal_and_read_then_only_it_is_this_processs() -> None:
-    """ "An ID is the process's own only with its proof fields: - never equals anything" """
+    """LCK-04, RCL-07: a process cannot recognise a record as its own if the proof fields are `-`."""
     assert is_own(ME, ME)
     assert not is_own(NOBODY, NOBODY)
     assert not is_own(ME._replace(start="101"), ME)
@@ -165,7 +164,7 @@ def test_own_when_all_fields_are_equal_and_read_then_only_it_is_this_processs() 
 
 
 def test_own_record_when_reads_are_not_fresh_then_the_last_four_proof_fields_are_unread() -> None:
-    """ "where the comm home's mount proves no fresh read (Proof of death), the last four proof fields are -" """
+    """LCK-05: on a mount that may serve stale data, boot, namespace, pid and start are written as `-`."""
     process = Machine("Box.example.org").start(42)
     assert own_record(process, fresh_reads=True) == Record("box", "m1", "b1", "4026531836", "42", "101")
     assert own_record(process, fresh_reads=False) == Record("box", "-", "-", "-", "42", "-")

@@ -96,8 +96,7 @@ def test_read_when_the_file_is_there_then_it_is_read_once(home: Home) -> None:
 def test_read_when_it_fails_or_is_empty_then_is_tried_three_times_more(
     home: Home, answer: bytes | OSError, failures: int
 ) -> None:
-    """ "a read that failed ... or that returned zero bytes revalidates the folder and opens the file by path again, up
-    to 3 times in about 200 ms" """
+    """WRI-13: an error or an empty read gets up to three fresh retries over roughly 200 ms."""
     disk = Flaky(*[answer] * failures)
     found = registry.read(home._replace(disk=disk))
     assert isinstance(found, Registry)
@@ -118,7 +117,7 @@ def test_read_when_it_fails_four_times_then_is_unreadable(home: Home) -> None:
 
 
 def test_read_when_bytes_do_not_parse_then_is_never_tried_again(home: Home) -> None:
-    """ "Non-empty bytes that do not parse are never retried." """
+    """WRI-15: malformed content fails on the first read."""
     put(home, b"not json\n")
     disk = Counting()
     found = registry.read(home._replace(disk=disk))
@@ -127,7 +126,7 @@ def test_read_when_bytes_do_not_parse_then_is_never_tried_again(home: Home) -> N
 
 
 def test_read_when_there_is_no_file_then_it_is_missing_and_told_at_the_open(home: Home) -> None:
-    """ "A missing file is told at the open, never by a stat." """
+    """WRI-14: only `open` decides whether the file exists; `stat` is not consulted."""
     os.unlink(home.registry)
     disk = Counting()
     assert registry.read(home._replace(disk=disk)) == Unread(missing=True, why="there is no registry.json")
@@ -293,7 +292,7 @@ def test_live_when_the_golden_table_says_so_then_it_is(row: dict[str, Any]) -> N
 
 @pytest.mark.parametrize(("age", "live"), [(599, True), (600, False), (601, False), (0, True), (-1, True)], ids=str)
 def test_live_when_the_stamp_is_at_the_edge_then_under_600_seconds_counts(age: int, *, live: bool) -> None:
-    """ "a handle is live when its last_seen is a YYYY-MM-DDTHH:MM:SSZ stamp under 600 seconds old" """
+    """LIV-01: liveness needs a well-formed `last_seen` from the last ten minutes."""
     assert registry.is_live({"last_seen": stamp(NOW - age)}, NOW) is live
 
 
@@ -349,7 +348,7 @@ def done_book(**entry: object) -> bytes:
 
 
 def test_clear_done_when_a_person_viewed_it_then_done_goes_and_nothing_else_is_touched(home: Home) -> None:
-    """ "delete done; if state was "done" set it to "idle"; touch nothing else" (daemon-wire 3.10)"""
+    """WRK-18: viewing removes the `done` fact and turns a `done` state into `idle`; the rest is unchanged."""
     put(home, done_book(summary="s", status_at="x", last_seen="y", odd=[1]))
     assert isinstance(registry.clear_done(home, "a-box", "BOX"), Written)
     assert book(home)["agents"]["a-box"] == {

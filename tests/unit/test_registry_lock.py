@@ -183,7 +183,7 @@ def test_take_when_free_then_its_steps_are_few(world: World) -> None:
 
 @pytest.mark.parametrize("error", [errno.EEXIST, errno.EIO, errno.ESTALE, errno.ETIMEDOUT, errno.EPERM])
 def test_take_when_the_link_is_answered_with_an_error_but_was_made_then_it_is_taken(world: World, error: int) -> None:
-    """ "A failed link after which the caller's fresh temp file is the lock was taken" """
+    """TAK-03: if `link` reports an error but did create the lock, the caller holds it."""
     home = world.process(Refusing("link", world.lock, error, times=1, done=True))
     held = taken(take(home, Wait.HEARTBEAT))
     assert world.holder() == held.record.line
@@ -249,7 +249,7 @@ def test_release_when_the_lock_is_gone_or_its_status_cannot_be_read_then_the_tur
 def test_take_when_a_live_process_holds_it_then_is_tried_each_50_ms_until_the_bound(
     world: World, wait: Wait, tries: int, bound: float
 ) -> None:
-    """ "Bounds are deadlines, polled every 50 ms" """
+    """BND-01: a waiter retries at 50 ms intervals until its deadline."""
     world.hold(world.record(world.process()))
     disk = Counting()
     refused(take(world.process(disk), wait))
@@ -307,7 +307,7 @@ def test_take_when_the_holder_releases_within_the_bound_then_it_is_taken_at_the_
 
 
 def test_take_when_the_lock_is_freed_at_the_deadline_then_no_try_starts_after_it(world: World) -> None:
-    """ "no try starts after it" """
+    """BND-09: once the deadline has passed, there are no more attempts."""
     world.hold(world.record(world.process()))
 
     def released(_: float) -> None:
@@ -334,7 +334,7 @@ def test_take_when_links_cannot_be_made_then_says_so_at_once(world: World, error
 
 
 def test_take_when_a_later_link_comes_back_past_the_deadline_then_no_reclaim_starts(world: World) -> None:
-    """ "after the first failed take the deadline is checked after every failed take" """
+    """BND-06: each failed retry is followed by a deadline check."""
     dead = world.dead()
     world.hold(world.record(world.process()))
     links = []
@@ -385,8 +385,7 @@ def test_take_when_the_home_is_missing_then_says_what_could_not_be_written(world
 def test_take_when_the_holder_is_dead_then_it_is_reclaimed_on_the_first_try_even_past_the_deadline(
     world: World, wait: Wait
 ) -> None:
-    """ "It runs on the FIRST failed take, before any sleep"; "A removed lock is retaken at once, as part of the try
-    that removed it, even past the deadline" """
+    """RCL-01, RCL-09: a dead holder's lock is reclaimed and taken in the first attempt, whatever the deadline."""
     dead = world.dead()
     world.hold(dead)
     home = world.process()
@@ -414,8 +413,7 @@ def test_reclaimed_when_another_thread_has_cleared_a_lock_then_it_is_that_thread
 
 
 def test_take_when_it_reclaims_then_its_steps_come_in_the_contracts_order(world: World, points: list[str]) -> None:
-    """ "takes the marker ..., settles 1 s, reads the lock again fresh (open its folder, then open the record), and
-    removes it only if it still names D" """
+    """RCL-02, RSD-02: a reclaim creates its marker, waits 1 s, and rereads the holder before deleting the lock."""
     dead = world.dead()
     world.hold(dead)
     disk = Counting()
@@ -480,8 +478,7 @@ def unprovable(world: World) -> list[Record]:
 
 @pytest.mark.parametrize("kind", range(8))
 def test_take_when_the_holder_cannot_be_proved_dead_then_it_is_never_forced(world: World, kind: int) -> None:
-    """ "No timeout proves anything, so a frozen holder, one on another machine, or any unprovable one, is never
-    forced." """
+    """PRF-07: a lock is broken only on proof that its holder is dead, however long the wait."""
     holder = unprovable(world)[kind]
     world.hold(holder)
     world.clock.wall += 1_000_000
@@ -495,7 +492,7 @@ def test_take_when_the_holder_cannot_be_proved_dead_then_it_is_never_forced(worl
 def test_take_when_the_mount_proves_no_fresh_read_then_nothing_is_reclaimed_and_no_proof_is_written(
     world: World,
 ) -> None:
-    """ "on any other (overlayfs, a Mac's network home) its records have no proof fields" """
+    """LCK-05, PRF-04: on a mount that may serve stale data, the proof fields are left as `-`."""
     world.hold(world.dead())
     sentence = refused(take(world.process(MountedDisk(STALE_MOUNT)), Wait.RULED))
     assert (
@@ -598,8 +595,7 @@ def test_take_when_the_removal_says_gone_though_it_was_made_then_the_lock_is_ret
 
 
 def test_walk_when_the_reclaimer_died_too_then_its_marker_is_passed(world: World) -> None:
-    """ "if the creator died too, the next waiter proves that and takes reclaim.<creator>, which carries the same
-    authority" """
+    """RCL-04: when a reclaimer dies, a waiter takes over through a marker named after it."""
     chain = [world.dead() for _ in range(5)]
     world.hold(chain[0])
     for one, other in itertools.pairwise(chain):
@@ -611,8 +607,7 @@ def test_walk_when_the_reclaimer_died_too_then_its_marker_is_passed(world: World
 
 
 def test_walk_when_the_deadline_is_over_then_it_goes_no_further_than_its_first_marker(world: World) -> None:
-    """ "the deadline is checked after ... every marker a step walks past its first, so no reclaim chains past the
-    deadline" """
+    """BND-06: following a chain of markers stops when time runs out."""
     one, two, three = world.dead(), world.dead(), world.dead()
     world.hold(one)
     world.hold(two, world.marker(one))
@@ -629,7 +624,7 @@ def test_walk_when_the_deadline_is_over_then_it_goes_no_further_than_its_first_m
 
 @pytest.mark.parametrize("wait", list(Wait))
 def test_walk_when_the_reclaimer_lives_then_only_it_acts(world: World, wait: Wait) -> None:
-    """ "Only the marker's creator acts" """
+    """RCL-03: a waiter leaves the reclaim to whoever made the marker."""
     dead, live = world.dead(), world.record(world.process())
     world.hold(dead)
     world.hold(live, world.marker(dead))
@@ -643,7 +638,7 @@ def test_walk_when_the_reclaimer_lives_then_only_it_acts(world: World, wait: Wai
 
 
 def test_walk_when_a_marker_names_a_record_it_has_passed_then_nobody_can_pass_it(world: World) -> None:
-    """ "A marker naming a record the walk has already passed, other than the waiter's own, ends it" """
+    """RCL-08: the walk stops when the markers form a cycle."""
     one, two = world.dead(), world.dead()
     world.hold(one)
     world.hold(two, world.marker(one))
@@ -668,7 +663,7 @@ def test_walk_when_a_marker_names_this_process_then_it_is_adopted(world: World) 
 
 
 def test_walk_when_this_process_has_no_machine_id_then_it_adopts_no_marker(world: World) -> None:
-    """ "a daemon or script with none never adopts a marker or reclaims a lock as its own" """
+    """RCL-07: a process without proof fields treats no lock or marker as its own."""
     world.machine.machine = "-"
     home = world.process()
     dead = world.dead()
@@ -762,8 +757,7 @@ def test_walk_when_a_marker_vanishes_again_and_again_then_its_name_is_tried_four
 def test_take_when_a_thread_left_the_lock_then_it_is_reclaimed_through_a_marker_naming_this_process(
     world: World, points: list[str]
 ) -> None:
-    """ "A lock naming the daemon itself ... was left by one of its threads, and is reclaimed like a dead holder's,
-    through a marker naming the daemon. Markers are kept forever, but for that one" """
+    """LAY-07, RCL-05: the daemon reclaims a lock that its own thread abandoned, then deletes its own marker."""
     disk = Counting()
     home = world.process(disk)
     me = world.record(home)
@@ -821,7 +815,7 @@ def test_take_when_the_left_locks_reread_fails_then_the_marker_stays_until_it_is
 
 
 def test_take_when_the_walk_from_a_left_lock_passed_another_then_no_marker_is_removed(world: World) -> None:
-    """ "and every record its walk passed is its own" """
+    """RCL-06: the marker stays if the walk met another process's record."""
     home = world.process()
     me, dead = world.record(home), world.dead()
     world.hold(me)
@@ -843,8 +837,7 @@ def test_take_when_the_own_marker_cannot_be_removed_then_the_lock_is_taken_all_t
 
 
 def test_turn_when_another_thread_is_inside_then_the_wait_for_it_is_bounded(world: World) -> None:
-    """ "a daemon thread that never got its turn says registry lock <path> was not tried: another thread of this daemon
-    held its turn past the bound" """
+    """FLD-09: a thread that times out behind another reports that the lock `was not tried`."""
     home = world.process()
     held = taken(take(home, Wait.RULED))
     disk = Counting()
@@ -859,7 +852,7 @@ def test_turn_when_another_thread_is_inside_then_the_wait_for_it_is_bounded(worl
 
 
 def test_turn_when_it_comes_late_then_it_counts_inside_the_same_deadline(world: World) -> None:
-    """ "its wait for that turn counts inside the same deadline" """
+    """BND-07: time spent queueing behind other threads comes out of the lock's timeout."""
     home = world.process()
     held = taken(take(home, Wait.RULED))
     other = world.record(world.process())
@@ -876,7 +869,7 @@ def test_turn_when_it_comes_late_then_it_counts_inside_the_same_deadline(world: 
 
 
 def test_turn_when_it_comes_past_the_bound_then_a_try_is_still_made(world: World) -> None:
-    """ "There is always one try, and with a clock its reclaim step (in the daemon, once the thread has its turn)" """
+    """BND-06: a thread whose turn has come makes one attempt, reclaim included, however late it is."""
     home = world.process()
     held = taken(take(home, Wait.RULED))
     world.clock.on_sleep = lambda _: release(home, held) if world.files() else None

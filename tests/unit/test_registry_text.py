@@ -67,7 +67,7 @@ def _nothing_seen_before() -> None:
     ],
 )
 def test_parse_when_it_is_not_one_document_with_agents_then_is_none(data: bytes) -> None:
-    """ "not JSON, not exactly one document, or no object .agents" """
+    """WRI-09: a readable registry is a single JSON document in which `agents` is an object."""
     assert parse(data) is None
 
 

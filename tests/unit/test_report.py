@@ -84,9 +84,7 @@ def marker(folder: Path, lines: Iterable[dict[str, Any] | str], last: str = "", 
 
 
 def test_marker_when_anywhere_in_the_turn_then_the_last_one(tmp_path: Path) -> None:
-    """Contract, Waking: "its row is stamped only at the turn end that passes, from the last marker anywhere in the
-    turn".
-    """
+    """WAK-15: the turn's latest marker sets the state, once the turn is allowed to end."""
     lines = [user(), says("SITREP: early"), RESULT, says("SITREP-QUESTION: late"), RESULT, says("anything else?")]
     assert marker(tmp_path, lines) == Marker(Verb.BLOCKED, "late")
 
@@ -120,7 +118,7 @@ def test_marker_when_the_agents_last_message_has_one_then_it_wins_over_the_trans
 def test_turn_when_something_stands_in_it_that_is_no_prompt_then_it_goes_on_before_that(
     tmp_path: Path, aside: dict[str, Any] | str
 ) -> None:
-    """Contract, Waking: "the check's own held-turn notices do not start a new turn"."""
+    """WAK-15: the turn continues across the notice that holds it."""
     assert marker(tmp_path, [user(), says("SITREP: kept"), aside], told=[HELD]) == Marker(Verb.DONE, "kept")
 
 

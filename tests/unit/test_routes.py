@@ -81,7 +81,7 @@ def test_send_when_not_listed_then_no_daemon_was_found(comm_home: Path, agents: 
 def test_send_when_a_golden_row_of_liveness_then_filed_for_the_live_alone(
     comm_home: Path, row: dict[str, object]
 ) -> None:
-    """Every route checks liveness before it appends: `filed` is never said for a handle that no live session holds."""
+    """LVC-03: whichever way a message travels, it is `filed` only if the recipient is live."""
     seen = str(row["last_seen"])
     if seen.startswith("{NOW"):
         seen = stamp(NOW + int(seen.removeprefix("{NOW").removesuffix("s}")))

@@ -1,4 +1,4 @@
-"""What may run in a row, by which words, and in which environment (daemon wire 4.2)."""
+"""Which programs may run in a row, with which arguments and environment."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ def test_row_when_of_stored_format_1_then_it_takes_up_the_conversation_that_bega
 
 
 def test_codex_when_started_then_joins_by_name_first(programs: dict[str, str]) -> None:
-    """Contract, Naming: "A Codex row started by ccx defaults to <repo>-cx-<host>"."""
+    """NAM-09: a Codex row's default handle has `-cx-` between the repository and the host."""
     row = replace(ROW, agent="codex", agent_name="", root="/src/My Repo")
     words = argv(row, programs, resumes=True)
     assert words[:2] == ("/bin/sh", "-c")
@@ -118,7 +118,7 @@ def test_command_when_the_person_names_one_then_runs_as_given(programs: dict[str
 
 
 def test_environment_when_an_agent_starts_then_has_the_wires_variables(programs: dict[str, str]) -> None:
-    """Daemon wire 4.2, the table."""
+    """An agent starts with exactly these `SOT` and `CLAUDE` variables."""
     told = launch.environment(ROW, catalog.DEFAULT, programs, HERE)
     assert {name: value for name, value in told.items() if name.startswith(("SOT", "CLAUDE"))} == {
         "SOT_SESSION": "1",

@@ -42,7 +42,7 @@ def folder_of() -> str:
 
 
 def test_file_when_a_row_is_saved_then_has_the_wires_keys_in_their_order(rows: store.Store) -> None:
-    """Daemon wire 4.4: the keys of a row's file, in order."""
+    """A row's file has its keys in a fixed order."""
     rows.save(ROW)
     path = f"{folder_of()}/api.toml"
     with open(path, "rb") as file:
@@ -64,7 +64,7 @@ def test_row_when_written_and_read_then_is_the_same(label: str, task: str, comma
 
 
 def test_file_when_it_has_tables_of_another_client_then_they_stay_byte_for_byte(rows: store.Store) -> None:
-    """Daemon wire 4.4: other sections are preserved."""
+    """Rewriting a row's file preserves its other sections."""
     foreign = '[kernel]\n  name = "julia"  # mine\n\n[[hooks.list]]\nat = [\n[1]\n]\nwhy = """\n[tui]\n"""\n'
     os.makedirs(folder_of())
     path = f"{folder_of()}/api.toml"
@@ -125,7 +125,7 @@ def test_row_when_removed_twice_then_its_file_is_gone(rows: store.Store) -> None
 
 
 def test_handle_when_two_files_declare_it_then_stays_where_the_registry_binds_it() -> None:
-    """Daemon wire 4.4, Boot: it stays only on the row that the registry's entry (this host) names."""
+    """At startup, a contested handle goes to the row that this host's registry entry names."""
     one, two = replace(ROW, agent_handle="h"), replace(ROW, id="ws-b", slug="b", agent_handle="h")
     assert [row.agent_handle for row in store.one_holder([one, two], {"h": "ws-b"})] == ["", "h"]
     assert [row.agent_handle for row in store.one_holder([one, two], {})] == ["", ""]

@@ -139,7 +139,7 @@ def test_install_when_the_folder_is_a_link_then_refused_even_by_force(home: Home
 
 
 def test_install_when_a_release_ships_a_name_no_longer_then_it_is_removed_by_its_record_alone(home: Home) -> None:
-    """ "An install removes the comm scripts a release no longer ships, by exact name: those it recorded"."""
+    """UPG-02: retired scripts are deleted if an earlier install listed them in its record."""
     install(home, "1.2.3")
     ours = scripts.stub("comm-join.sh")
     for name in ("comm-old.sh", "comm-old.sh.bak", "comm-unrecorded.sh"):
@@ -236,7 +236,7 @@ def test_steward_when_another_program_took_its_place_then_that_stays_and_the_res
 
 
 def test_steward_when_it_is_ours_and_not_recorded_then_it_stays(home: Home) -> None:
-    """An install removes "by exact name: those it recorded"."""
+    """UPG-02: an install deletes only files whose names are in its record."""
     install(home, "1.2.3")
     bin_of(home).joinpath(STEWARD).write_bytes(scripts.stub(STEWARD))
     assert install(home, "1.2.3", steward=False).removed == ()

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 TAKEN_OVER_SECS = 3.0
-"""Product: another dashboard has the duties within three seconds."""
+"""Another dashboard takes over the duties within three seconds."""
 
 
 def seat(home: Home) -> Seat:

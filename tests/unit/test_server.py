@@ -243,7 +243,7 @@ async def test_clients_when_there_are_too_many_then_one_more_is_closed_at_once(
 async def test_clients_when_too_many_come_in_one_burst_then_no_more_are_let_in(
     one: Daemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Docs, wire: 512 connections. They wait in the listener's queue, and are accepted one after another."""
+    """Up to 512 connections (docs/wire.md) wait in the listener's queue and are accepted in turn."""
     monkeypatch.setattr(server, "CONNECTIONS_LIMIT", 2)
     with ExitStack() as stack:
         knocking = [stack.enter_context(socket.socket(socket.AF_UNIX)) for _ in range(6)]
@@ -417,7 +417,7 @@ class Counting(MountedDisk):
 async def test_registry_when_what_others_show_changes_then_one_event_and_a_stamp_is_none(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Daemon wire 2.3: "projects state, summary, status_at and host of every agent (not last_seen)"."""
+    """A change to `state`, `summary`, `status_at` or `host` raises an event; one to `last_seen` does not."""
     monkeypatch.setattr(server, "POLL_SECS", 0.01)
     disk = Counting()
     home = mail_home(comm_home, disk=disk)

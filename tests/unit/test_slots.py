@@ -37,8 +37,7 @@ def home(comm_home: Path) -> Home:
 
 
 def test_slot_when_audited_then_its_key_is_compared_with_the_repo_it_carries(home: Home) -> None:
-    """Contract, audit slots: "compares each workspace-keyed slot's key against the repo= it carries; ... passes a
-    suffixed or path-disambiguated name"."""
+    """VRB-06: a slot's key must match its `repo=` line, allowing for a suffix or a path qualifier."""
     found = {slot.handle.removeprefix("h-"): slot.finding for slot in slots.audit(home)}
     assert found == {file: finding for file, (_, _, finding) in SLOTS.items()}
 
@@ -46,7 +45,7 @@ def test_slot_when_audited_then_its_key_is_compared_with_the_repo_it_carries(hom
 def test_audit_when_slots_name_a_different_project_then_they_are_reported_with_exit_1(
     home: Home, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """Contract, audit slots: "reports the ones naming a different project (exit 1)"."""
+    """VRB-06: the audit lists slots that belong to another project and exits with 1."""
     assert cli.main(["self-audit"]) == 1
     shown = capfd.readouterr().out.splitlines()
     wrong = [file for file, (_, _, finding) in SLOTS.items() if finding is Finding.DIFFERS]

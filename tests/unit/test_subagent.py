@@ -83,8 +83,10 @@ def test_verbs_when_one_is_new_then_it_is_known_whether_a_subagent_may_use_it() 
 
 
 def test_subagent_when_its_shell_runs_a_verb_then_the_walk_takes_it_for_its_session() -> None:
-    """Contract: "a subagent's shell has its session's ancestry, so the check takes it for the session. ... enforced for
-    Claude Code by the hook above ...; Codex has no such hook, so there the rule is an instruction only."."""
+    """LIM-07: ancestry cannot tell a subagent from its session.
+
+    In Claude Code a hook blocks the subagent. In Codex, only its instructions hold it back.
+    """
     chain = (Process(("/bin/zsh", "-c", "comm-poll.sh")), Process(("claude",)), Process(("-zsh",)))
     assert judge(Walk(chain, complete=True), "").refusal("") is None
     guarded = {agent for agent, table in HOOKED.items() if any(entry.words == "subagent" for entry in table.hooks)}

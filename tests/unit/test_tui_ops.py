@@ -240,8 +240,7 @@ def above_us(home: Home) -> str:
 
 
 async def test_do_when_an_agent_or_a_capsule_is_above_then_refused_and_a_person_is_served(home: Home) -> None:
-    """Contract, Cases: "agents are named, not launchers"; "an ancestry it cannot read in full ... is refused, not
-    trusted"."""
+    """SUB-06, SUB-07: launchers do not count as agents, and a caller with unreadable ancestors is refused."""
     async with daemon(home) as one:
         one.desk.outcome = Outcome(good=True)
         folder = os.path.dirname(sys.executable)

@@ -188,9 +188,7 @@ def faulty(session: JoinedSession) -> JoinedSession:
 
 
 def test_fault_when_it_lasts_then_it_holds_one_turn_and_is_named_in_every_block(faulty: JoinedSession) -> None:
-    """Contract, Delivery: any other lock fault "is named ... where the session sees it (..., every block of the
-    end-of-turn hook)".
-    """
+    """RDR-09: whenever the hook holds a turn, its message mentions the lock fault."""
     assert faulty.held() == LOCK
     assert faulty.ended() == ()
     faulty.mail("peer")
@@ -210,9 +208,7 @@ def test_fault_when_it_is_over_then_the_next_one_is_told_anew(faulty: JoinedSess
 
 
 def test_count_when_it_fails_then_it_is_named_and_never_read_as_none(session: JoinedSession) -> None:
-    """Contract, Delivery: "a count that fails ... is named like a lock fault (WARNING: the unread count for @h failed
-    (…) — run comm-poll.sh to read your mail), never read as 0".
-    """
+    """RDR-07: a failure to count unread mail produces a warning and is not mistaken for an empty inbox."""
     Path(session.home.inbox("h")).mkdir()
     warning = "WARNING: the unread count for @h failed (Is a directory) — run comm-poll.sh to read your mail"
     assert session.held() == warning
@@ -248,9 +244,7 @@ def test_turn_when_it_passes_then_its_marker_and_its_stop_are_one_stamp(
 
 
 def test_turn_when_it_is_held_then_only_the_mark_is_stamped(session: JoinedSession) -> None:
-    """Contract, Waking: "a turn that closes with a report marker is held too, and its row is stamped only at the turn
-    end that passes".
-    """
+    """WAK-15: a report marker does not get past unread mail; it takes effect once the turn may end."""
     session.facts(floor="user", note="n")
     session.says("SITREP: done")
     session.mail("peer")

@@ -64,7 +64,7 @@ def holding(text: str = WAKE_LINE) -> Screen:
     ],
 )
 def test_prompt_when_free_then_nothing_is_against_it(shown: Screen) -> None:
-    """Contract, Waking: "a gray suggestion (drawn dim) or any other dim decoration does not count as a draft"."""
+    """WAK-02: a prompt that shows only dim text, such as a suggestion, is free."""
     assert prompt.read(shown).verdict is Verdict.FREE, prompt.read(shown).reason
 
 
@@ -104,7 +104,7 @@ REFUSED = {
 
 @pytest.mark.parametrize("case", REFUSED)
 def test_prompt_when_it_is_not_clearly_free_then_it_is_refused_and_the_reason_said(case: str) -> None:
-    """Contract, Waking: "a draft is not free wherever its cursor sits"."""
+    """WAK-02: a draft blocks the wake regardless of the cursor's position."""
     shown, reason = REFUSED[case]
     found = prompt.read(shown)
     assert (found.verdict, found.reason) == (Verdict.REFUSED, reason)
@@ -131,7 +131,7 @@ def test_judge_when_free_and_still_then_type_and_with_the_line_in_the_box_enter(
 
 @pytest.mark.parametrize("shown", [free(), holding()])
 def test_judge_when_not_still_for_a_second_and_a_half_then_no(shown: Screen) -> None:
-    """Contract, Waking: "hold still for a second and a half before anything is typed"."""
+    """WAK-03: the wake waits until the screen has been unchanged for 1.5 s."""
     assert judged(shown, still_s=1.49) == (Act.NO, policy.MOVING)
     assert judged(shown, still_s=1.5)[0] is not Act.NO
 
@@ -154,7 +154,7 @@ def test_judge_when_the_row_forbids_it_then_no_and_why(case: str) -> None:
 
 @pytest.mark.parametrize("row", [RowFacts(stop_age=60.0), RowFacts(stop_age=-1.1), RowFacts(floor_age=20.0)])
 def test_judge_when_a_mark_is_old_or_of_a_wrong_clock_then_it_holds_nothing(row: RowFacts) -> None:
-    """Contract, Waking: "a mark over a minute old holds nothing"."""
+    """WAK-13: `stop_at` stops blocking the wake after 60 seconds."""
     assert judged(free(), row=row) == (Act.TYPE, "")
 
 
@@ -236,7 +236,7 @@ def test_judge_when_only_seldom_looks_saw_rest_then_nothing_is_typed_yet() -> No
 
 
 def test_stretch_when_the_watched_part_changes_then_it_begins_anew_and_the_footer_is_not_watched() -> None:
-    """Contract, Waking: "the background-agent footer below it is not watched"."""
+    """WAK-03: changes in the footer under the input box are ignored."""
     stretch = Stretch().watched(free(below=AGENTS), 1.0)
     assert stretch.watched(free(below=("  x", "  ● main", "  ◯ general-purpose 4s")), 2.0).since == 1.0
     assert stretch.watched(free(above="─" * 70 + " label " + "─" * 3, below=AGENTS), 3.0).since == 3.0
@@ -267,7 +267,7 @@ def test_stretch_when_the_watched_part_changes_then_it_begins_anew_and_the_foote
 def test_due_when_mail_and_memory_are_so_then_that_is_due(
     unread: int, newest: int, rung: Rung | None, now: float, due: Due
 ) -> None:
-    """Contract, Waking: one line per new batch, one more after ten minutes, an owed Enter before all else."""
+    """WAK-08, WAK-09: each batch gets one notice and a reminder after ten minutes; a pending Enter comes first."""
     assert policy.due(unread, newest, rung, now) is due
 
 
@@ -302,7 +302,7 @@ def test_typist_when_the_line_stands_alone_then_enter_and_the_end() -> None:
     ],
 )
 def test_typist_when_the_line_is_not_seen_alone_then_no_enter_and_it_is_owed(seen: Sight) -> None:
-    """Contract, Waking: Enter "once main's input box holds just that line"."""
+    """WAK-09: Enter is sent only when the prompt contains the notice and nothing else."""
     typist = _typed()
     assert isinstance(typist.step(seen, 2.0), Wait)
     assert isinstance(typist.step(seen._replace(person_s=seen.person_s and 2.0), 4.5), Stop)

@@ -79,7 +79,7 @@ def test_screen_when_at_a_checkpoint_then_prompt_and_dialog_are_the_index_s(entr
 
 @each
 def test_wake_when_a_turn_is_at_work_then_it_never_types_or_sends(entry: dict[str, Any]) -> None:
-    """Contract, Waking: "so a working session is not typed into while its screen is still changing"."""
+    """WAK-03: ongoing output keeps the wake from typing."""
     acted = [look.at for _, look in _looks(entry["file"]) if look.judged.act is not Act.NO]
     assert not [at for at in acted for begin, end in entry["working"] if begin <= at <= end]
 

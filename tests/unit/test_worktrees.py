@@ -34,7 +34,7 @@ def test_shortname_when_it_could_name_no_branch_or_no_file_then_refused(name: st
 
 
 def test_worktree_when_named_then_lies_beside_its_repository_on_its_branch() -> None:
-    """ "at <repo-parent>/worktrees/<repo>-wt-<shortname> on branch wt/<shortname>"."""
+    """NAM-08: the worktree goes in `worktrees/` beside the repository, and its branch name starts with `wt/`."""
     assert worktrees.place("/srv/MyAnalysis", "rotation") == "/srv/worktrees/MyAnalysis-wt-rotation"
     assert worktrees.branch("rotation") == "wt/rotation"
 
