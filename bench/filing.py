@@ -1,9 +1,9 @@
 """Durable filings against the least that keeps a line: flock, append, fdatasync; one writer, and eight on one inbox.
 
 Eight writers file through one daemon, which flushes what waits together, or each in a process of its own, as verbs do.
-Such a waiter blocks in a thread that it starts, because its wait is bounded (contract, Delivery); the bare loop just
-blocks. Where a flush takes a tenth of a millisecond that thread is most of what eight processes wait for; where it
-takes four, as on most disks, nothing of it is left.
+Such a waiter blocks in a thread that it starts, because its wait is bounded (WAI-04); the bare loop just blocks. Where
+a flush takes a tenth of a millisecond that thread is most of what eight processes wait for; where it takes four, as on
+most disks, nothing of it is left.
 """
 
 from __future__ import annotations

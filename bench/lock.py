@@ -1,7 +1,7 @@
 """The registry lock among eight processes that want it again and again: how soon the next one has it.
 
-Nobody is woken by a release: who waits looks each 50 ms (contract, Bounds), so the next of several comes in a part of
-that, and one of them may have to look more than once. Each turn is a sample; a round has some hundred of them.
+A release wakes nobody: waiters poll every 50 ms (BND-01), so the first of several gets in within a fraction of that,
+and others may have to poll more than once. Each turn is a sample; a round has some hundred of them.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 Everything that crosses here is a frozen value, so that the same screens can be served by an engine in another process.
 A notice carries no payload: whoever cares reads `fleet`, the newest there is. An outcome that can happen on a good day
-(a refused send, a busy inbox, a lock that another writer cleared) is a value; its sentence is the contract's own.
+(a refused send, a busy inbox, a lock that another writer cleared) is a value; the protocol fixes its wording.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class Outcome:
 
 @dataclass(frozen=True, slots=True)
 class ClearDone(Command[Outcome]):
-    """A person viewed this line: clear its `done`, if it is an entry of this box (daemon wire, viewing)."""
+    """A person viewed this line: clear its `done`, if it is an entry of this box (WRK-18)."""
 
     handle: str
 
@@ -63,7 +63,7 @@ class Send(Command[Outcome]):
 
 
 class Kind(Enum):
-    """How a line of an inbox stands to its handle (contract, Message frame)."""
+    """How an inbox line relates to the inbox's handle (FRM-11, FRM-12)."""
 
     DIRECTED = "to you"
     BROADCAST = "to all"
@@ -360,7 +360,7 @@ class RowDone:
     row: str = ""
     """The id of the row that was made."""
     code: str = ""
-    """What kind of refusal it was, as the wire calls it (daemon wire 3.8)."""
+    """What kind of refusal it was, as the wire calls it (docs/wire.md)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -593,7 +593,7 @@ class Recovered:
 
 @dataclass(frozen=True, slots=True)
 class Recover(Command[Recovered]):
-    """Prove again that the holder is dead, and take the contract's reclaim path."""
+    """Prove again that the holder is dead, then reclaim the lock (FLD-12)."""
 
     record: str
     """The record that the dialog shows; a lock that names another is left alone."""

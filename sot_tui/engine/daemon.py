@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 PREDECESSOR_SECS = 10.0
 """Seconds for which an engine that holds the lock is waited for: its drain takes no longer."""
 PREDECESSOR_POLL_SECS = 0.25
-"""Between two tries (daemon wire 1.2)."""
+"""Between two tries (docs/wire.md)."""
 NEEDLESS_SECS = 60.0
 """Seconds without a row or a window after which a daemon ends that was started for the rows."""
 LOCK_SECS = 5.0

@@ -1,9 +1,9 @@
 """What the dashboard keeps for the person: which messages were opened, the drafts, and the sheets an editor works on.
 
-All of it is ours alone and lies under the state root, in `tui/`, in one folder for each comm home (product, Mail);
-nothing of it enters a comm home. Folders are 0700, files 0600. A draft is one file, replaced in one step, so that two
-dashboards do not take each other's. A mark names a line by its number and its hash, so that a new or a cut-back inbox
-never passes a stranger off as opened; a mark that is lost only shows a message as new again.
+All of it is ours alone and lies under the state root, in `tui/`, in one folder for each comm home; nothing of it enters
+a comm home. Folders are 0700, files 0600. A draft is one file, replaced in one step, so that two dashboards do not take
+each other's. A mark names a line by its number and its hash, so that a new or a cut-back inbox never passes a stranger
+off as opened; a mark that is lost only shows a message as new again.
 """
 
 from __future__ import annotations

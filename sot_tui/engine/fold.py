@@ -2,8 +2,7 @@
 
 Duties look at the world and say what they saw; `fold` is pure, and nobody else changes a fleet. The revision counts
 what a person could see: an event that changes nothing visible keeps it, and then nobody is told. A registry that cannot
-be read never empties the fleet: the last good agents stay, with the moment they are of (contract, "Unreadable is never
-absent").
+be read never empties the fleet: the last good agents stay, with the time they were read (WRI-11).
 """
 
 from __future__ import annotations

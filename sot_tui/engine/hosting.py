@@ -1,8 +1,8 @@
 """Whether this engine writes: it hosts the duties, or it only looks, and why.
 
-One engine per state root and box hosts (architecture, Processes); a kernel lock decides which. Another one on the same
-state root only looks, with no stamp, no poll and no file of its own, until the first ends. A dashboard that was opened
-read-only, or below an agent, never asks for the lock. Whatever would write is then refused with the reason.
+One engine per state root and box hosts; a kernel lock decides which. Another one on the same state root only looks,
+with no stamp, no poll and no file of its own, until the first ends. A dashboard that was opened read-only, or below an
+agent, never asks for the lock. Whatever would write is then refused with the reason.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 HOST_TRY_SECS = 1.0
-"""Seconds between two tries of a viewer to take the duties over; it has them within three (product)."""
+"""Seconds between a viewer's attempts to take over the duties; a takeover may take three at most."""
 ASK_SECS = 1.0
 """Seconds in which a daemon that is not ours says who it is."""
 READ_ONLY = "this dashboard was opened read-only (--readonly)"
@@ -65,7 +65,7 @@ READ_ONLY = "this dashboard was opened read-only (--readonly)"
 def why_only_look(home: Home, *, asked: bool) -> str:
     """Return why a dashboard in this process must only look; empty when it may host.
 
-    An agent is no person: what it would do here as the operator, nobody asked for (contract, Cases: the walk).
+    An agent is not a person: nobody asked for what it would do here as the operator (SUB-03).
     """
     if asked:
         return READ_ONLY
@@ -155,7 +155,7 @@ class Hosting:
 
 
 def label(environ: Mapping[str, str]) -> str:
-    """Return the label of a daemon of this environment (daemon wire 1.3)."""
+    """Return the label of a daemon of this environment (docs/wire.md)."""
     return environ.get("SOT_BACKEND_LABEL") or endpoints.DEFAULT_LABEL
 
 

@@ -1,4 +1,4 @@
-"""The event log: what the engine did and decided, in the order it happened (product, Events).
+"""The event log: what the engine did and decided, in the order it happened.
 
 Everything that happens passes `Core.tell` as an event; `told` is the one place that says which of them are worth a
 line, and in which words. The newest lines are kept in memory; each line also goes to a file under the state root,

@@ -1,9 +1,9 @@
-"""The daemon's stamps: every minute the handles of the rows that run are live (contract, Liveness; daemon wire 8.3).
+"""The daemon keeps the handles of running rows live by stamping them once a minute (LIV-04).
 
 A row's session may be idle for hours and stays live while it runs. Only an entry that is there is stamped, and only
-`last_seen`: no entry is made, no work-state fact is touched, no other box's entry is. "A daemon that cannot take the
-registry lock, or read or write the registry, stamps nothing": it warns each minute instead, with the handles and the
-lock's own line, because ten minutes after the last stamp a send to such a row fails.
+`last_seen`: no entry is made, no work-state fact is touched, no other box's entry is. If locking, reading or writing
+the registry fails, the pass is skipped (LIV-05). A warning then gives the handles and the lock's own message each
+minute, because sends to a row start failing once its stamp is ten minutes old.
 """
 
 from __future__ import annotations
@@ -22,14 +22,14 @@ if TYPE_CHECKING:
     from sot_tui.comm.registry_text import Registry
 
 TICK_SECS = 2.0
-"""Seconds between two looks at which rows run (daemon wire 8.3)."""
+"""Seconds between two looks at which rows run (docs/wire.md)."""
 PASS_SECS = 60.0
-"""Seconds after which the same handles are stamped again (contract: every minute)."""
+"""Seconds after which the same handles are stamped again (LIV-04)."""
 FAILED = (
     "row liveness stamp failed: the comm registry could not be locked, read or written; once a row's last stamp is ten "
     "minutes old, sends to it fail as no live session"
 )
-"""The warning, word for word the reference daemon's (daemon wire 8.3)."""
+"""The warning, worded exactly as other daemons log it (LIV-06)."""
 
 
 class Passes:

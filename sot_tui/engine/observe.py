@@ -1,7 +1,7 @@
 """Looking at the registry and at its lock: what the tick sees, as events, and the recover that a person asks for.
 
-A look takes nothing and writes nothing. A recover proves the death again at the moment it is asked for, and then takes
-the contract's reclaim path, which is `registry_lock.clear`'s.
+A look takes nothing and writes nothing. A recover proves the death again at the moment it is asked for, and then
+reclaims the lock through `registry_lock.clear` (FLD-12).
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """The operator: the person at the dashboard, as a comm identity of their own outside any row.
 
-Joined by the same code and held to the same rules as anybody. The self file is private and named so that it names no
-row (contract, Cases: "a private identity file for a process outside any row must not be named `<host>__<id>.txt`"). The
-operator's project is the comm home itself, and the entry holds no facts: a person has no work state.
+Joined by the same code and held to the same rules as anybody. The self file is private, and its name avoids the form
+`<host>__<id>.txt`, which would claim a row (ROW-09). The operator's project is the comm home itself, and the entry
+holds no facts: a person has no work state.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 It holds the newest fleet, whole, and the very one that the engine has: it is fetched once, and then what changed, after
 each notice and never twice at a time. A command crosses with the types of `engine.client`, and what comes back is read
 strictly by the type of its outcome. A connection that is lost is told in the fleet's stance; what was asked by then and
-not answered may be done or not, and is never asked twice (contract, The one result).
+not answered may be done or not, and is never asked twice (RES-05).
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Rows of other boxes: their own daemons are asked what they show, and told that a person has looked.
 
-Contract, Unread: an entry's own box alone clears its `done`. What another box answers is foreign; one that answers
-nothing within a few seconds is said to be silent, and nothing here waits on the loop. Nothing is ever typed there.
+Only an entry's own box clears its `done` (WRK-18). What another box answers is foreign; one that answers nothing within
+a few seconds is said to be silent, and nothing here waits on the loop. Nothing is ever typed there.
 """
 
 from __future__ import annotations

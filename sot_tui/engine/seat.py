@@ -1,9 +1,9 @@
 """A dashboard's place at the engine: it hosts it when none runs, is a client of the one that does, or only looks.
 
-A kernel lock decides who hosts, so no duty is ever done twice (architecture, Processes). A client that loses its engine
-races for the lock at once; whoever loses that race is a client of the winner, and what a person asks for meanwhile
-waits. One that is not let in (another comm home, another version, a daemon that is not ours) looks by itself and says
-why, and asks again. Only who hosts hands the duties over when it leaves.
+A kernel lock decides who hosts, so no duty is ever done twice. A client that loses its engine races for the lock at
+once; whoever loses that race is a client of the winner, and what a person asks for meanwhile waits. One that is not let
+in (another comm home, another version, a daemon that is not ours) looks by itself and says why, and asks again. Only
+who hosts hands the duties over when it leaves.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ T = TypeVar("T")
 SETTLE_SECS = 2.0
 """Seconds in which an engine that has the lock has to be reached before this one looks by itself."""
 RACE_SECS = 0.1
-"""Seconds between two tries of who has no engine; who loses one has it within three (product)."""
+"""Seconds between attempts to find an engine; a lost one must be replaced within three."""
 AGAIN_SECS = 1.0
 """Seconds between two tries of who looks by itself."""
 WAIT_SECS = 5.0

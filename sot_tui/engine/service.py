@@ -66,11 +66,11 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 TICK_SECS = 2.0
-"""Seconds between two looks when nothing hints at a change (product, Locks: a banner after two seconds)."""
+"""Seconds between two looks when nothing hints at a change; a held lock's banner is due after two."""
 HELD_TICK_SECS = 0.5
 """The same while the registry lock is held, so that a banner comes soon after the two seconds."""
 STAMP_SECS = 60.0
-"""Seconds between two stamps of the operator's `last_seen` (contract, Liveness: every minute)."""
+"""Seconds between two stamps of the operator's `last_seen` (as for rows, LIV-04)."""
 HEAD_START_SECS = 0.05
 """Seconds between the first look and whatever else takes the interpreter: what was read is to be drawn first."""
 SENDER_SECS = 30.0
@@ -467,7 +467,7 @@ class Engine:
             await evidence.close()
 
     async def _wake(self, well: Callable[[], None]) -> None:
-        """Wake the rows with unread mail; say why the others are not (contract, Waking)."""
+        """Wake the rows with unread mail; say why the others are not (WAK-01)."""
         await self._rows_are.wait()
         from sot_tui.engine.waking import Wakes  # noqa: PLC0415  (behind the first handles on the screen)
 
@@ -592,7 +592,7 @@ class Engine:
         await (await self._pushes()).serve(well)
 
     async def _push(self, well: Callable[[], None]) -> None:
-        """Push what concerns the person and no hook tells of (product, Notifications)."""
+        """Push what concerns the person and no hook tells of."""
         pusher, changed = await self._pushes(), asyncio.Event()
         unheard = self.listen(changed.set)
         try:

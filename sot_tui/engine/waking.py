@@ -1,10 +1,10 @@
 """The wake: every two seconds, and at once when mail lands, each row with unread mail is looked at and maybe woken.
 
-Contract, Waking. What may be typed, and when, is decided by `wake.policy` and `wake.typist`, which are pure; here their
-looks are brought and their steps carried out, each on the very screen that it was judged on. Mail is counted under the
-shared inbox lock, and again at the moment of typing; a busy inbox waits for the next tick. What is remembered of a
-handle lives in this process alone: a restart forgets it, looks once at each row, and sends at most Enter. This is the
-only thing that types by itself, and it types one fixed line and Enter, never any other key.
+The pure `wake.policy` and `wake.typist` decide what may be typed, and when (WAK-01 to WAK-11); here their looks are
+brought and their steps carried out, each on the very screen that it was judged on. Mail is counted under the shared
+inbox lock, and again at the moment of typing; a busy inbox waits for the next tick. What is remembered of a handle
+lives in this process alone: a restart forgets it, looks once at each row, and sends at most Enter. This is the only
+thing that types by itself, and it types one fixed line and Enter, never any other key.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from sot_tui.wake.policy import Stretch
 
 TICK_SECS = 2.0
-"""Seconds between two looks at every row (contract, Waking)."""
+"""Seconds between two looks at every row (WAK-01)."""
 LOOK_SECS = 0.1
 """Seconds between two looks of one attempt."""
 AT_ONCE = 16

@@ -1,4 +1,4 @@
-"""`sot-tui context`: who this process is to the others, one `KEY=value` on a line (contract, Cases)."""
+"""`sot-tui context`: who this process is to the others, one `KEY=value` on a line (HLD-05)."""
 
 from __future__ import annotations
 

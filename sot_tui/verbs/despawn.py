@@ -1,4 +1,4 @@
-"""`sot-tui despawn`: the whole end of a row: its run, its place with the daemon, its entry (daemon wire 3.9)."""
+"""`sot-tui despawn`: the whole end of a row: its run, its place with the daemon, its entry (docs/wire.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`sot-tui doctor`: is everything set up, and what is the next step where it is not (product, The habits people bring).
+"""`sot-tui doctor`: check the setup, and give the next step for whatever is wrong.
 
 It looks and judges: nothing is made, locked, stamped or written. The judgements are `setup.doctor`'s.
 """

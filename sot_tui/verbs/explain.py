@@ -1,4 +1,4 @@
-"""`sot-tui explain`: why a handle is shown as it is, which fact says so, from where and since when (product, `why`)."""
+"""`sot-tui explain`: why a handle is shown as it is, which fact says so, from where and since when."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """`sot-tui hook EVENT`: what an agent runs at its events, with one JSON object on stdin.
 
-Contract, registry.json (the hooks) and Cases: a hook of a session that is no joined agent does nothing, one of a
-refused process writes nothing under the comm home. Whatever is wrong, the agent's turn goes on: the exit code is 0,
-nothing stands on stdout but what the agent's protocol asks for, and a fault is one line on stderr.
+A hook does nothing unless its session has joined (WRK-16), and leaves the comm home untouched if its process is denied
+an identity (SUB-12). Whatever is wrong, the agent's turn goes on: the exit code is 0, nothing stands on stdout but what
+the agent's protocol asks for, and a fault is one line on stderr.
 """
 
 from __future__ import annotations
@@ -264,7 +264,7 @@ def _deny(event: Input) -> None:
 def _greet(home: Home, here: Context, call: _Call) -> None:
     """Tell a session that starts who it is; a row joins, and so does a session that was joined before it was started.
 
-    After a compaction or a clear the session is the same, and its handle with it (contract, Cases).
+    After a compaction or a clear the session is the same, and its handle with it (CAS-02).
     """
     from sot_tui.session import greeting  # noqa: PLC0415  (as above)
 

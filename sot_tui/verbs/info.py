@@ -1,4 +1,4 @@
-"""`sot-tui info`: where everything is, and which value each setting has (product, The habits people bring).
+"""`sot-tui info`: where everything is, and which value each setting has.
 
 Every path whether or not something is there, every key of the settings with where its value comes from, every variable
 that sets a time, the mount and the lock manager. It looks only: nothing is made, locked, stamped or written.

@@ -1,4 +1,4 @@
-"""`sot-tui install`: put the script names into the comm home's `bin/` (contract, Layout and Upgrading).
+"""`sot-tui install`: put the script names into the comm home's `bin/` (LAY-02, UPG-02).
 
 The wake line and the habits of sessions name `comm-poll.sh` and its like; each of them runs the verb of this client.
 """

@@ -1,4 +1,4 @@
-"""`sot-tui join`: take a handle for this project (contract, Mail and address-book verbs, join)."""
+"""`sot-tui join`: take a handle for this project (VRB-02 to VRB-05)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`sot-tui leave`: give this session's handle back, or remove an orphan's entry (contract, leave)."""
+"""`sot-tui leave`: give this session's handle back, or remove an orphan's entry (VRB-12, VRB-13)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`sot-tui lock-clear`: clear the registry lock of a holder that this box proves dead (contract, The registry lock).
+"""`sot-tui lock-clear`: clear the registry lock of a holder that this box proves dead (FLD-12).
 
 It takes the reclaim path, never a bare removal, and never clears a holder that may be alive.
 """

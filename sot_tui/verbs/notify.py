@@ -1,4 +1,4 @@
-"""`sot-tui notify`: what an agent's hook runs to tell a person who is away (contract, notify control protocol).
+"""`sot-tui notify`: what an agent's hook runs to tell a person who is away (NFY-01, NAK-09).
 
 The hook's words come on stdin and become one prepared event; the daemon gets it within its 250 ms, and whenever it does
 not take responsibility this process delivers the same event by itself, once. A hook is never made to fail: all but a

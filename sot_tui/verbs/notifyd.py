@@ -1,4 +1,4 @@
-"""`sot-tui notifyd`: take events from hooks, and push each once (contract, notify control protocol).
+"""`sot-tui notifyd`: take events from hooks, and push each once (NFY-01, NCL-03).
 
 It serves until it is told to stop, then brings what it accepted to its end, within a bound. Without a topic to send to
 it does not start: an event that is accepted and goes nowhere would be worse than none.

@@ -1,4 +1,4 @@
-"""`sot-tui poll`: show the mail past the read cursor, then move the cursor (contract, Message frame and Delivery).
+"""`sot-tui poll`: print the mail not yet shown, then move the cursor (VRB-10, FRM-03).
 
 The batch is read once under the shared lock; it is shown after the lock is let go, and the cursor is written from the
 bytes that were read, and only when all of them were shown.

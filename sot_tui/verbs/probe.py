@@ -1,4 +1,4 @@
-"""`sot-tui probe`: a row with a bare shell to try something in (contract, Layout: `probe/<handle>/`)."""
+"""`sot-tui probe`: a row with a bare shell to try something in, rooted at `probe/<handle>/` (LAY-17)."""
 
 from __future__ import annotations
 

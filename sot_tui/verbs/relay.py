@@ -1,7 +1,7 @@
-"""`sot-tui relay send`: a message by way of the hub (contract, Delivery, route 2), or a notice to every screen.
+"""`sot-tui relay send`: a message by way of the hub (RT2-01), or a notice to every screen.
 
 A handle that this box's registry names is filed here, as `send` does; either verb reaches either kind of peer. A notice
-is not mail: it is published once to whoever is connected, and nothing is kept (contract, The one result).
+is not mail: it is published once to whoever is connected, and nothing is kept (RES-10).
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ def main(argv: list[str]) -> int:
 
 
 def _with_daemon(known: bool, text: str) -> Exit:
-    """Publish a notice; the daemon is looked for first, as the reference client does, whatever the words are."""
+    """Publish a notice; like the shell scripts, look for the daemon before checking the text."""
     home = home_here()
     host = names.declared_host(os.environ, home.procs)
     found = endpoints.of_the_hub(home, os.environ, host)

@@ -1,4 +1,4 @@
-"""`sot-tui self-audit`: does each row's identity slot name the project that its key does? (contract, audit slots)."""
+"""`sot-tui self-audit`: check that each row's identity slot names the same project as its key (VRB-06)."""
 
 from __future__ import annotations
 

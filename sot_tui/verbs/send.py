@@ -1,4 +1,4 @@
-"""`sot-tui send`: one message to a handle, or to all (contract, Delivery, Sending, and The one result)."""
+"""`sot-tui send`: one message to a handle, or to all (VRB-07, DEL-11, RES-01, RES-02)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`sot-tui service`: the file by which systemd or launchd runs this person's daemon (product, Many windows).
+"""`sot-tui service`: the file by which systemd or launchd runs this person's daemon.
 
 It writes and removes that one file and speaks to no manager: what is to be done next is printed as a command.
 """

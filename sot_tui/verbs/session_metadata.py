@@ -1,4 +1,4 @@
-"""`sot-tui session-metadata`: say which name a session was given with its pushes (contract, notify control protocol).
+"""`sot-tui session-metadata`: say which name a session was given with its pushes.
 
 For programs that show sessions: one JSON line, whatever is asked. It only looks: nothing is made, touched or read from
 stdin, and what cannot be read safely is told as unavailable, never as missing.

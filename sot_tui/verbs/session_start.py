@@ -1,4 +1,4 @@
-"""`sot-tui session-start`: join as a session that starts, and say who it is (contract, Cases)."""
+"""`sot-tui session-start`: join as a session that starts, and say who it is (CAS-02, CAS-03)."""
 
 from __future__ import annotations
 

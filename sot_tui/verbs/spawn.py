@@ -1,4 +1,4 @@
-"""`sot-tui spawn`: a row for a project, by its daemon (contract, Naming; daemon wire 3.8)."""
+"""`sot-tui spawn`: ask the daemon to start a row for a project (NAM-13 to NAM-17, docs/wire.md)."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""`sot-tui status`: what this session does, or what happened to it (contract, registry.json, Work-state).
+"""`sot-tui status`: what this session does, or what happened to it (WRK-05).
 
-An event in a session that is not a joined agent is a silent no-op, a declaration fails. `$SOT_COMM_ROW_HANDLE` names
-the row that a daemon speaks for, and takes only `dialog` and `resumed`, only from a process whose parent is `sotd`.
+Until a session joins, its events are ignored and its declarations fail (WRK-16, WRK-17). A daemon speaks for a row
+through `$SOT_COMM_ROW_HANDLE`: the caller must be a child of `sotd`, and the verb `dialog` or `resumed` (WRK-12).
 """
 
 from __future__ import annotations

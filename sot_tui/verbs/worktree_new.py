@@ -1,7 +1,7 @@
-"""`sot-tui worktree-new`: a second working folder of this repository, for a second session (contract, Naming).
+"""`sot-tui worktree-new`: a second working folder of this repository, for a second session (NAM-08).
 
-It lies at `<repo-parent>/worktrees/<repo>-wt-<shortname>` on branch `wt/<shortname>`. A process that may have no
-identity is refused before any git write. Nothing that is there already is ever written over or taken up.
+Its branch is `wt/<name>`, its folder `worktrees/<repo>-wt-<name>` beside the repository. A process that is denied an
+identity is stopped before git changes anything. Nothing that is there already is ever written over or taken up.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """`sot-tui worktree-sync`: remind the sessions of worktrees that are behind their base, or bring the own one up to it.
 
-Contract, registry.json: on an unreadable registry worktree-sync says that "nobody was reminded". A reminder is mail, so
-only a session with a verified handle sends one. A merge is only made into a worktree in which no change is, and one
-that conflicts is taken back at once.
+If the registry is unreadable, the failure line ends in `nobody was reminded` (WRI-19). A reminder is mail, so only a
+session with a verified handle sends one. A merge is only made into a worktree in which no change is, and one that
+conflicts is taken back at once.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The bridge between standard input and output and a daemon on this box (daemon wire 1.5).
+"""The bridge between standard input and output and a daemon on this box (docs/wire.md).
 
 A script, or another box over ssh, speaks to a daemon by way of it. Output carries the daemon's bytes and nothing else,
 each as it comes; the end of the input closes the side of the daemon at once, and so does its own end. Not a byte is

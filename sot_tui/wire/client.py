@@ -1,9 +1,9 @@
-"""One question to a daemon, and its one answer (daemon wire 2).
+"""One question to a daemon, and its one answer (docs/wire.md).
 
 A frame is one line of compact JSON, its fields in the order `v,id,kind,op,payload`, at most a mebibyte. Hello and
-request leave in one burst, both with id 1, and the answer is the first response that names the request's op: "the
-answer decides, whatever the transport's exit status or stderr say" (contract, The one result). Before a byte is sent,
-the account that listens is known to be our own. Nothing is asked twice here, and nobody is waited for past the window.
+request leave in one burst, both with id 1, and the answer is the first response that names the request's op. Once it
+has arrived, errors from the transport no longer matter (RES-06). Before a byte is sent, the account that listens is
+known to be our own. Nothing is asked twice here, and nobody is waited for past the window.
 """
 
 from __future__ import annotations
@@ -28,11 +28,11 @@ if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
 
 PROTOCOL = 3
-"""The number of the protocol that both sides have to name (daemon wire 2.1)."""
+"""The number of the protocol that both sides have to name (docs/wire.md)."""
 FRAME_LIMIT = 1 << 20
-"""Bytes of one frame, its newline not counted (daemon wire 2)."""
+"""Bytes of one frame, its newline not counted (docs/wire.md)."""
 WINDOW_SECS = 10.0
-"""Seconds in which an answer is read; `$SOT_SEND_TIMEOUT`, else `$SEND_TIMEOUT`, sets others (daemon wire 2.4)."""
+"""Seconds in which an answer is read; `$SOT_SEND_TIMEOUT`, else `$SEND_TIMEOUT`, sets others (docs/wire.md)."""
 
 _CHUNK = 1 << 16
 _NUMBER_LIMIT = (1 << 64) - 1

@@ -1,4 +1,4 @@
-"""The lock that says that an engine runs for this person on this box: one per state root (daemon wire 1.2).
+"""The lock that says that an engine runs for this person on this box: one per state root (docs/wire.md).
 
 A kernel lock decides, never a process id: it goes with the process that holds it, however that ends. The file also says
 who took it, for the sentence a second dashboard shows; nothing else goes by that. On a mount that other machines share

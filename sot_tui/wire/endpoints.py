@@ -1,9 +1,9 @@
 """Where a daemon is reached: this box's own, and the hub's.
 
-Daemon wire 1.1 to 1.4. An endpoint is a text, as variables and messages have it, and is taken apart only to be dialled.
-Names come from variables, from the folder a daemon listens in, and from the topology; no program is started to ask. A
-value that names something this version cannot dial is said once and never dialled; where a person gave it, nothing
-else is dialled in its place. The search for the hub never falls back to this box's own daemon.
+An endpoint (docs/wire.md) stays a string, as in variables and messages, and is parsed only to be dialled. Names come
+from variables, from the folder a daemon listens in, and from the topology; no program is started to ask. A value that
+names something this version cannot dial is said once and never dialled; where a person gave it, nothing else is dialled
+in its place. The search for the hub never falls back to this box's own daemon.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 DEFAULT_LABEL = "sot"
-"""The label of a daemon that was given none (daemon wire 1.2)."""
+"""The label of a daemon that was given none (docs/wire.md)."""
 PATH_LIMIT = 103 if sys.platform == "darwin" else 107
 """Bytes of a socket's path, its closing NUL not counted (sockaddr_un)."""
 

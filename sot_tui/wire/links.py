@@ -1,9 +1,8 @@
 """Links, by which boxes with comm folders of their own are reached: what their answers come to, how a link stands.
 
-Contract, Delivery, route 2: the hub offers a message for a handle that its folder does not list to every box linked to
-it, all at once, and combines what they say: the first ok, else the first refusal that is not `not_here`, else a link
-that gave no answer in time, else that nobody knows the handle. Pure: nothing here asks a box or waits. `filed` is never
-made of anything but a box's own ok.
+When a recipient is missing from its registry, the hub asks all linked boxes in parallel (RT2-03). Their answers rank as
+follows, earliest first within a rank: success, any refusal but `not_here`, a timeout, and last an unknown handle. Pure:
+nothing here asks a box or waits. `filed` is never made of anything but a box's own ok.
 """
 
 from __future__ import annotations
@@ -20,13 +19,13 @@ if TYPE_CHECKING:
     from sot_tui.wire.topology import Topology, Unlisted
 
 PASSED_ON_SECS = 1.0
-"""Seconds past the lock wait that a guest's forward and an offer are given (contract, The one result)."""
+"""Seconds past the lock wait that a guest's forward and an offer are given (RES-08)."""
 FIRST_PAUSE_SECS, LONGEST_PAUSE_SECS = 1.0, 30.0
-"""Before a lost link is tried again: the first pause, and what it doubles up to (daemon wire 3.3)."""
+"""Before a lost link is tried again: the first pause, and what it doubles up to (docs/wire.md)."""
 LASTED_SECS = 60.0
-"""Seconds after which a connection counts as one that works: the next pause is the first again (daemon wire 3.3)."""
+"""Seconds after which a connection counts as one that works: the next pause is the first again (docs/wire.md)."""
 NOT_HERE = "not_here"
-"""The code of a box that does not list a handle (daemon wire 3.2)."""
+"""The code of a box that does not list a handle (docs/wire.md)."""
 WHY_LIMIT = 300
 """Characters of foreign text that a standing quotes."""
 WORDS_LIMIT = 8192
@@ -65,7 +64,7 @@ def read(payload: object) -> Ok | Refusal | None:
 
 
 def combined(to: str, answers: Iterable[Ok | Refusal | Silent], seconds: float, missing: Sequence[str]) -> Ok | Refusal:
-    """Return the one result of an offer, in the contract's order; `answers` stand in the order in which they came.
+    """Return the one result of an offer, ranked by RT2-03; `answers` are in order of arrival.
 
     `missing` are the boxes that should hold a link and hold none.
     """
@@ -93,7 +92,7 @@ def combined(to: str, answers: Iterable[Ok | Refusal | Silent], seconds: float, 
 
 
 def to_hub(found: Topology | Unlisted | None, host: str) -> Remote | None:
-    """Return how the box `host` holds a link to its hub, None when it holds none (daemon wire 1.7)."""
+    """Return how the box `host` holds a link to its hub, None when it holds none (docs/wire.md)."""
     if not isinstance(found, topology.Topology):
         return None
     way = topology.way_to_hub(found, host, topology.runtime_base())

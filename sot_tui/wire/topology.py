@@ -1,9 +1,9 @@
 """The boxes, as `hosts.toml` lists them: which is the hub, and how this box reaches it.
 
-Daemon wire 1.7. A file that breaks one rule says nothing at all: an unreadable topology names no hub (contract,
-Delivery) and gives no way to it, which is not the same as no file. A key that is not known in a box's own section is
-one warning. What a TOML file may hold beyond strings, switches and whole numbers is refused, as every reader of the
-protocol refuses it. Nothing here writes, and no box is asked.
+One broken rule voids the whole file (docs/wire.md). Unlike a missing file, an unusable one leaves the box with no hub
+and no route to one (RT1-13). A key that is not known in a box's own section is one warning. What a TOML file may hold
+beyond strings, switches and whole numbers is refused, as every reader of the protocol refuses it. Nothing here writes,
+and no box is asked.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from typing import Any
 
 PLAIN_NAME = re.compile(r"[a-z0-9][a-z0-9._-]{0,252}", re.ASCII)
-"""What the name of a box, and the target of an endpoint, is made of (daemon wire 1.1); no host's is longer."""
+"""What the name of a box, and the target of an endpoint, is made of (docs/wire.md); no host's is longer."""
 
 _SECTIONS = frozenset({"host", "monitor"})
 _SWITCHES = ("daemon", "frontend")
@@ -77,7 +77,7 @@ def way_to_hub(found: Topology, host: str, base: str) -> str | Unlisted:
 
 
 def plan(found: Topology, host: str, base: str, own: str) -> tuple[str, ...]:
-    """Return the lines by which a box is told of the others (daemon wire 1.5); `own` is its own daemon's endpoint.
+    """Return the lines by which a box is told of the others (docs/wire.md); `own` is its own daemon's endpoint.
 
     A box that sits behind its own link reaches another one through the hub; the hub by the socket of that box's link.
     Raises Refused for a box that is not listed.
@@ -91,7 +91,7 @@ def plan(found: Topology, host: str, base: str, own: str) -> tuple[str, ...]:
 
 
 def way_to(found: Topology, host: str, name: str, base: str) -> str | Unlisted:
-    """Return the endpoint by which the box `host` reaches the daemon of another one, `name` (daemon wire 1.5)."""
+    """Return the endpoint by which the box `host` reaches the daemon of another one, `name` (docs/wire.md)."""
     way = way_to_hub(found, host, base)
     box = found.boxes.get(name)
     if isinstance(way, Unlisted) or box is None:
@@ -108,7 +108,7 @@ def way_to(found: Topology, host: str, name: str, base: str) -> str | Unlisted:
 
 
 def link_socket(base: str, host: str) -> str:
-    """Return where, on the hub, the link of the box `host` is reached (daemon wire 1.5)."""
+    """Return where, on the hub, the link of the box `host` is reached (docs/wire.md)."""
     return f"{base}/sot-host-{host}.sock"
 
 

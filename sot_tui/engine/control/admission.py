@@ -1,8 +1,8 @@
 """Admission: what a connection has to say before anything else, and why it is turned away.
 
-Daemon wire 2.1. The first frame is a hello, and is checked in this order: it can be read, it speaks the protocol, it
-names its host and account, the two agree with what that host has said before, and it is on the comm home that is served
-here. There is exactly one refusal, and nothing else is served. Nothing here touches a socket.
+The first frame must be a hello (docs/wire.md), checked in this order: it can be read, it speaks the protocol, it names
+its host and account, the two agree with what that host has said before, and it is on the comm home that is served here.
+There is exactly one refusal, and nothing else is served. Nothing here touches a socket.
 """
 
 from __future__ import annotations
@@ -22,11 +22,11 @@ HOSTS_LIMIT = 4096
 TEXT_LIMIT = 1024
 """Characters of any text of a hello."""
 TWO_ACCOUNTS = "this host has said hello as two OS accounts"
-"""The beginning of the refusal of a host with two accounts (contract, The one result)."""
+"""How the refusal of a host with two accounts begins (RES-03)."""
 
 
 class Role(StrEnum):
-    """What a connection is for (daemon wire 2.1)."""
+    """What a connection is for (docs/wire.md)."""
 
     CLI = "cli"
     AGENT = "agent"
@@ -101,7 +101,7 @@ class Admission:
         )
 
     def _other_account(self, hello: Hello) -> Denied | None:
-        """Refuse a host that has said hello as two accounts, from then on for both (daemon wire 2.1)."""
+        """Refuse a host that has said hello as two accounts, from then on for both (docs/wire.md)."""
         host = hello.host.lower()
         known = self._accounts.get(host)
         if known is None:

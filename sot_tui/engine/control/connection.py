@@ -1,9 +1,9 @@
 """One connection to the control socket: its frames in, its frames out, and nothing that grows without a bound.
 
-Daemon wire 2: a line that is no envelope, or is too long, ends the connection, for nothing behind it can be trusted;
-the raw bytes that follow a frame are read and dropped; a peer that does not take one frame within its time is dropped.
-An answer waits until the one before it is taken, so only events can pile up, and they have a bound. Both ends use it: a
-daemon for its clients, and a box for its link to the hub.
+A malformed or oversized line ends the connection, since nothing after it can be trusted (docs/wire.md); the raw bytes
+that follow a frame are read and dropped; a peer that does not take one frame within its time is dropped. An answer
+waits until the one before it is taken, so only events can pile up, and they have a bound. Both ends use it: a daemon
+for its clients, and a box for its link to the hub.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.wire.client import Frame
 
 WRITE_SECS = 10.0
-"""Seconds in which a peer has to take one frame (daemon wire 2)."""
+"""Seconds in which a peer has to take one frame (docs/wire.md)."""
 EVENTS_BYTES = 4 << 20
 """Bytes of events that may wait for a peer; one with more is dropped."""
 PENDING_LIMIT = 64

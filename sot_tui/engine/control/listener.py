@@ -1,6 +1,6 @@
 """The control socket's place in the file system: who may listen there, and what is done with what lies there.
 
-Daemon wire 1.2: the folders are this account's own and closed to every other, or nothing starts. A socket that takes a
+Nothing starts unless this account owns the folders and no other can enter them (docs/wire.md). A socket that takes a
 connection belongs to a live daemon and is never taken from it; only one that refuses is stale, and it is removed only
 by whoever holds the lock of the state root. The socket is 0600 from its first moment. Every function here blocks.
 """
@@ -95,7 +95,7 @@ def listen(home: Home, path: str) -> Listener:
 
 
 def taken(path: str) -> str:
-    """Return why nobody else may listen where a daemon does (daemon wire 1.2)."""
+    """Return why nobody else may listen where a daemon does (docs/wire.md)."""
     return (
         f"another daemon is already listening on {path}; refusing to start on its socket (stop that daemon first, or "
         "pass a different --socket)"

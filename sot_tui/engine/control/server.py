@@ -1,10 +1,10 @@
 """The control socket: every client of this daemon, what it asks, and what all of them are told.
 
-Daemon wire 1.2 and 2. A peer of another account is dropped before a byte is read; nothing is served before its hello.
-Each request is carried out by itself, so a slow one delays no other, and answered with its own op and id. Events are
-said to every connection; a reader that is slow costs itself the connection and nobody else anything. The links of other
-boxes come in here as well, and what the filer offers goes out by them (`engine.mail.hub`). The socket is never
-taken from a live daemon, and its end lets what is under way come to an end, for a while.
+Another account's connection is closed unread, and nothing is served before a hello (docs/wire.md). Each request is
+carried out by itself, so a slow one delays no other, and answered with its own op and id. Events are said to every
+connection; a reader that is slow costs itself the connection and nobody else anything. The links of other boxes come in
+here as well, and what the filer offers goes out by them (`engine.mail.hub`). The socket is never taken from a live
+daemon, and its end lets what is under way come to an end, for a while.
 """
 
 from __future__ import annotations
@@ -49,11 +49,11 @@ if TYPE_CHECKING:
     from sot_tui.wire.client import Frame
 
 HELLO_SECS = 10.0
-"""Seconds in which a connection has to say hello (daemon wire 2.1)."""
+"""Seconds in which a connection has to say hello (docs/wire.md)."""
 SILENCE_SECS = 90.0
-"""Seconds of silence after which a frontend that pings counts as gone (daemon wire 2.1); so does a link that pings."""
+"""Seconds of silence after which a frontend that pings counts as gone (docs/wire.md); so does a link that pings."""
 POLL_SECS = 1.5
-"""Seconds between two looks at the registry for what other clients are told of (daemon wire 2.3)."""
+"""Seconds between two looks at the registry for what other clients are told of (docs/wire.md)."""
 PATH_SECS = 5.0
 """Seconds between two looks at whether the socket file is still there."""
 CONNECTIONS_LIMIT = 512
@@ -75,11 +75,11 @@ TELL_AGAIN_SECS = 60.0
 """Before the log says again that somebody was turned away."""
 
 _HANDED_OFF = frozenset({"proxy.connect", "lane.connect", "fe.lease"})
-"""What a `handoff` connection may ask for (daemon wire 2.1); none of it is served here."""
+"""What a `handoff` connection may ask for (docs/wire.md); none of it is served here."""
 _STAYING = frozenset({Role.FE, Role.BRIDGE, Role.LINK})
 """The roles of which it matters that they are gone; a script comes and goes."""
 _WIRE_ACTIONS = frozenset({"created", "destroyed", "agent_joined", "run_ended"})
-"""The changes of a row of which other clients are told (daemon wire 2.3)."""
+"""The changes of a row of which other clients are told (docs/wire.md)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -496,7 +496,7 @@ class Server:
         return look, topology_hash(self._home, self.site.environ)
 
     async def _poll(self, first: tuple[_RegistryLook, str]) -> None:
-        """Look for what other clients show of the registry, and at the list of boxes (daemon wire 2.3).
+        """Look for what other clients show of the registry, and at the list of boxes (docs/wire.md).
 
         While nobody is connected nothing is looked at: who comes then is told what has changed since, within one pause.
         """
@@ -542,7 +542,7 @@ def _nothing() -> None:
 
 
 _SHOWN = ("state", "summary", "status_at", "host")
-"""The keys of an entry that other clients show (daemon wire 2.3)."""
+"""The keys of an entry that other clients show (docs/wire.md)."""
 
 
 def _first(group: BaseExceptionGroup[SotError]) -> BaseException:

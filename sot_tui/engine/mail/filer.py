@@ -1,12 +1,12 @@
-"""Filing a message that a client hands over: `comm.file`, in the order and the words of daemon wire 7.1.
+"""Filing a message that a client hands over: `comm.file`, with the checks in the order of docs/wire.md.
 
-Contract, Sending: every daemon compares its own lock manager with line 1 of the record at each filing; a match appends
-(never on bare `none`), a guest forwards anything else to the hub, once, and answers with the hub's own verdict, and the
-hub refuses it with the recovery named. What the hub offered over the link is filed only for a handle of this very box,
-and goes no further. `ok` means that the line is flushed. Every step that can block runs in a thread of its own, so one
-held inbox lock delays no other answer. What comes for an inbox while lines are being filed there waits, and then goes
-in together: one lock, one write, one flush, and each is answered after it (docs/decisions/0035). A filing that comes to
-its turn too late for its sender to hear of it appends nothing.
+The lock record is reread for each filing, and we append only if its first line names our lock manager, which bare
+`none` never does (RT1-22). Otherwise a hub refuses and says how to recover, while a guest asks the hub once and relays
+the reply (RT1-23). What the hub offered over the link is filed only for a handle of this very box, and goes no further.
+`ok` means that the line is flushed. Every step that can block runs in a thread of its own, so one held inbox lock
+delays no other answer. What comes for an inbox while lines are being filed there waits, and then goes in together: one
+lock, one write, one flush, and each is answered after it (docs/decisions/0035). A filing that comes to its turn too
+late for its sender to hear of it appends nothing.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.executors import InThread
 
 REPO = "daemon"
-"""What stands as the project of a line that a daemon filed (daemon wire 7.2)."""
+"""What stands as the project of a line that a daemon filed (docs/wire.md)."""
 LATE_SECS = 2.5
 """Seconds after which no append begins: with the lock wait, its sender would not hear of it."""
 LATE_PASSED_ON_SECS = PASSED_ON_SECS
@@ -65,7 +65,7 @@ class NotFiled:
 
 
 class Offers(Protocol):
-    """Asks every box that holds a link to this hub whether it files a message (contract, Sending, route 2)."""
+    """Asks every box that holds a link to this hub whether it files a message (RT2-03)."""
 
     def __call__(self, request: Request) -> Awaitable[Filed | NotFiled]:
         """Return what the boxes answered together."""
@@ -192,7 +192,7 @@ class Filer:
         return [refused or outcome for refused in late]
 
     def _route(self, request: Request) -> NotFiled | _Elsewhere | _Hub | _Here:
-        """Choose the route (daemon wire 7.1, steps 2 to 8)."""
+        """Choose the route (docs/wire.md, Filing)."""
         home = self._home
         nowhere = self._nowhere(request)
         if nowhere is not None:

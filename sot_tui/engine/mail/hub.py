@@ -1,4 +1,4 @@
-"""The boxes linked to this daemon, and what is offered to them (contract, Sending, route 2).
+"""The boxes linked to this daemon, and what is offered to them (RT2-03).
 
 A message for a handle that the hub's own folder does not list goes to every link at once, marked forwarded, and the
 answers make the one result. Each answer counts once, from the link that was asked, while it is waited for; whatever

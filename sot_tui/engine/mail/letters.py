@@ -1,7 +1,7 @@
 """A line of an inbox as a letter: how it stands to the inbox's handle, and what is known of it.
 
-Contract, Message frame: `to` equal to the handle is directed mail, "" is a broadcast copy, anything else is shown and
-never counted, and so is what is no message at all. Of a long text only the beginning goes along.
+A line is directed mail if its `to` is the handle, and a broadcast copy if `to` is "" (FRM-11). Any other line, even a
+malformed one, is displayed but is never unread (FRM-12). Of a long text only the beginning goes along.
 """
 
 from __future__ import annotations

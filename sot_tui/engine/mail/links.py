@@ -1,9 +1,9 @@
 """This box's link to its hub: one ssh that stands, over which the hub offers what is for sessions here.
 
-Contract, Delivery: a box with a comm folder of its own holds its own link; whether it does is decided once, at the
-start. Each offer is filed as it comes, in a task of its own, so one held inbox lock delays no other answer; nothing is
-offered or forwarded again. A link that is lost is tried again, after a pause that grows; why it was lost is said in
-ssh's own last words. The bridge ends with the engine, and whatever ssh started with it.
+A box that does not share the hub's comm folder keeps a link to it (DEL-02); this is decided once, at startup. Every
+offer gets its own task on arrival, so a locked inbox holds up only its own mail (RT2-07); nothing is offered or
+forwarded again. A link that is lost is tried again, after a pause that grows; why it was lost is said in ssh's own last
+words. The bridge ends with the engine, and whatever ssh started with it.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The ops about the daemon itself, the frontends and the logins (daemon wire 3.12)."""
+"""The ops about the daemon itself, the frontends and the logins (docs/wire.md)."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """The ops that carry words: `comm.file`, which is mail, and `agent.send`, which is not.
 
-Contract, Delivery: a client hands a message over by one `comm.file` and reads one answer; `agent.send` carries notices
-to every connection, names nobody, and one that does is refused and published to nobody (daemon wire 3.2 and 3.5).
+Each message takes a single `comm.file` request and a single reply (RT2-01). `agent.send` broadcasts a notice to all
+connections; given a recipient, it is refused and reaches nobody (RES-10).
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """What an op is given, what it may reach, and how it answers.
 
-A refusal is a payload with `error` and `code`; success is told by keys of its own (daemon wire, success and failure are
-told apart by keys). A payload that is not what it may be raises `BadPayload`, which the server answers as a
-`handler_error`; unknown keys are passed over. No op touches a disk on the event loop.
+A refusal is a payload with `error` and `code`; each op has its own keys for success (docs/wire.md). A payload that is
+not what it may be raises `BadPayload`, which the server answers as a `handler_error`; unknown keys are passed over. No
+op touches a disk on the event loop.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ class Rows(Protocol):
         """Return the row that an id or a slug names."""
 
     def handle_of(self, row: Row) -> str:
-        """Return the handle a row has (daemon wire 3.7)."""
+        """Return the handle a row has (docs/wire.md)."""
 
     def holder_of(self, handle: str) -> str:
         """Return the id of the row that holds a handle, "" when none does."""

@@ -1,7 +1,7 @@
 """The ops about rows: listed, made, removed, viewed, typed into, read; and which handle is a row's.
 
-Daemon wire 3.4 and 3.6 to 3.11. What may be done is decided by the rows themselves; here their answers become the
-wire's. Two texts for one row are typed one after the other, never into each other.
+The rows decide what is allowed; this module turns their answers into replies (docs/wire.md). Two texts for one row are
+typed one after the other, never into each other.
 """
 
 from __future__ import annotations
@@ -22,14 +22,14 @@ if TYPE_CHECKING:
     from sot_tui.comm.registry import Registry
 
 ORIGIN_BYTES = 128
-"""Bytes of the word by which a typed text is attributed (daemon wire 3.11)."""
+"""Bytes of the word by which a typed text is attributed (docs/wire.md)."""
 READY_SECS = 5.0
-"""Seconds in which a row that was stopped has to be ready to be typed into (daemon wire 3.11)."""
+"""Seconds in which a row that was stopped has to be ready to be typed into (docs/wire.md)."""
 READY_POLL_SECS = 0.05
 
 
 async def join(control: Control, asked: Asked) -> Reply:
-    """Give a handle to a row; or, for a process outside any row, say whether a row holds it (daemon wire 3.4)."""
+    """Give a handle to a row; or, for a process outside any row, say whether a row holds it (docs/wire.md)."""
     row, handle = asked.text("workspace_id", ""), asked.text("handle")
     if row:
         said = await control.rows.declare(row, handle)
@@ -43,7 +43,7 @@ async def join(control: Control, asked: Asked) -> Reply:
 
 
 async def listed(control: Control, asked: Asked) -> Reply:
-    """Return every row, with what the registry says of its handle (daemon wire 3.6)."""
+    """Return every row, with what the registry says of its handle (docs/wire.md)."""
     del asked
     book = await control.in_thread(lambda: registry.read(control.home))
     known = None if isinstance(book, registry.Unread) else book
@@ -51,7 +51,7 @@ async def listed(control: Control, asked: Asked) -> Reply:
 
 
 async def create(control: Control, asked: Asked) -> Reply:
-    """Make a row and start its agent (daemon wire 3.8)."""
+    """Make a row and start its agent (docs/wire.md)."""
     wanted = Wanted(
         label=asked.text("label"),
         root=asked.text("project_root"),
@@ -70,7 +70,7 @@ async def create(control: Control, asked: Asked) -> Reply:
 
 
 async def destroy(control: Control, asked: Asked) -> Reply:
-    """End a row's run, prove it, and remove the row (daemon wire 3.9)."""
+    """End a row's run, prove it, and remove the row (docs/wire.md)."""
     key = asked.text("workspace_id")
     row = control.rows.find(key)
     if row is None:
@@ -83,7 +83,7 @@ async def destroy(control: Control, asked: Asked) -> Reply:
 
 
 async def activate(control: Control, asked: Asked) -> Reply:
-    """Note that a person looks at a row; only a move of the view there clears its `done` (daemon wire 3.10)."""
+    """Note that a person looks at a row; only a move of the view there clears its `done` (docs/wire.md)."""
     key, read = asked.text("workspace_id", ""), asked.switch("read")
     row = control.rows.find(key) if key else None
     if row is None:
@@ -100,7 +100,7 @@ class Typing:
         self._turns: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def __call__(self, control: Control, asked: Asked) -> Reply:
-        """Type bytes into a row, and Enter if that is asked for (daemon wire 3.11)."""
+        """Type bytes into a row, and Enter if that is asked for (docs/wire.md)."""
         key, enter = asked.text("workspace_id"), asked.switch("enter")
         row = control.rows.find(key)
         if row is None:
@@ -131,7 +131,7 @@ class Typing:
 
 
 async def screen(control: Control, asked: Asked) -> Reply:
-    """Return what a row's terminal shows (daemon wire 3.11)."""
+    """Return what a row's terminal shows (docs/wire.md)."""
     shown = await control.rows.screen(asked.text("workspace_id"))
     if isinstance(shown, Refused):
         return refusal(shown)
@@ -142,7 +142,7 @@ async def screen(control: Control, asked: Asked) -> Reply:
 
 
 def changed(action: str, row: Row) -> dict[str, object]:
-    """Return the event of a row's change (daemon wire 2.3)."""
+    """Return the event of a row's change (docs/wire.md)."""
     return {"action": action, "slug": row.slug, "workspace_id": row.id}
 
 

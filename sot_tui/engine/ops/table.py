@@ -1,4 +1,4 @@
-"""Every op by its name (daemon wire 3, docs/wire.md); what is not here is answered `unknown op: <op>`."""
+"""Every op by its name (docs/wire.md); what is not here is answered `unknown op: <op>`."""
 
 from __future__ import annotations
 

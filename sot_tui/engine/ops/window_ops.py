@@ -1,9 +1,9 @@
 """Our own ops, under `tui.`: the newest fleet, and a command by its name (docs/wire.md).
 
 A command is what a person asks for at a screen, so it is done only for a process that is shown to be a person's: one
-with an agent or a row's capsule above it, or whose ancestors cannot be read in full, is refused (contract, Cases: the
-walk). Looking at the fleet is anybody's. What one of our own windows is given comes as a text of ASCII, in parts where
-it is long: so a value is the very same at both ends, whatever stands in it and however long it is.
+with an agent or a row's capsule above it, or whose ancestors cannot be read in full, is refused (SUB-03, SUB-07).
+Looking at the fleet is anybody's. What one of our own windows is given comes as a text of ASCII, in parts where it is
+long: so a value is the very same at both ends, whatever stands in it and however long it is.
 """
 
 from __future__ import annotations

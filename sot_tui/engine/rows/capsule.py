@@ -30,7 +30,7 @@ from sot_tui.engine.rows.run import Loop, Run
 from sot_tui.engine.rows.voyage import Record, Voyage
 
 REFUSED, HELD = 69, 70
-"""Exit codes (daemon wire 4.1)."""
+"""Exit codes (docs/wire.md)."""
 HELD_TRIES, HELD_PAUSE_SECS = 10, 0.05
 """How often, and how far apart, the row's lock is tried: whoever only looks whether it is held has it for a moment."""
 

@@ -3,7 +3,7 @@
 A capsule is started by a whole new program, never by a fork of this one: the dashboard and the daemon have threads. It
 checks what it was told, leaves its parent behind, and says in one line that it is up, or why not. Its argv[0] is
 `sot-capsule` beside the interpreter, and its row's folder an argument of its own: by that, every session inside finds
-which row it is in (contract, Cases: the walk).
+which row it is in (ROW-04).
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 START_SECS = 15.0
 """Seconds in which a capsule is up or has said why not."""
 HELD_STATUS = 70
-"""Exit status of a capsule whose row another one holds (daemon wire 4.1)."""
+"""Exit status of a capsule whose row another one holds (docs/wire.md)."""
 _SAID_LIMIT = 500
 """Characters of what a capsule says that are kept."""
 _EXCLUSIVE_AT_ONCE = 2 | 4

@@ -1,8 +1,8 @@
 """The capsule's end of its lane: a socket for this account alone, and the viewers that speak over it.
 
-Daemon wire 2.1 and 2: a peer of another account is dropped before a byte is read, and one that does not take what it
-is sent is dropped after ten seconds. Nothing more is read of a viewer that has not taken its answer, so each holds one
-answer at most, and none of them ever makes the pump wait. What a line asks is decided elsewhere.
+As on the control socket (docs/wire.md), another account's connection is closed unread, and a peer that stops reading is
+dropped after ten seconds. Nothing more is read of a viewer that has not taken its answer, so each holds one answer at
+most, and none of them ever makes the pump wait. What a line asks is decided elsewhere.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 VIEWERS_LIMIT = 32
 """Viewers at once; the next one is dropped."""
 STALL_SECS = 10.0
-"""How long a viewer may take nothing of what it is sent (daemon wire 2)."""
+"""How long a viewer may take nothing of what it is sent (docs/wire.md)."""
 FAREWELL_SECS = 1.0
 """How long the last words may take."""
 

@@ -28,7 +28,7 @@ LINE_LIMIT = 1 << 20
 PART_BYTES = 1 << 19
 """About where an answer of many rows is cut; the rest comes in lines of their own."""
 QUEUE_LIMIT = 1 << 16
-"""Bytes of input that may wait for an agent that does not read; more are refused (product, Rows)."""
+"""Bytes of input that may wait for an agent that does not read; more are refused."""
 COLUMNS = (1, 1000)
 """Columns of a terminal, at least and at most."""
 LINES = (1, 500)

@@ -1,8 +1,8 @@
 """A screen without its rows as it travels and lies on disk, and the file in which a run leaves its last one.
 
-Product, Rows: a row whose agent ended keeps its last screen. The capsule writes it into the run's folder before it goes
-(`screen.json`, as the lane says a screen); one that is larger than any person's is not kept, and none at all is left
-by a capsule that was killed. What is read there is checked like anything that comes over a lane.
+A row whose agent ended keeps its last screen. The capsule writes it into the run's folder before it goes
+(`screen.json`, as the lane says a screen); one that is larger than any person's is not kept, and none at all is left by
+a capsule that was killed. What is read there is checked like anything that comes over a lane.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """A row that a person asks for: named after its project, given a handle that nobody has, and announced.
 
-The rules are those of `session.spawning`, as for a session's spawn (contract, Naming): a task-like label is refused,
-and so is a handle with a registry row. A shell, or a command of the person's, is no session before something in it
-joins, so it is given no handle and announced to nobody. It reads the disk and the registry, so it runs in a thread.
+The rules are those of `session.spawning`, as for a session's spawn (NAM-02, NAM-17): a task-like label is refused, and
+so is a handle with a registry row. A shell, or a command of the person's, is no session before something in it joins,
+so it is given no handle and announced to nobody. It reads the disk and the registry, so it runs in a thread.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""A row as a value: one project folder running one agent, and where its run stands (daemon wire 4.3).
+"""A row as a value: one project folder running one agent, and where its run stands (docs/wire.md).
 
 The row's file keeps what was declared; the phase is what was last observed. Nothing here touches a disk.
 """
@@ -29,11 +29,11 @@ class Phase(Enum):
 
 
 RUNS = frozenset({Phase.STARTING, Phase.READY})
-"""The phases in which the daemon keeps a row's handle live (contract, Liveness)."""
+"""The phases in which the daemon keeps a row's handle live (LIV-04)."""
 LATCHED = frozenset({Phase.TERMINAL, Phase.ENDED})
-"""The phases in which a row holds no handle (daemon wire 3.4)."""
+"""The phases in which a row holds no handle (docs/wire.md)."""
 BOOT_AT_ONCE = 4
-"""Rows that are adopted or resumed at the same time when the daemon starts (daemon wire 4.4)."""
+"""Rows that are adopted or resumed at the same time when the daemon starts (docs/wire.md)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +70,7 @@ class Row:
 
     @property
     def session_name(self) -> str:
-        """Return the name that older clients show (daemon wire 3.6)."""
+        """Return the name that older clients show (docs/wire.md)."""
         return f"sot-be-{self.slug}"
 
 
@@ -95,7 +95,7 @@ class Refused:
 
 @dataclass(frozen=True, slots=True)
 class Wanted:
-    """A row that somebody asks for (daemon wire 3.8)."""
+    """A row that somebody asks for (docs/wire.md)."""
 
     label: str
     root: str

@@ -1,8 +1,8 @@
 """One run of an agent, from its start until its end is on disk: the loop of a capsule.
 
-Product, Rows: the pump comes first. Each turn reads what the agent wrote, serves those who look, and feeds the screen
-within a budget; none of them waits for another. The run is over when its agent has ended *and* `run.json` says so: on a
-full disk it goes on answering and tries again. Ending an agent that was asked to end takes ten seconds at most.
+The pump comes first. Each turn reads what the agent wrote, serves those who look, and feeds the screen within a budget;
+none of them waits for another. The run is over when its agent has ended *and* `run.json` says so: on a full disk it
+goes on answering and tries again. Ending an agent that was asked to end takes ten seconds at most.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""What speaks against a row that somebody asks for, in the order and the words of daemon wire 3.8.
+"""The reasons to refuse a new row, checked in the order that docs/wire.md lists.
 
 Everything is found out before anything changes: a refusal leaves no file, no folder and no process. It reads the disk,
 so it runs in a thread.
@@ -117,7 +117,7 @@ def _cannot_run(home: Home, environ: Mapping[str, str], here: launch.Place, row:
 
 
 def _new_id(home: Home, environ: Mapping[str, str], slug: str, taken: set[str]) -> str:
-    """Return an id that no row of this box has or had: `ws-<slug>-<hex>` (daemon wire 3.6)."""
+    """Return an id that no row of this box has or had: `ws-<slug>-<hex>` (docs/wire.md)."""
     number = home.procs.pid() ^ int(home.clock.now())
     while True:
         row_id = f"ws-{slug[:_SLUG_IN_ID]}-{number:x}"

@@ -1,4 +1,4 @@
-"""The rows' files: `<config folder>/workspaces-<declared host>/<slug>.toml`, and the row folders (daemon wire 4.4).
+"""The rows' files: `<config folder>/workspaces-<declared host>/<slug>.toml`, and the row folders (docs/wire.md).
 
 A row's file is written whole: flushed, put in place by a rename, its folder flushed. Tables in it that are not ours
 stay as they stand. A file that cannot be read or makes no sense is told and left alone: it is never written over, and

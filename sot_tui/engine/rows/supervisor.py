@@ -1,4 +1,4 @@
-"""The rows of this box: made, started, watched, adopted, resumed, ended and removed (daemon wire 3 and 4).
+"""The rows of this box: made, started, watched, adopted, resumed, ended and removed (docs/wire.md).
 
 A row's capsule outlives this process, so nothing here is sure of one: it is asked over its lane, every two seconds and
 at once when the lane closes. What its run's own record says on disk counts as its end; a capsule that is gone without
@@ -41,20 +41,20 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.values import Snapshot
 
 OBSERVE_SECS = 2.0
-"""Seconds between two looks at a row's capsule (daemon wire 4.3)."""
+"""Seconds between two looks at a row's capsule (docs/wire.md)."""
 STEADY_SECS = 6.0
 """The same while the row's capsule has answered and its lane is open: an end or a crash closes the lane at once."""
 LANE_SECS = 2.0
 """Seconds in which a capsule answers."""
 CRASH_PAUSES = (1.0, 3.0, 7.0, 15.0, 30.0)
-"""Seconds before a crashed capsule is started again, the first time, the second, ... (daemon wire 4.3)."""
+"""Seconds before a crashed capsule is started again, the first time, the second, ... (docs/wire.md)."""
 CRASH_WINDOW_SECS = 60.0
 """Seconds in which there may be so many crashes; with one more the row is given up."""
 END_SECS = 20.0
 """Seconds in which an ended run must be on disk: the capsule's own steps to end an agent, and some."""
 PRUNE_WAIT = Wait.RULED
 STILL_SECS = 0.3
-"""How long a screen has not changed before Enter follows a typed text (daemon wire 3.11)."""
+"""How long a screen has not changed before Enter follows a typed text (docs/wire.md)."""
 STILL_LIMIT_SECS = 3.0
 """How long that is waited for."""
 _LONG_AGO_SECS = 60.0
@@ -69,7 +69,7 @@ class Typed:
 
     count: int
     enter: str
-    """`sent`, `not_sent` or `unknown` (daemon wire 3.11)."""
+    """`sent`, `not_sent` or `unknown` (docs/wire.md)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -172,7 +172,7 @@ class Rows:
             await self._let_go(kept)
 
     def listen(self, changed: Callable[[str, Row], None]) -> Callable[[], None]:
-        """Have `changed` called with each action (daemon wire 2.3) and its row; return what ends that."""
+        """Have `changed` called with each action (docs/wire.md) and its row; return what ends that."""
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 
@@ -203,7 +203,7 @@ class Rows:
         return kept.lane if kept else None
 
     def handle_of(self, row: Row) -> str:
-        """Return the handle a row has: declared, else by its own slot, else the one it was made with (wire 3.7)."""
+        """Return the handle a row has: declared, else by its own slot, else the one it was made with."""
         if row.agent_handle:
             return row.agent_handle
         name = self._by_slot.get(row.id, "") or row.agent_name
@@ -211,7 +211,7 @@ class Rows:
         return "" if any(other.agent_handle == name for other in others) else name
 
     def holder_of(self, handle: str) -> str:
-        """Return the id of the row that holds a handle, "" when none does (daemon wire 3.4).
+        """Return the id of the row that holds a handle, "" when none does (docs/wire.md).
 
         A row that was loaded and not yet looked at holds: nothing says that its session is over.
         """
@@ -221,7 +221,7 @@ class Rows:
         return ""
 
     async def live_handles(self) -> tuple[str, ...]:
-        """Return the handles of the rows that run, their slots read afresh (daemon wire 8.3)."""
+        """Return the handles of the rows that run, their slots read afresh (docs/wire.md)."""
         await self._read_slots()
         running = [kept.row for kept in self._rows.values() if kept.row.phase in RUNS]
         return tuple(sorted({handle for row in running if (handle := self.handle_of(row))}))
@@ -229,7 +229,7 @@ class Rows:
     # -- making and ending -------------------------------------------------------------------------------------------
 
     async def create(self, wanted: Wanted) -> Row | Refused:
-        """Make a row and start its agent; a refusal leaves everything as it was (daemon wire 3.8)."""
+        """Make a row and start its agent; a refusal leaves everything as it was (docs/wire.md)."""
         async with self._makes:
             present = self.listed()
             checked = await self._blocking(
@@ -252,7 +252,7 @@ class Rows:
         return kept.row
 
     async def destroy(self, key: str) -> Gone | Refused:
-        """End a row's run, prove that it has ended, and remove the row (daemon wire 3.9)."""
+        """End a row's run, prove that it has ended, and remove the row (docs/wire.md)."""
         kept = self._kept(key)
         if kept is None:
             return _unknown(key)
@@ -314,7 +314,7 @@ class Rows:
     # -- what sessions and screens ask -------------------------------------------------------------------------------
 
     async def declare(self, row_id: str, handle: str) -> Refused | None:
-        """Give a handle to a row, and to no other (daemon wire 3.4)."""
+        """Give a handle to a row, and to no other (docs/wire.md)."""
         if not names.is_file_safe(handle):
             return Refused("bad_handle", f'invalid handle: "{handle}"')
         kept = self._rows.get(row_id)
@@ -326,7 +326,7 @@ class Rows:
             try:
                 await self._rewrite(kept, agent_handle=handle)
                 for other in list(self._rows.values()):
-                    # The row that loses a handle is told nothing (contract, Delivery); its file is set right.
+                    # The handle's previous row gets no notice (DEL-07); only its file is updated.
                     if other is not kept and other.row.agent_handle == handle:
                         await self._rewrite(other, agent_handle="")
             except OSError as error:
@@ -335,7 +335,7 @@ class Rows:
         return None
 
     async def viewed(self, key: str) -> str:
-        """Clear the `done` of a row that a person looks at (daemon wire 3.10); return its id, "" when there is none."""
+        """Clear the `done` of a row that a person looks at (docs/wire.md); return its id, "" when there is none."""
         kept = self._kept(key)
         if kept is None:
             return ""
@@ -348,7 +348,7 @@ class Rows:
         return kept.row.id
 
     async def type(self, key: str, data: bytes, *, enter: bool) -> Typed | Refused:
-        """Type bytes into a row, and Enter once its screen has come to rest (daemon wire 3.11)."""
+        """Type bytes into a row, and Enter once its screen has come to rest (docs/wire.md)."""
         kept = self._kept(key)
         if kept is None:
             return _unknown(key)

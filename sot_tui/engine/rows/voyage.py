@@ -1,10 +1,10 @@
 """One run of a row on disk: what ran, how it ended, and what it wrote.
 
-Daemon wire 4.4: `drawer.voyage` names the row's current run, `voyages/<uuid>/` holds each. `run.json` is written so
-that it stands after a power cut, for a capsule ends by it; the recording is best effort and never holds the agent up.
-What is recorded is what the agent wrote and how large its terminal was, never what was typed; at the end its last
-screen is left beside that. A run keeps the newest 16 MiB at most, and a row five runs; of older ones exactly the files
-that were made here are removed, and nothing else.
+`drawer.voyage` names the row's current run, `voyages/<uuid>/` holds each (docs/wire.md). `run.json` is written so that
+it stands after a power cut, for a capsule ends by it; the recording is best effort and never holds the agent up. What
+is recorded is what the agent wrote and how large its terminal was, never what was typed; at the end its last screen is
+left beside that. A run keeps the newest 16 MiB at most, and a row five runs; of older ones exactly the files that were
+made here are removed, and nothing else.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ if TYPE_CHECKING:
     from sot_tui.wake.terminal import Screen
 
 RUN_LIMIT_BYTES = 16 << 20
-"""Bytes of one run's recording at most (product, Rows)."""
+"""Bytes of one run's recording at most."""
 RUNS_KEPT = 5
-"""Runs of one row that are kept, the current one counted (product, Rows)."""
+"""Runs of one row that are kept, the current one included."""
 RUN_ID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 """A run's id: a UUID, of version 7, so that names sort by age."""
 PAUSE_SECS = 10.0

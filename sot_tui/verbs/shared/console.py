@@ -1,8 +1,8 @@
 """What the verbs share: how they speak, what they are asked, and the comm home and identity they act by.
 
-stdout is data and stderr is narration (contract, the one result). Both are written straight to their descriptors; a
-pipe gets the bytes as they are, a terminal gets foreign text made visible. A verb decides nothing that a rule decides:
-it prints the sentence that the rule gave.
+stdout is data and stderr is narration (RES-01, RES-02). Both are written straight to their descriptors; a pipe gets the
+bytes as they are, a terminal gets foreign text made visible. A verb decides nothing that a rule decides: it prints the
+sentence that the rule gave.
 """
 
 from __future__ import annotations
