@@ -1,7 +1,8 @@
 """Which conversation is a row's own, and whether there is anything in it to take up.
 
 The id stands in the row's folder, in `conversation.<agent>`. A start writes it; then whoever hears of a newer one (a
-hook, or the engine from the agent's own files) replaces it. The agent's files are only read.
+hook, or the engine from the agent's own files) replaces it. Beside it stands the agent's folder as the running agent
+had it, for a wrapper may have moved that. The agent's files are only read.
 """
 
 from __future__ import annotations
@@ -40,16 +41,30 @@ def of_row(home: Home, row_folder: str, agent: str) -> str | None:
 def keep(home: Home, row_folder: str, agent: str, conversation: str) -> None:
     """Make a conversation a row's own; raises OSError."""
     if of_row(home, row_folder, agent) != conversation:
-        paths.make_folder(home.disk, row_folder)
-        draft = f"{row_folder}/.{FILE}.{home.procs.pid()}.{home.procs.serial()}"
-        home.disk.replace(draft, f"{row_folder}/{FILE}.{agent}", f"{conversation}\n".encode())
+        _write(home, row_folder, f"{FILE}.{agent}", f"{conversation}\n")
 
 
-def follow(home: Home, row_folder: str, agent: str, reported: str) -> None:
+def folder_of_row(home: Home, row_folder: str, agent: str) -> str:
+    """Return the folder in which a row's agent was seen to keep its conversations, if it was; raises OSError."""
+    try:
+        return os.fsdecode(home.disk.read_up_to(f"{row_folder}/{FILE}-folder.{agent}", 8192)).replace("\0", "")
+    except FileNotFoundError:
+        return ""
+
+
+def _write(home: Home, row_folder: str, name: str, text: str) -> None:
+    paths.make_folder(home.disk, row_folder)
+    draft = f"{row_folder}/.{FILE}.{home.procs.pid()}.{home.procs.serial()}"
+    home.disk.replace(draft, f"{row_folder}/{name}", os.fsencode(text))
+
+
+def follow(home: Home, row_folder: str, agent: str, reported: str, folder: str = "") -> None:
     """Keep the id that a row's agent has reported; where that fails, its next report tries again."""
     if is_id(reported) and os.path.isdir(row_folder):
         with suppress(OSError):
             keep(home, row_folder, agent, reported)
+            if folder and folder != folder_of_row(home, row_folder, agent):
+                _write(home, row_folder, f"{FILE}-folder.{agent}", folder)
 
 
 def files_of(table: Table, folder: str, conversation: str) -> list[str]:

@@ -88,8 +88,10 @@ def _no_meaning(state: str, pattern: str) -> str:
         return f"names the state {config.quoted(state)}; the states are {', '.join(STATES)}"
     try:
         re.compile(pattern)
-    except (re.error, OverflowError, RecursionError) as error:
+    except (re.error, ValueError, OverflowError, RecursionError) as error:
         return f"has no regular expression for {state}: {error}"
+    if re.search(r"\)[*+{]", re.sub(r"\\.|\[(?:\\.|[^]\\])+\]", "x", pattern)):
+        return f"repeats a group for {state}, which can take for ever to match; use a class like [\\w ]+"
     return ""
 
 

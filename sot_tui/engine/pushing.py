@@ -10,14 +10,17 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from functools import partial
+from functools import cache, partial
 from typing import TYPE_CHECKING
 
+from sot_tui.agents import catalog
 from sot_tui.base import jsonline, paths
-from sot_tui.base.errors import Unreadable
+from sot_tui.base.errors import Refused, Unreadable
 from sot_tui.comm import cursor, inbox, peeks
 from sot_tui.engine.executors import Executor
+from sot_tui.engine.rows import launch
 from sot_tui.fleet.values import MailCount
+from sot_tui.hooks import hook_entries, settings as hook_settings
 from sot_tui.notify import decision_log, delivery, engine_pushes, quiet_queue, sender, server, settings, unhooked_needs
 
 if TYPE_CHECKING:
@@ -200,11 +203,22 @@ class Pusher:
             new, marks = self._new_lines(book, handle, mail.total)
             book = engine_pushes.with_mail(book, handle, new, marks, self._host, now)
         book = engine_pushes.with_lock(book, fleet.lock, self._host, now, self._wedged_s)
-        book = engine_pushes.with_needs(book, unhooked_needs.pushes(fleet, self._host, now))
+        book = engine_pushes.with_needs(
+            book, unhooked_needs.pushes(fleet, self._host, now, cache(self._hooks_push)), unhooked_needs.over(fleet)
+        )
         if book != self._book:
             self._keep(book)
         if counted:
             self._seen = (handle, mail)
+
+    def _hooks_push(self) -> bool:
+        """Tell whether Claude Code's hooks push its dialogs, in any of its logins."""
+        for _, folder in launch.accounts(self._environ):
+            with suppress(Refused, Unreadable):  # the agent cannot use such a file either
+                read = hook_settings.read(self._home, f"{folder}/{catalog.DEFAULT.hooks_file}")
+                if hook_entries.pushes_dialogs(read.settings):
+                    return True
+        return False
 
     def _new_lines(self, book: Book, handle: str, total: int) -> tuple[list[Found], list[engine_pushes.Mark]]:
         """Return the lines that no look has seen, and the marks to remember; `total` are whole and counted."""

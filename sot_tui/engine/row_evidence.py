@@ -112,7 +112,8 @@ class RowEvidence:
                 if tells and not _is_read(row, run):
                     continue
                 seen = await lane.snapshot()
-                if not tells:
+                # An older capsule does not say who has the terminal: in a shell, the sender may be long gone.
+                if not tells and (row.command or row.agent != catalog.SHELL.key):
                     self._told(row, run, seen.signs)
                 soon = self._read(run, seen) or run.screen.asks or run.report.asks or run.table.screen
                 await asyncio.sleep(AGAIN_SECS)

@@ -6,6 +6,7 @@ It also keeps each row's conversation up to date, for agents whose hooks do not.
 from __future__ import annotations
 
 import asyncio
+import os
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
@@ -13,7 +14,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.sessions import links
 from sot_tui.agents.sessions.machine import Machine
-from sot_tui.base import paths
+from sot_tui.base import paths, processes
 from sot_tui.engine.duties import until
 from sot_tui.engine.fold import Faulted, Mended, SessionsAre
 from sot_tui.fleet import matching
@@ -40,8 +41,8 @@ class SessionWatch:
         self._core, self._tick_s = core, tick_s
         self._machine = Machine(core.home, core.environ, more_folders)
         self._hint = asyncio.Event()
-        self._kept: dict[str, str] = {}
-        """The conversation that each row was last seen in."""
+        self._kept: dict[str, tuple[int, str]] = {}
+        """The process and the conversation that each row was last seen in."""
         self._lines = (0, 0)
 
     async def run(self, well: Callable[[], None]) -> None:
@@ -83,11 +84,31 @@ class SessionWatch:
         home, environ = self._core.home, self._core.environ
         sessions = self._machine.look()
         if fleet.stance is Stance.HOST:
-            now = {one.row: one.id for one in sessions if one.row in fleet.rows and _is_own(one, fleet)}
-            for row, conversation in now.items() - self._kept.items():
-                conversations.follow(home, paths.row_folder(environ, row), fleet.rows[row].agent, conversation)
-            self._kept = now
+            now = {one.row: one for one in sessions if one.row in fleet.rows and self._is_own(one, fleet)}
+            for row, one in now.items():
+                if self._kept.get(row) != (one.pid, one.id):
+                    agent = fleet.rows[row].agent
+                    conversations.follow(home, paths.row_folder(environ, row), agent, one.id, _folder_of(one))
+            self._kept = {row: (one.pid, one.id) for row, one in now.items()}
         return sessions, links.read(home, environ, fleet.agents)
+
+    def _is_own(self, session: Session, fleet: Fleet) -> bool:
+        """Tell whether a session is that of its row's own agent, and not of one that this has called as a tool.
+
+        A person's file may start a known agent under another name: that process has had the id which the row chose.
+        """
+        agent, core = fleet.rows[session.row].agent, self._core
+        if agent in catalog.SHIPPED:
+            return agent == session.agent
+        if session.row in self._kept:
+            return self._kept[session.row][0] == session.pid
+        try:
+            return conversations.of_row(core.home, paths.row_folder(core.environ, session.row), agent) in {
+                "",
+                session.id,
+            }
+        except OSError:
+            return False
 
     async def _rest(self) -> None:
         loop, servers = asyncio.get_running_loop(), self._machine.descriptors
@@ -104,17 +125,17 @@ class SessionWatch:
     async def _watch(self, folders: set[str]) -> None:
         from watchfiles import awatch  # noqa: PLC0415  (behind the first frame)
 
-        with suppress(
-            OSError, RuntimeError, ExceptionGroup
-        ):  # a folder went, or no watch is left: the tick is the truth
+        # A folder may go, or no watch be left: the tick is the truth.
+        with suppress(OSError, RuntimeError, ExceptionGroup):
             async for _ in awatch(*folders, watch_filter=None, step=STEP_MS, debounce=1, recursive=False):
                 self._hint.set()
 
 
-def _is_own(session: Session, fleet: Fleet) -> bool:
-    """Tell whether a session may be that of its row's own agent; a person's file may start one under another name."""
-    agent = fleet.rows[session.row].agent
-    return agent == session.agent or agent not in catalog.SHIPPED
+def _folder_of(session: Session) -> str:
+    """Return the folder in which a session's process keeps its conversations; empty when that is not known."""
+    table = catalog.table_of(session.agent)
+    said = processes.variables_of(session.pid, ("HOME", table.folder_variable))
+    return os.path.join(session.folder, table.folder_in(said)) if said else ""
 
 
 async def _end(watcher: asyncio.Task[None] | None) -> None:

@@ -7,6 +7,7 @@ count shares the inbox lock of a mailbox for as long as it reads (contract, Deli
 
 from __future__ import annotations
 
+import os
 from contextlib import suppress
 from types import MappingProxyType
 
@@ -50,6 +51,8 @@ SECOND_LOOK_SECS = 0.1
 
 ROWS_SECS = 2.0
 """Seconds in which this box's daemon lists its rows; one that is alive takes milliseconds."""
+
+_NO_DAEMON = "no daemon runs, so what is said of rows may be old; open sot-tui, or start one with: sotd run"
 
 _PHASES = {
     LockIs.FREE: LockPhase.FREE,
@@ -154,6 +157,7 @@ def states(home: Home, environ: Mapping[str, str], settings: Config, book: Regis
     unseen = {
         "rows": "the daemon did not list its rows, so they are missing here" if found is None else "",
         "sessions": machine.fault,
+        "daemon": _NO_DAEMON if found == () and _has_rows(environ, seen) else "",
     }
     faults = tuple(Fault(duty, words, home.clock.now()) for duty, words in unseen.items() if words)
     seen = seen._replace(rows={row.id: row for row in found or ()}, links=linked, faults=faults)
@@ -175,6 +179,12 @@ def rows(home: Home, environ: Mapping[str, str], host: str) -> tuple[RowSeen, ..
         with suppress(LookupError, TypeError, AttributeError):
             return tuple(map(row_in, answer.payload[key]))
     return None
+
+
+def _has_rows(environ: Mapping[str, str], seen: Fleet) -> bool:
+    """Tell whether a handle is in a row whose capsule listens here."""
+    named = (one.workspace_id for one in seen.agents.values() if names.is_file_safe(one.workspace_id))
+    return any(os.path.exists(paths.lane_socket(paths.row_folder(environ, row))) for row in named)
 
 
 def _row(said: Any) -> RowSeen:

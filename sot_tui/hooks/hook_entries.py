@@ -98,6 +98,11 @@ def is_older_install(settings: Settings, agent: str, program: str, *, notify: bo
     return is_whole and bool(missing(settings, agent, program, notify=notify))
 
 
+def pushes_dialogs(settings: Settings) -> bool:
+    """Tell whether an entry, ours or another's, pushes when a dialog waits. Raises Refused as `wanted` does."""
+    return "Notification" in _notified(settings)
+
+
 def _lacking(settings: Settings, left: list[Entry], program: str) -> list[Entry]:
     def look(event: str, matcher: str, handler: Settings) -> Settings:
         for entry in left:

@@ -143,10 +143,10 @@ def with_lock(book: Book, lock: LockState, host: str, now: float, wedged_s: floa
     return book._replace(lock=key, waiting=_bounded((*book.waiting, push)))
 
 
-def with_needs(book: Book, pushes: Iterable[Push]) -> Book:
-    """Return the book with those of these pushes that it does not know."""
+def with_needs(book: Book, pushes: Iterable[Push], over: set[str]) -> Book:
+    """Return the book with those of these pushes that it does not know; the needs that are `over` are forgotten."""
     new = [push for push in pushes if push.key not in book.needs]
-    needs = (*book.needs, *(push.key for push in new))[-NEEDS:]
+    needs = (*(key for key in book.needs if key not in over), *(push.key for push in new))[-NEEDS:]
     return book._replace(needs=needs, waiting=_bounded((*book.waiting, *new)))
 
 

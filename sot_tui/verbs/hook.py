@@ -207,7 +207,8 @@ def _note_session(home: Home, here: Context, call: _Call) -> None:
     if here.row:
         from sot_tui.agents import conversations  # noqa: PLC0415  (as above)
 
-        conversations.follow(home, paths.row_folder(os.environ, here.row), call.agent, session)
+        folder = os.path.abspath(catalog.table_of(call.agent).folder_in(os.environ))
+        conversations.follow(home, paths.row_folder(os.environ, here.row), call.agent, session, folder)
 
 
 def _project_folder(environ: Mapping[str, str]) -> str:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from sot_tui.wake.terminal import Screen
 
-_CUT = re.compile(r"[↑↓] \d+ more\b|\[… \d+ lines?\]|\.\.\. .*\bhidden\b|^ *[↑↓] +[1-9]\. | {2}[↑↓]$")
+_CUT = re.compile(r"[↑↓] \d+ more\b|\[… \d+ lines?\]|\.\.\. (?:\w+ )?\d+ .*hidden|^ *[↑↓] +[1-9]\. | {2}[↑↓]$")
 """How agents say that a part of a dialog has no room."""
 
 _NAMED_KEY = re.compile(r"(enter|esc|shift\+tab) to (.+)", re.IGNORECASE)
@@ -77,7 +77,10 @@ def offered(screen: Screen) -> Offer | None:
     if frame is None:
         return None
     below = frame.lines[frame.options :]
-    offer = (_numbered(below) or _marked(below)) if below else (_named(frame.lines) or _side_by_side(screen, texts))
+    if below:
+        offer = _numbered(below) or _marked(below, screen.columns)
+    else:
+        offer = _named(frame.lines) or _side_by_side(screen, texts)
     if offer is None:
         return None
     cut = frame.headless or any(map(_CUT.search, frame.lines))
@@ -108,14 +111,23 @@ def _numbered(lines: Sequence[str]) -> Offer | None:
     return Offer((), tuple(found["label"] for found in options), way, focused, numbered=True)
 
 
-def _marked(lines: Sequence[str]) -> Offer | None:
+def _marked(lines: Sequence[str], columns: int) -> Offer | None:
     """Return options without numbers: the marked line, and those beside it that begin where its words do."""
     lines = lines[: lines.index("")] if "" in lines else lines
     mark = next(filter(None, map(_MARK.match, lines)), None)
     if mark is None or OPTION.match(mark.string):
         return None
-    options = [line for line in lines if line is mark.string or len(line) - len(line.lstrip()) == mark.end()]
-    return Offer((), tuple(line[mark.end() :] for line in options), Way.DOWN, options.index(mark.string))
+    labels: list[str] = []
+    focused = room = 0
+    for line in lines:
+        if line is mark.string:
+            focused = len(labels)
+        elif len(line) - len(line.lstrip()) != mark.end():
+            continue
+        is_wrapped = labels and line is not mark.string and len(line.split()[0]) >= room
+        labels.append(f"{labels.pop()} {line.strip()}" if is_wrapped else line[mark.end() :])
+        room = columns - len(line)
+    return Offer((), tuple(labels), Way.DOWN, focused)
 
 
 def _named(lines: Sequence[str]) -> Offer | None:

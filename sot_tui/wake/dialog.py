@@ -260,7 +260,7 @@ def _below_transcript(lines: Sequence[str]) -> Frame | None:
     top = next((row for row in range(below, marked) if _CODEX_BEGINS.match(lines[row])), None)
     if top is None and lines[-1].strip() != APPROVAL:
         return None
-    return _numbered(lines[below if top is None else top :])
+    return _numbered(lines[below if top is None else top :])._replace(headless=top is None and not below)
 
 
 def _boxed(lines: Sequence[str]) -> Frame | None:

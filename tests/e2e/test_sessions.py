@@ -92,8 +92,9 @@ def test_files_when_damaged_or_hostile_then_the_others_are_listed_and_nothing_is
     assert "\x1b" not in machine.run("list")
 
 
-def test_codex_when_its_server_hangs_then_its_files_tell_and_only_while_the_lock_is_held(machine):
-    events = [{"cwd": "/src/api"}, {"type": "task_started"}]
+@pytest.mark.parametrize("picture_bytes", [1, 1 << 21])
+def test_codex_when_its_server_hangs_then_its_files_tell_and_only_while_the_lock_is_held(machine, picture_bytes):
+    events = [{"cwd": "/src/api"}, {"type": "task_started"}, {"image": "x" * picture_bytes}]
     log = "".join(json.dumps({"timestamp": stamp(time.time() + 9), "payload": one}) + "\n" for one in events)
     machine.write(".codex/sessions/2026/12/24/rollout-x-t1.jsonl", log + '{"half a li')
     (machine.home / ".codex/app-server-control").mkdir()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import json
 import subprocess
+import time
 
 import pytest
 
@@ -186,3 +187,94 @@ def test_stop_when_work_goes_on_then_no_push_until_only_an_old_command_is_left(m
     assert [pushed(), pushed("subagent"), pushed("shell")] == [True, False, False]
     machine.write("background/s", {"shell": 1.5, "subagent": 1.5})
     assert [pushed("shell", "subagent"), pushed("shell")] == [False, True]
+
+
+def test_report_when_a_wrapper_outlives_its_agent_then_it_does_not_count(machine):
+    machine.write(".local/bin/claude", PUPPET).chmod(0o755)
+    row = machine.row("none", "bash", str(machine.write("wrapper", "claude; sleep 100; true")))
+    row.shows("started with")
+    do(row, report("blocked", "approve"))
+    row.becomes("blocked", "approve")
+    do(row, "kill -9 $$")
+    row.becomes("shell", "running wrapper", needs_you=None)
+
+
+def test_list_when_rows_run_without_a_daemon_then_it_says_that_their_states_may_be_old(machine):
+    row = started(machine)
+    until(machine.entry)
+    machine.stop()
+    assert "no daemon runs" in subprocess.run([COMMAND, "list"], capture_output=True, text=True, check=True).stderr
+    machine.start()
+    row.becomes("no signal")
+
+
+def test_dialog_when_only_a_title_tells_of_it_then_it_is_pushed_once_across_a_restart(machine, monkeypatch):
+    with ntfy.serving() as topic:
+        monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)
+        row = started(machine, "codex")
+        do(row, r"printf '\e]0;[ ! ] Action Required\a'")
+        until(lambda: topic.bodies)
+        do(row, r"printf '\e]0;[ . ] Action Required\a'")
+        machine.stop()
+        machine.start()
+        row.becomes("blocked")
+        machine.project = machine.home
+        do(started(machine, "codex"), report("blocked", "a later one"))
+        until(lambda: "a later one" in topic.bodies)
+        assert len(topic.bodies) == 2
+        do(row, r"printf '\e]0;at rest\a'")
+        until(lambda: row.line()["state"] != "blocked")
+        time.sleep(2)  # its screen is read once more
+        do(row, r"printf '\e]0;[ ! ] Action Required\a'")
+        until(lambda: len(topic.bodies) == 3)
+
+
+def test_dialog_when_its_agents_hooks_push_it_then_the_engine_does_not(machine, monkeypatch):
+    with ntfy.serving() as topic:
+        monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)
+        machine.run("hooks", "install", "--notify")
+        row = started(machine)
+        do(row, report("blocked", "the hook's"))
+        row.becomes("blocked")
+        machine.project = machine.home
+        do(started(machine, "codex"), report("blocked", "the engine's").replace("claude-code", "codex"))
+        until(lambda: "the engine's" in topic.bodies)
+    assert topic.bodies == ["the engine's"]
+
+
+def session_file(name, folder="$HOME/.claude", pid="$$"):
+    return (
+        f"""mkdir -p {folder}/sessions; echo '{{"sessionId":"{name}","status":"busy"}}' >{folder}/sessions/{pid}.json"""
+    )
+
+
+def test_conversation_when_a_wrapper_moves_the_agents_folder_then_it_is_found_there(machine):
+    machine.write("real/claude", PUPPET).chmod(0o755)
+    machine.write(".local/bin/claude", '#!/bin/sh\nCLAUDE_CONFIG_DIR=~/work exec ~/real/claude "$@"').chmod(0o755)
+    machine.write("work/projects/any/mine.jsonl", "{}")
+    row = machine.row("claude")
+    row.shows("started with")
+    do(row, session_file("mine", "$HOME/work"))
+    until(lambda: machine.ask("tui.fleet")["counts"]["working"])
+    assert "--resume mine" in row.again()
+
+
+def test_conversation_when_an_agent_calls_another_as_a_tool_then_it_stays_its_own(machine):
+    machine.write("../config/sot/agents/robin.toml", 'new = ["--id", "{id}"]\nresume = ["--again", "{id}"]')
+    row = started(machine, "robin")
+    chosen = row.text().partition("--id ")[2].split()[0]
+    do(row, "sleep 100 & " + session_file("childs", pid="$!"))
+    until(lambda: machine.ask("tui.fleet")["counts"]["working"])
+    assert row.again().endswith(f"--again {chosen}")
+
+
+def test_agent_when_its_file_resumes_without_an_id_then_those_words_are_used(machine):
+    machine.write("../config/sot/agents/robin.toml", 'resume = ["--continue"]')
+    assert started(machine, "robin").again().endswith("robin --continue")
+
+
+@pytest.mark.parametrize(("pattern", "why"), [(r"^(\w+ ?)+$", "repeats a group"), ("(?a)(?u)x", "no regular")])
+def test_agent_when_its_pattern_is_unfit_then_it_alone_is_refused(machine, pattern, why):
+    machine.write("../config/sot/agents/robin.toml", f"[screen]\nblocked = '{pattern}'")
+    started(machine)
+    assert why in machine.do("create_row", label="", root=str(machine.home), agent="robin")["sentence"]

@@ -152,7 +152,7 @@ def test_need_when_no_hook_has_pushed_it_then_the_engine_does(agent, reported, e
     fleet = Fleet(
         host="box", agents={"h": entry}, rows={"r": RowSeen("r", "r", "r", "/", agent, "ready", report=reported)}
     )
-    assert len(list(unhooked_needs.pushes(fleet, "box", NOW))) == pushed
+    assert len(list(unhooked_needs.pushes(fleet, "box", NOW, lambda: True))) == pushed
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from contextlib import suppress
 
 from sot_tui.agents import codex, conversations
 from sot_tui.agents.report import BLOCKED, ERROR, FILE, IDLE, WORKING, Report
-from sot_tui.agents.sessions.session import Session, at, moment, newest_first, object_in, text
+from sot_tui.agents.sessions.session import READ_BYTES, Session, at, moment, newest_first, object_in, text
 from sot_tui.base import lock_table, processes
 from sot_tui.base.light import TYPE_CHECKING
 
@@ -90,7 +90,8 @@ def _report(data: bytes) -> Report:
             error = text(said, "error", "message")
             words = text(object_in(error.encode()), "error", "message") or error
             return Report(ERROR if error else IDLE, words, FILE, since)
-    return Report(WORKING if answered else IDLE if data else "", "", FILE)
+    # A log grows in turns alone: where all that was read holds no end of one, it goes on.
+    return Report(WORKING if answered or len(data) >= READ_BYTES else IDLE if data else "", "", FILE)
 
 
 def _calling(said: Any, since: float) -> Report:

@@ -2,11 +2,14 @@
 
 A terminal cannot tell who writes to it, so a report is taken for that of the job in the foreground. It counts while
 that job has the terminal: not while it is suspended, and never once it has ended. A shell at its prompt says nothing.
+Where the job is a wrapper around a known agent, the report ends with that agent.
 """
 
 from __future__ import annotations
 
 import os
+from contextlib import suppress
+from itertools import islice
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, signs
@@ -27,6 +30,7 @@ JOB_SECS = 1.0
 """Seconds between two looks while a job has the terminal, for the next one may follow without a sound."""
 
 _MOST_JOBS = 8
+_MOST_BELOW = 16
 
 
 class Foreground:
@@ -37,6 +41,8 @@ class Foreground:
         self._job = child.pid
         self._told = {self._job: NO_SIGNS}
         """What each of the last jobs has told, by its process group."""
+        self._wrapped = (0, 0)
+        """The job that told something last, and the agent that it wraps; 0 for none."""
         self._runs = NO_SIGNS
         self._stirred = True
         self.signs = NO_SIGNS
@@ -61,8 +67,15 @@ class Foreground:
         if not told and not is_due:
             return
         self._look()
+        job, agent = self._wrapped
+        if agent and not processes.words_of(agent):
+            self._told[job], self._wrapped = NO_SIGNS, (0, 0)
+        if told and (job != self._job or not self._told[job].report.state) and not catalog.running(self._runs.program):
+            self._wrapped = (self._job, 0 if self._runs.at_prompt else _agent_below(self._job))
         if is_due:
-            pause = LOOK_SECS if self._stirred else JOB_SECS if self._job != self._child.pid else None
+            pause = (
+                LOOK_SECS if self._stirred else JOB_SECS if self._job != self._child.pid or self._wrapped[1] else None
+            )
             if self._runs.at_prompt:
                 self._told[self._job] = NO_SIGNS
             self.due, self._stirred = None if pause is None else self._clock.monotonic() + pause, False
@@ -92,6 +105,17 @@ class Foreground:
     def _show(self) -> None:
         told, runs = self._told[self._job], self._runs
         self.signs = runs if runs.at_prompt else told._replace(program=runs.program, since=max(told.since, runs.since))
+
+
+def _agent_below(job: int) -> int:
+    """Return the nearest process below a job that runs a known agent; 0 where there is none."""
+    found = [job]
+    for pid in islice(found, _MOST_BELOW):
+        if catalog.running(catalog.program_in(processes.words_of(pid))):
+            return pid
+        with suppress(OSError), open(f"/proc/{pid}/task/{pid}/children", encoding="ascii") as file:
+            found.extend(map(int, file.read().split()))
+    return 0
 
 
 def _lives(group: int) -> bool:

@@ -1,6 +1,6 @@
 """How a row's agent is started by its table: its command line, its conversation, its environment.
 
-Daemon wire 4.2. An agent inherits the person's environment less what is not meant for it: what marks the shell as the
+An agent inherits the person's environment less what is not meant for it: what marks the shell as the
 inside of another agent or another terminal, the sockets and secrets of a service, and this program's own variables. A
 program that is not there is a refusal with the folders that were searched, never a shell that says so later.
 """
@@ -135,9 +135,10 @@ def plan(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resum
         return Launch((environ["SHELL"] if _is_program(environ.get("SHELL", "")) else "/bin/sh",), given)
     old = _conversation(home, row, table, given, paths.row_folder(environ, row.id)) if resumes else ""
     conversation = old or (str(uuid.uuid4()) if any("{id}" in word for word in (*table.start, *table.new)) else "")
+    needs_no_id = resumes and table.resume and not any("{id}" in word for word in (*table.start, *table.resume))
     said = (
         word.replace("{id}", conversation).replace("{path}", given["PATH"])
-        for word in (*table.start, *(table.resume if old else table.new))
+        for word in (*table.start, *(table.resume if old or needs_no_id else table.new))
     )
     words = (_found(table.program, environ, *table.search), *said, *filter(None, [table.first_prompt]))
     if table.joins_as:
@@ -171,11 +172,12 @@ def _conversation(home: Home, row: Row, table: Table, given: Mapping[str, str], 
     folder = table.folder_in(given)
     try:
         kept = conversations.of_row(home, row_folder, row.agent)
+        moved = conversations.folder_of_row(home, row_folder, row.agent) or folder
     except OSError as error:
         raise NotFound(f"which conversation it had could not be read in {row_folder}: {error.strerror}") from error
     if kept is None:
         return conversations.of_older_row(table, folder, row.root, row.created)
-    return kept if conversations.can_resume(table, folder, kept) else ""
+    return kept if any(conversations.can_resume(table, one, kept) for one in (folder, moved)) else ""
 
 
 def _scripts_folder(environ: Mapping[str, str]) -> str:
@@ -183,7 +185,7 @@ def _scripts_folder(environ: Mapping[str, str]) -> str:
 
 
 def environment(row: Row, table: Table, environ: Mapping[str, str], here: Place) -> dict[str, str]:
-    """Return the whole environment of a row's agent (daemon wire 4.2)."""
+    """Return the whole environment of a row's agent."""
     kept = {name: value for name, value in environ.items() if _is_inherited(name)}
     # Claude Code may be started by hand in any row.
     kept |= {name: expanded(value, environ) for name, value in (*catalog.DEFAULT.environment, *table.environment)}
@@ -210,12 +212,12 @@ def environment(row: Row, table: Table, environ: Mapping[str, str], here: Place)
 
 
 def self_file(here: Place, row_id: str) -> str:
-    """Return the path of a row's own identity slot (daemon wire 3.7)."""
+    """Return the path of a row's own identity slot."""
     return f"{here.home}/self/{here.host}__{row_id}.txt"
 
 
 def account_folder(environ: Mapping[str, str], account: str) -> str:
-    """Return the folder that holds the login of one account of Claude Code (daemon wire 4.2)."""
+    """Return the folder that holds the login of one account of Claude Code."""
     return f"{expanded(catalog.DEFAULT.accounts, environ)}/{account}"
 
 
