@@ -1,16 +1,13 @@
 #!/usr/bin/env python3
-"""Check docs/contract/clauses.md: every sentence of the contract is listed, and every test it names exists.
-
-The tests that docs/proof.md names are looked for, too.
+"""Check that every id has one row in docs/clauses.md and one rule on a page, and that the tests named exist.
 
     tools/clauses.py                       check, and count
     tools/clauses.py --missing             list what no test holds yet
-    tools/clauses.py --sentences LOCK      print the numbered sentences of a section (all sections without a word)
-    tools/clauses.py --hold LOCK-07 tests/contract/test_lock.py::test_x ...   write the standing of one clause
+    tools/clauses.py --hold LCK-03 tests/contract/test_lock.py::test_x ...   write the standing of one clause
 
-The documents are split by a fixed rule, so that nobody decides what a sentence is: at a full stop, question or
-exclamation mark followed by white space; a piece of at most 16 characters ("Take.", "Retry.") belongs to its
-neighbour; a line without a letter is none. A section begins at the line that starts with its title.
+A rule is a paragraph, list item or table row that begins with its ids in bold. The table states how many ids each
+section has, and how many there are in all, so an id is missed even when its row and its rule vanish together.
+The tests that docs/proof.md names are looked for, too.
 """
 
 from __future__ import annotations
@@ -19,99 +16,30 @@ import argparse
 import ast
 import re
 import sys
+from collections import Counter
 from pathlib import Path
-from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[1]
-FOLDER = ROOT / "docs" / "contract"
-TABLE = FOLDER / "clauses.md"
+TABLE = ROOT / "docs" / "clauses.md"
+PAGES = (ROOT / "docs" / "protocol.md", ROOT / "docs" / "notifier.md")
 PROOF = ROOT / "docs" / "proof.md"
+KINDS = ("held", "missing", "out of scope")
 
-_END = re.compile(r"(?:(?<=[.!?])|(?<=[.!?][\"')]))\s+(?=\S)")
+_ID = r"[A-Z0-9]{3}-\d\d"
+_SECTION = re.compile(r"^## (\w+)\n\n(\d+) clauses?\b", re.MULTILINE)
+_ROW = re.compile(rf"^\| ({_ID}) \| (.*) \|$", re.MULTILINE)
+_RULE = re.compile(rf"^(?:[-|] )?\*\*({_ID}(?:, {_ID})*)\*\*(.*\w.*(?:\n  .+)*)", re.MULTILINE)
 _NAMED = re.compile(r"`(tests/[\w/]+\.py::\w+)")
-_SHORT = 16
-_QUOTE = re.compile("“`?([^”]+?)`?”")
-_ROW_CELLS = 4
 
 
-class Clause(NamedTuple):
-    """One row of the table."""
-
-    id: str
-    sentences: list[int]
-    what: str
-    standing: str
-    line: int
+def read(path: Path) -> str:
+    """Return the text of a page; one that does not exist says nothing."""
+    return path.read_text(encoding="utf-8") if path.exists() else ""
 
 
-class Section(NamedTuple):
-    """One section of a document as the table names it, with its clauses."""
-
-    id: str
-    title: str
-    document: str
-    clauses: list[Clause]
-
-
-def sentences_of(line: str) -> list[str]:
-    """Return the sentences of one line of a document."""
-    pieces: list[str] = []
-    head = ""
-    for piece in _END.split(line.strip().removeprefix("• ")):
-        if len(piece) > _SHORT:
-            pieces.append(f"{head} {piece}".strip())
-            head = ""
-        elif pieces:
-            pieces[-1] += f" {piece}"
-        else:
-            head = f"{head} {piece}".strip()
-    return [*pieces, head] if head else pieces
-
-
-def split(document: str, titles: list[str]) -> dict[str, list[str]]:
-    """Return the sentences of a document by section title; what stands before the first title is under ""."""
-    found: dict[str, list[str]] = {"": []}
-    waiting = list(titles)
-    current = found[""]
-    for line in (FOLDER / document).read_text(encoding="utf-8").splitlines():
-        if waiting and line.startswith(waiting[0]):
-            current = found[waiting.pop(0)] = []
-            if line in found:
-                continue  # a heading of its own
-        if line.strip().startswith("#") and current:
-            current[-1] += " " + line.strip()  # a remark that goes on from the line before
-        elif re.search(r"[A-Za-z]", line):
-            current += sentences_of(line)
-    if waiting:
-        raise SystemExit(f"{TABLE.name}: no line of {document} starts with {waiting[0]!r} (or not in this order)")
-    return found
-
-
-def numbers(cell: str) -> list[int]:
-    """Return what a cell such as `3`, `3-5` or `3, 7-9` names."""
-    found: list[int] = []
-    for part in filter(None, (part.strip() for part in cell.split(","))):
-        first, _, last = part.partition("-")
-        found += range(int(first), int(last or first) + 1)
-    return found
-
-
-def read_table() -> list[Section]:
-    """Return the sections of the table; `# file.txt` names a document, `## ID · title` a section of it."""
-    sections: list[Section] = []
-    document = ""
-    for number, line in enumerate(TABLE.read_text(encoding="utf-8").splitlines(), 1):
-        if line.startswith("# ") and line.endswith(".txt"):
-            document = line[2:]
-        elif line.startswith("## ") and document:
-            name, _, title = line[3:].partition(" · ")
-            sections.append(Section(name, title, document, []))
-        elif line.startswith("| ") and sections and not line.startswith("| id "):
-            cells = [cell.strip() for cell in line.strip("| ").split(" | ")]
-            if len(cells) != _ROW_CELLS:
-                raise SystemExit(f"{TABLE.name}:{number}: a row has {len(cells)} cells, not {_ROW_CELLS}")
-            sections[-1].clauses.append(Clause(cells[0], numbers(cells[1]), cells[2], cells[3], number))
-    return sections
+def rules(pages: str) -> list[tuple[str, str]]:
+    """Return each id that the pages state a rule for, with the rule."""
+    return [(name, " ".join(text.split())) for names, text in _RULE.findall(pages) for name in names.split(", ")]
 
 
 def tests_there() -> set[str]:
@@ -129,99 +57,68 @@ def tests_there() -> set[str]:
     return found
 
 
-def faults(sections: list[Section]) -> list[str]:
-    """Return one sentence for each thing that is wrong."""
-    wrong: list[str] = []
-    there = tests_there()
-    seen: set[str] = set()
-    proof = PROOF.read_text(encoding="utf-8") if PROOF.exists() else ""
-    wrong += [f"{PROOF.name}: there is no test {name}" for name in _NAMED.findall(proof) if name not in there]
-    for document in sorted(path.name for path in FOLDER.glob("*.txt")):
-        mine = [section for section in sections if section.document == document]
-        said = split(document, [section.title for section in mine])
-        wrong += [f"{document}: no section holds the sentence: {text}" for text in said[""]]
-        for section in mine:
-            wrong += _faults_of(section, said[section.title], there, seen)
-    return wrong
-
-
-def _faults_of(section: Section, said: list[str], there: set[str], seen: set[str]) -> list[str]:
-    wrong: list[str] = []
-    covered: set[int] = set()
-    for clause in section.clauses:
-        where = f"{TABLE.name}:{clause.line}: {clause.id}"
-        if clause.id in seen or not re.fullmatch(rf"{section.id}-\d\d", clause.id):
-            wrong.append(f"{where}: the id stands twice, or is none of the section {section.id}")
-        seen.add(clause.id)
-        covered |= set(clause.sentences)
-        text = " ".join(said[number - 1] for number in clause.sentences if 0 < number <= len(said))
-        wrong += [
-            f"{where}: not in its sentences: {quote}" for quote in _QUOTE.findall(clause.what) if quote not in text
-        ]
-        kind, _, rest = clause.standing.partition(": ")
-        if kind not in {"held", "out of scope", "missing"} or not rest.strip():
-            wrong.append(f"{where}: the standing is none of `held: test`, `out of scope: reason`, `missing: reason`")
-        if kind == "held":
-            tests = [name.strip(" `") for name in rest.split(",")]
-            wrong += [f"{where}: there is no test {name}" for name in tests if name.partition("[")[0] not in there]
-    for number, text in enumerate(said, 1):
-        if number not in covered:
-            wrong.append(f"{TABLE.name}: {section.id} sentence {number} is not listed: {text}")
-    wrong += [
-        f"{TABLE.name}: {section.id} has no sentence {number}" for number in sorted(covered) if number > len(said)
+def faults_of_ids(table: str, pages: str) -> list[str]:
+    """Return a line for each id that lacks its row or its rule, has two, or is not counted."""
+    sections = _SECTION.findall(table)
+    ids = [f"{section}-{number:02}" for section, count in sections for number in range(1, int(count) + 1)]
+    wrong = [
+        f"{name}: no page links to its tests" for name, _ in sections if f"({TABLE.name}#{name.lower()})" not in pages
     ]
+    if f"all {len(ids)} ids" not in table:
+        wrong.append(f"{TABLE.name}: the sections count {len(ids)} ids, which is not the total at the top")
+    for what, found in (("row", _ROW.findall(table)), ("rule", rules(pages))):
+        times = Counter(name for name, _ in found)
+        wrong += [f"{name}: the id has no {what}" for name in ids if name not in times]
+        wrong += [f"{name}: the id stands twice among the {what}s" for name in times if times[name] > 1]
+        wrong += [f"{name}: no section counts this {what}" for name in times if name not in ids]
     return wrong
 
 
-def show(wanted: list[Section], sections: list[Section]) -> None:
-    """Print the numbered sentences of some sections."""
-    for section in wanted:
-        said = split(section.document, [other.title for other in sections if other.document == section.document])
-        print(f"\n{section.id} · {section.title}")
-        print(*(f"  {number:3} {text}" for number, text in enumerate(said[section.title], 1)), sep="\n")
+def faults_of_standings(rows: list[tuple[str, str]]) -> list[str]:
+    """Return a line for each standing that is malformed and each named test that does not exist."""
+    wrong: list[str] = []
+    named = [(PROOF.name, test) for test in _NAMED.findall(read(PROOF))]
+    for name, standing in rows:
+        kind, _, rest = standing.partition(": ")
+        if kind not in KINDS or not rest.strip():
+            wrong.append(f"{name}: the standing is none of `held: test`, `out of scope: reason`, `missing: reason`")
+        elif kind == "held":
+            named += [(name, test.strip(" `")) for test in rest.split(",")]
+    there = tests_there()
+    return wrong + [f"{name}: there is no test {test}" for name, test in named if test.partition("[")[0] not in there]
 
 
 def hold(name: str, tests: list[str]) -> None:
     """Write a clause's standing as held by these tests."""
-    lines = TABLE.read_text(encoding="utf-8").splitlines()
-    for number, line in enumerate(lines):
-        if line.startswith(f"| {name} |"):
-            cells = line.strip("| ").split(" | ")
-            lines[number] = "| " + " | ".join([*cells[:-1], "held: " + ", ".join(tests)]) + " |"
-            TABLE.write_text("\n".join(lines) + "\n", encoding="utf-8")
-            return
-    raise SystemExit(f"there is no clause {name}")
+    table = read(TABLE)
+    if name not in dict(_ROW.findall(table)):
+        raise SystemExit(f"there is no clause {name}")
+    if not tests:
+        raise SystemExit(f"name a test that holds {name}")
+    held = f"| {name} | held: {', '.join(tests)} |"
+    TABLE.write_text(_ROW.sub(lambda row: held if row[1] == name else row[0], table), encoding="utf-8")
 
 
 def main() -> int:
     """Run what the command line asks for."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").partition("\n")[0])
     parser.add_argument("--missing", action="store_true", help="list what no test holds yet")
-    parser.add_argument("--sentences", nargs="?", const="", metavar="SECTION", help="print the numbered sentences")
     parser.add_argument("--hold", nargs="+", metavar=("ID", "TEST"), help="write the standing of one clause")
     options = parser.parse_args()
     if options.hold:
         hold(options.hold[0], options.hold[1:])
-    sections = read_table()
-    if options.sentences is not None:
-        for section in sections:
-            if options.sentences in {"", section.id}:
-                print(f"\n{section.id} · {section.title}")
-                said = split(
-                    section.document, [other.title for other in sections if other.document == section.document]
-                )
-                print(*(f"  {number:3} {text}" for number, text in enumerate(said[section.title], 1)), sep="\n")
-        return 0
-    clauses = [clause for section in sections for clause in section.clauses]
+    table, pages = read(TABLE), "\n".join(map(read, PAGES))
+    rows = _ROW.findall(table)
     if options.missing:
-        missing = [clause for clause in clauses if clause.standing.startswith("missing")]
-        print(*(f"{clause.id}  {clause.standing}  |  {clause.what}" for clause in missing), sep="\n")
+        said = dict(rules(pages))
+        for name, standing in rows:
+            if standing.startswith("missing"):
+                print(f"{name}  {standing}  |  {said.get(name, '')}")
         return 0
-    wrong = faults(sections)
-    print(*wrong, sep="\n", end="\n" if wrong else "")
-    kinds = [clause.standing.partition(":")[0] for clause in clauses]
-    counts = ", ".join(f"{kinds.count(kind)} {kind}" for kind in ("held", "missing", "out of scope"))
-    print(f"{len(clauses)} clauses: {counts}; {len(wrong)} wrong")
+    wrong = faults_of_ids(table, pages) + faults_of_standings(rows)
+    kinds = Counter(standing.partition(":")[0] for _, standing in rows)
+    counts = ", ".join(f"{kinds[kind]} {kind}" for kind in KINDS)
+    print(*wrong, f"{len(rows)} clauses: {counts}; {len(wrong)} wrong", sep="\n")
     return 1 if wrong else 0
 
 

@@ -80,7 +80,7 @@ def test_verdicts_when_read_then_each_case_the_contract_does_not_bear_out_is_dec
     cases = [json.loads(path.read_text(encoding="utf-8")) for path in CASES.glob("*.json")]
     undecided = {case["id"] for case in cases if verdicts.is_undecided(case)}
     assert undecided <= set(verdicts.table()) <= {case["id"] for case in cases}
-    clauses = re.findall(r"^\| ([A-Z0-9]+-\d+) \|", (DOCS / "contract" / "clauses.md").read_text("utf-8"), re.MULTILINE)
+    clauses = re.findall(r"^\| ([A-Z0-9]+-\d+) \|", (DOCS / "clauses.md").read_text("utf-8"), re.MULTILINE)
     records = [path.name[:4] for path in (DOCS / "decisions").glob("*.md")]
     for name, verdict in verdicts.table().items():
         assert verdict.decided_by, name
