@@ -3,8 +3,8 @@
 `python -m tools.mutants [PATH ...]` takes each file of `ROOMS`, or those named: it drops a call, negates a condition,
 shifts a bound, and runs the quick tests that pass through that line, those of its own file first, until one fails. What
 no test notices has survived; a survivor that is accepted stands with its reason in `docs/mutants.toml`. With `--write`
-each file's list goes to `docs/mutants.md` as soon as it is done, beside what an earlier run said of the others. Nothing
-else of the tree is touched.
+each file's counts and survivors go to `docs/mutants.md` as soon as it is done; those of other files stay. Nothing else
+of the tree is touched.
 """
 
 from __future__ import annotations
@@ -389,9 +389,9 @@ def _without_lines(printed: str) -> str:
 
 
 def _said(verdict: Verdict, accepted: Mapping[str, str]) -> str:
-    """Return the line that the document has of a verdict; print what no test noticed."""
+    """Return a verdict as a line for `_write`; print what no test noticed."""
     mutant, reason = verdict.mutant, accepted.get(verdict.mutant.key, "")
-    told = f"{CAUGHT}{_test(verdict.test)}" if verdict.test else f"{KNOWN}{reason}" if reason else SURVIVED
+    told = f"{CAUGHT}{verdict.test}" if verdict.test else f"{KNOWN}{reason}" if reason else SURVIVED
     if not verdict.test:
         place = f"{mutant.file}:{mutant.line} {mutant.where} {mutant.kind} `{mutant.was}`"
         sys.stdout.write(f"{place}{told} ({verdict.tried} tests)\n")
@@ -407,28 +407,29 @@ BY_HAND = "chosen by hand"
 """The part of the document that holds the guards of `tools.mutations`."""
 _ABOUT = """# Mutants
 
-Written by `make mutants`; do not edit. Each guard of these files was weakened, one at a time: a call dropped, a
-condition negated, a bound shifted. Beside it stands the test that noticed, or why it is accepted that none does.
+Written by `make mutants`; do not edit. A mutant weakens one guard: it drops a call, negates a condition or shifts a
+bound. It is *caught* when a test fails, and *accepted* when none does and [mutants.toml](mutants.toml) says why.
+"chosen by hand" is the list in `tools/mutations.py`.
+
+The table counts each file as it was when last tested; `python -m tools.mutants --write PATH` tests it again. Below the
+table are the mutants that no test caught, by line and function.
 """
 
 
 def _write(part: str, lines: Sequence[str]) -> None:
-    """Put the lines of a file into the document in place of those it had; what was said of other files stays."""
+    """Replace one file's counts and survivors in the document; those of other files stay."""
     document = LISTED.read_text(encoding="utf-8") if LISTED.exists() else ""
+    counts = dict(re.findall(r"^\| ([^|]+) \| (\d[\d |]*) \|$", document, flags=re.MULTILINE))
+    kinds = [sum(word in line for line in lines) for word in (CAUGHT, KNOWN, SURVIVED)]
+    counts[part] = " | ".join(map(str, [len(lines), *kinds]))
     found = (one.partition("\n") for one in re.split(r"^## ", document, flags=re.MULTILINE)[1:])
-    parts = {name: body.strip().splitlines() for name, _, body in found} | {part: list(lines)}
-    parts = {name: parts[name] for name in sorted(parts) if name == BY_HAND or (ROOT / name).exists()}
+    uncaught = {name: body.strip().splitlines() for name, _, body in found}
+    uncaught[part] = [line for line in lines if CAUGHT not in line]
+    names = [name for name in sorted(counts) if name == BY_HAND or (ROOT / name).exists()]
     table = ["| | mutants | caught | accepted | survived |", "| --- | ---: | ---: | ---: | ---: |"]
-    for name, some in parts.items():
-        counts = [sum(word in line for line in some) for word in (CAUGHT, KNOWN, SURVIVED)]
-        table.append(f"| {name} | {len(some)} | {' | '.join(map(str, counts))} |")
-    sections = ["\n".join([f"## {name}", "", *some]) for name, some in parts.items()]
+    table += [f"| {name} | {counts[name]} |" for name in names]
+    sections = ["\n".join([f"## {name}", "", *uncaught[name]]) for name in names if uncaught.get(name)]
     LISTED.write_text("\n\n".join([_ABOUT.strip(), "\n".join(table), *sections]) + "\n", encoding="utf-8")
-
-
-def _test(name: str) -> str:
-    file, _, test = name.partition("::")
-    return f"{Path(file).stem} {re.sub(r'[^A-Za-z0-9_]+.*', '', test)}" if test else name
 
 
 if __name__ == "__main__":
