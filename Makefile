@@ -55,7 +55,7 @@ bench: $(STAMP) ## take the figures beside their peers, and write docs/bench.md 
 	-@$(BIN)/python -m pip install --quiet --disable-pip-version-check --group peers
 	@$(BIN)/python -m bench --write
 
-mutants: $(STAMP) ## weaken every guard of comm, wake and the claims, and say which test notices (an hour)
+mutants: $(STAMP) ## weaken every guard of comm, wake and the claims, and list those that no test notices (an hour)
 	$(BIN)/python -m tools.mutants --write
 
 torture: $(STAMP) ## run the long forms of the stress tests (hours), or all of PART=mail|lock|disk|daemon|bytes|soak

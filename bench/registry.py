@@ -46,11 +46,11 @@ def fill(agents: int, registry: Registry, box: str = "box") -> bool:
             "root": f"/home/person/src/project-{number}",
             "expertise": ["files", "rust-backend"],
             "status": "idle",
-            "joined": "2026-05-29T18:00:00Z",
-            "last_seen": "2026-05-29T18:04:00Z",
+            "joined": "2026-06-01T18:00:00Z",
+            "last_seen": "2026-06-01T18:04:00Z",
             "state": "working",
             "summary": "rebuilding backend and its suite",
-            "status_at": "2026-05-29T18:04:00Z",
+            "status_at": "2026-06-01T18:04:00Z",
             "floor": "user",
             "note": "rebuilding backend and its suite",
         }
@@ -64,7 +64,7 @@ def _replace(homes: list[Home]) -> None:
 
 
 def _stamp(number: int, registry: Registry) -> bool:
-    registry.agents["project-7-box"]["last_seen"] = f"2026-05-29T18:{number:02}:00Z"
+    registry.agents["project-7-box"]["last_seen"] = f"2026-06-01T18:{number:02}:00Z"
     return True
 
 

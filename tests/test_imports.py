@@ -88,7 +88,7 @@ def test_module_when_imported_alone_then_it_loads_nothing_its_room_may_not(room:
 
 
 def test_capsule_when_loaded_then_it_holds_nothing_of_the_engine_or_the_screens() -> None:
-    """Product, architecture: the capsule loads no textual, rich, watchfiles, asyncio, screens, notify or service."""
+    """The capsule loads no textual, rich, watchfiles, asyncio, screens, notify or service."""
     code = "import sys; sys.path.insert(0, sys.argv[1]); import sot_tui.engine.rows.capsule; print(*sys.modules)"
     ran = subprocess.run(
         [sys.executable, "-I", "-c", code, str(PACKAGE.parent)], capture_output=True, text=True, check=True

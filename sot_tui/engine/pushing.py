@@ -1,6 +1,6 @@
 """The notifier inside the engine: it serves the hooks' socket, pushes the engine's own events, and ends quiet hours.
 
-Contract, Acknowledgements: "Only accepted and duplicate transfer responsibility to the daemon", so nothing is listened
+A hook whose event is accepted relies on the daemon to deliver it (docs/notifier.md), so nothing is listened
 on unless a sender is configured, and never beside a `notifyd`. What the engine itself has to say is decided by
 `notify.engine_pushes` and sent as a finished notification, never as a frame: the claim is on disk before the push
 goes out. One sender serves all, so a topic that asked for patience gets it from each. What waits runs in a thread.

@@ -164,6 +164,8 @@ def _live(fleet: Fleet, one: Agent, now: float) -> str:
         return f"yes, by a stamp {by} in the future: its clock or this one is wrong, so it seems live {by} too long"
     ago = f"{age_text(now - seen)} ago"
     if is_live(fleet, one, now):
+        if has_ended(fleet, one.handle, now):
+            return f"it has ended; mail is still filed while its last stamp ({ago}) is fresh"
         return f"yes, seen {ago}"
     return f"no: last seen {ago}, so a send to it fails"
 

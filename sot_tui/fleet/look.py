@@ -2,7 +2,7 @@
 
 The dashboard's engine looks again and again and a verb looks once; both make their fleet of these functions, so that
 `sot-tui list --json` and the nav cannot disagree. A look moves no cursor, takes no registry lock and writes nothing; a
-count shares the inbox lock of a mailbox for as long as it reads (contract, Delivery: the two guards of a reader).
+count shares the inbox lock of a mailbox for as long as it reads.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Who holds an inbox lock, and who waits for it, as the kernel lists it in /proc/locks (Linux).
 
-Product, Locks: a holder is read from the kernel's own list and never found by trying a lock, because a try can keep a
+A holder is read from the kernel's own list and never found by trying a lock, because a try can keep a
 writer waiting. The list names a process, a file's device and inode, and who waits behind whom; it tells no time, so an
 age is counted from our own looks. What the list cannot show is said: another system, a holder on another machine, a
 process of another pid namespace. Nothing here takes a lock, opens a lock file or writes.

@@ -27,13 +27,13 @@ if TYPE_CHECKING:
 
 
 UNLISTED = "FAILED: the registry could not be read; nothing was listed"
-"""What an unreadable registry is answered with (contract, "Unreadable is never absent")."""
+"""What an unreadable registry is answered with."""
 MADE_ANEW = "nothing is to be done by hand: the next join makes it anew"
 """What helps against a registry that is not there."""
 BY_HAND = "fixed by hand: move {path} aside; the next comm command creates an empty one"
 """The contract's way out of a registry that stays unreadable; nothing repairs it."""
 OTHER_BOX = "done, its box clears it"
-"""What a finished handle of another box says here (product, The nav)."""
+"""What a finished handle of another box says here."""
 
 
 _MOST_ENTRIES = 8192

@@ -19,7 +19,7 @@ DOUBT_SECS = 300
 once a minute."""
 
 WEDGED_SECS = 2.0
-"""Seconds past which a held registry lock is worth a person's glance (product, Locks)."""
+"""Seconds past which a held registry lock is worth a person's glance."""
 
 
 class State(Enum):
@@ -97,7 +97,7 @@ class RowSeen(NamedTuple):
     agent: str
     """The key of its agent, `none` for a shell, or the name of the command it runs."""
     phase: str
-    """The wire's word for where its run stands (daemon wire 4.3)."""
+    """The wire's word for where its run stands."""
     handle: str = ""
     """The handle it has; empty when it has none."""
     ended: str = ""

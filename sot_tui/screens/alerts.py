@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 TOASTS_AT_ONCE = 3
 """More pushes than these at one look are one toast: a storm hides the fleet."""
 SHOWN_LIMIT = 2000
-"""Pushes that are known again; an engine's log is no longer (product, Events)."""
+"""Pushes that are known again; an engine's log is no longer."""
 NOTICE_CHARS = 160
 """Characters of a terminal's notice."""
 _TOASTED = frozenset({What.PUSH, What.NOTICE})

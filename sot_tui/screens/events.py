@@ -194,7 +194,7 @@ class EventsScreen(Place[None]):
 
 
 LINES_LIMIT = 2000
-"""Lines that are shown at most; the engine keeps as many (product, Events)."""
+"""Lines that are shown at most; the engine keeps as many."""
 
 
 def _fits(line: Happening, term: filters.Term) -> bool:

@@ -1,6 +1,6 @@
 """The locks: who holds the registry lock and each inbox lock, since when, who waits, and what proves a holder dead.
 
-Product, Locks: everything is looked at and nothing is tried, so looking keeps nobody waiting; what cannot be seen from
+Everything is looked at and nothing is tried, so looking keeps nobody waiting; what cannot be seen from
 this box is said. Only a registry lock can be left behind by a dead holder, so only from its line Recover is reached;
 an inbox lock ends with its holder, by the kernel.
 """

@@ -31,7 +31,7 @@ W = TypeVar("W", bound=Widget)
 
 NARROW, MEDIUM, WIDE = "-narrow", "-medium", "-wide"
 MEDIUM_FROM, WIDE_FROM = 60, 100
-"""Columns from which the layouts apply (product, The nav: three layouts by width)."""
+"""Columns from which the layouts apply."""
 
 _LAYOUTS: list[tuple[int, str]] | None = [(0, NARROW), (MEDIUM_FROM, MEDIUM), (WIDE_FROM, WIDE)]
 LOW, HIGH = "-low", "-high"

@@ -24,7 +24,7 @@ _CUT = re.compile(r"[↑↓] \d+ more\b|\[… \d+ lines?\]|\.\.\. (?:\w+ )?\d+ .
 """How agents say that a part of a dialog has no room."""
 
 _NAMED_KEY = re.compile(r"(enter|esc|shift\+tab) to (.+)", re.IGNORECASE)
-_TAKES_TEXT = re.compile(r"Type something|Tell \w+ what")
+_TAKES_TEXT = re.compile(r"Type (?:something|your own)|Tell \w+ what")
 _MARK = re.compile(r"^( *)[❯›●] ")
 _MOST = 9
 
@@ -58,6 +58,10 @@ class Offer(NamedTuple):
         """Return the numbers by which a person chooses."""
         return tuple(str(number) for number in range(1, min(len(self.labels), _MOST) + 1))
 
+    def needs_more(self, choice: int) -> bool:
+        """Tell whether an answer only ticks a box or opens a field, so that the dialog goes on."""
+        return bool(_TAKES_TEXT.match(self.labels[choice]) or re.match(r"\[.\] ", self.labels[choice]))
+
     def next_key(self, choice: int) -> tuple[str, bool]:
         """Return the key to press for an answer, counted from 0, and whether it is the one that gives it."""
         if self.way is Way.NUMBER:
@@ -83,7 +87,7 @@ def offered(screen: Screen) -> Offer | None:
         offer = _named(frame.lines) or _side_by_side(screen, texts)
     if offer is None:
         return None
-    cut = frame.headless or any(map(_CUT.search, frame.lines))
+    cut = frame.partial or any(map(_CUT.search, frame.lines))
     return offer._replace(lines=_tidy(frame.lines), matter=_tidy(frame.lines[: frame.options]), cut=cut)
 
 
@@ -95,7 +99,7 @@ def _any_menu(texts: Sequence[str], columns: int) -> Frame | None:
     if dialog.has_box(lines, columns) or not any(found["mark"] == "❯" for row, found in options if row >= first):
         return None
     top = max((row + 1 for row in range(first) if re.fullmatch("─{3,}", lines[row])), default=0)
-    return Frame(tuple(lines[top:]), first - top, has_menu=True, headless=top == 0 and len(lines) >= len(texts) - 1)
+    return Frame(tuple(lines[top:]), first - top, has_menu=True, partial=top == 0 and len(lines) >= len(texts) - 1)
 
 
 def _numbered(lines: Sequence[str]) -> Offer | None:

@@ -80,8 +80,8 @@ class Frame(NamedTuple):
     """The line of the first option; behind the last line where there is none."""
     has_menu: bool
     """Whether one option is marked and there is at least one more."""
-    headless: bool = False
-    """Its beginning is above the screen."""
+    partial: bool = False
+    """A part of it may be out of sight, though it does not say so."""
 
 
 _MARKED = re.compile(r" *❯ \S")
@@ -121,7 +121,9 @@ _CODEX_ENDS = re.compile(r"enter (?:to )?(?:confirm|submit|continue|select)")
 _CODEX_BEGINS = re.compile(
     r" {0,2}(?:Would you like to |Do you want to |Question \d+/|Folder access|Hooks need review|Implement this plan)"
 )
-_BAR_ENDS = re.compile(r"enter (?:confirm|submit)")
+_BAR_ENDS = re.compile(r"enter (?:confirm|submit|toggle)|ctrl\+f |esc dismiss")
+_BAR_LINES = 15
+"""Lines at which opencode cuts a permission off without a sign, in a terminal of any height."""
 
 
 def read(screen: Screen) -> Waiting | None:
@@ -177,7 +179,7 @@ def _below_rule(lines: Sequence[str], columns: int) -> Frame | None:
     if not any(_HINT.search(line) for line in lines[last:end]) or sum(map(_is_no_more_of, hints)) > _HINT_LINES:
         return None
     count = sum(_is_option(lines, row, marked) for row in range(first, end))
-    return Frame(inside, first - top, has_menu=count > 1, headless=not above)
+    return Frame(inside, first - top, has_menu=count > 1, partial=not above)
 
 
 def last_paragraph(lines: Sequence[str]) -> str:
@@ -227,7 +229,7 @@ def _kind(frame: Frame) -> Kind | None:
     above = [line.strip(" ") for line in frame.lines[: frame.options]]
     if texts[-1:] == [APPROVAL] or any(_ASKS.match(text) for text in above):
         return Kind.PERMISSION
-    if texts and "enter submit" in texts[-1]:
+    if texts and ("enter submit" in texts[-1] or "esc dismiss" in texts[-1]):
         return Kind.QUESTION
     return Kind.OTHER if any(text.endswith("?") for text in above) else None
 
@@ -247,7 +249,7 @@ def _name(kind: Kind, frame: Frame) -> str:
 
 def _is_asked(text: str) -> bool:
     """Tell whether a line is the dialog's own question, and not the agent's reason for it."""
-    return text.endswith("?") and not text.startswith("Reason:")
+    return text.removesuffix(" (select all that apply)").endswith("?") and not text.startswith("Reason:")
 
 
 def _below_transcript(lines: Sequence[str]) -> Frame | None:
@@ -260,7 +262,7 @@ def _below_transcript(lines: Sequence[str]) -> Frame | None:
     top = next((row for row in range(below, marked) if _CODEX_BEGINS.match(lines[row])), None)
     if top is None and lines[-1].strip() != APPROVAL:
         return None
-    return _numbered(lines[below if top is None else top :])._replace(headless=top is None and not below)
+    return _numbered(lines[below if top is None else top :])._replace(partial=top is None and not below)
 
 
 def _boxed(lines: Sequence[str]) -> Frame | None:
@@ -274,7 +276,7 @@ def _boxed(lines: Sequence[str]) -> Frame | None:
     inside = [line[left + 1 :].removesuffix("│").rstrip() for line in lines[top:-1]]
     if not any(found["mark"] for line in inside if (found := OPTION.match(line))):
         return None
-    return _numbered(inside)._replace(headless=top == 0)
+    return _numbered(inside)._replace(partial=top == 0)
 
 
 def _barred(lines: Sequence[str]) -> Frame | None:
@@ -283,7 +285,12 @@ def _barred(lines: Sequence[str]) -> Frame | None:
     while top > 0 and lines[top - 1].lstrip().startswith("┃"):
         top -= 1
     inside = trimmed([line.lstrip()[1:] for line in lines[top:]])
-    return _numbered(inside)._replace(headless=top == 0) if inside and _BAR_ENDS.search(inside[-1]) else None
+    if not inside or not _BAR_ENDS.search(inside[-1]):
+        return None
+    if "ctrl+f " not in inside[-1]:
+        return _numbered(inside)._replace(partial=top == 0)
+    # A permission is answered by its buttons: numbered lines in it are those of the command.
+    return Frame(tuple(inside), len(inside), has_menu=True, partial=top <= 1 or len(lines) - top >= _BAR_LINES)
 
 
 def _numbered(inside: Sequence[str]) -> Frame:

@@ -1,6 +1,6 @@
 """Whether a row may be typed into now, and whether its mail asks for it: every condition and every veto, with reasons.
 
-Contract, Waking: a free prompt, the screen down to the box's lower rule still for a second and a half, no `stop_at`
+WAK-01 to WAK-12 ask for a free prompt, 1.5 s without a change above the box's lower rule, no `stop_at`
 under a minute old, only a Claude row. That is necessary and not enough: a turn that streams can hold the picture of a
 free prompt for 19 s. So evidence of work is a veto on top, chosen by measuring both errors on every recording
 (docs/wake.md). A veto only makes the wake stricter, and what may stay for good in an idle row holds for a time only.
@@ -24,13 +24,13 @@ if TYPE_CHECKING:
     from sot_tui.wake.terminal import Screen
 
 STILL_SECS = 1.5
-"""Seconds that the screen must hold still before anything is typed (contract, Waking)."""
+"""Seconds that the screen must hold still before anything is typed (WAK-03)."""
 STOP_SECS = 60.0
-"""Seconds in which a `stop_at` says that the Stop hook runs (contract, Waking: under a minute old)."""
+"""Seconds in which a `stop_at` says that the Stop hook runs (WAK-12)."""
 STOP_AHEAD_SECS = 1.0
 """Seconds that a `stop_at` may lie ahead of our clock and still count."""
 REMIND_SECS = 600.0
-"""Seconds after which unread mail is told once more (contract, Waking: ten minutes later)."""
+"""Seconds after which unread mail is told once more (WAK-08)."""
 PERSON_SECS = 2.5
 """Seconds after a person's last key in which nothing is typed into that row."""
 WEAK_SECS = 25.0
@@ -250,7 +250,7 @@ class Due(Enum):
 def due(unread: int, newest: int, rung: Rung | None, now: float) -> Due:
     """Return what is due for a handle with so much unread mail, its newest counted line being `newest`.
 
-    An owed Enter comes before all else, "whether or not the mail has been read by then"; within its ten minutes the
+    An owed Enter comes before all else, even for mail that is read by now (WAK-09); within its ten minutes the
     line is never typed again, though new mail came.
     """
     if rung is not None and rung.owed and now - rung.at < REMIND_SECS:

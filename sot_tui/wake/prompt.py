@@ -1,6 +1,6 @@
 """Is this screen a free prompt, and does its input box hold exactly the wake line: one frame, and the reason of a no.
 
-Contract, Waking: the cursor at the start of the input line that the glyph and a no-break space mark, between the input
+WAK-02: the cursor is at the start of the input line that the glyph and a no-break space mark, between the input
 box's two rules; what is drawn dim is no draft, a draft is one wherever its cursor sits. Whatever is not clearly free is
 refused with its reason (docs/wake.md has the open points, each decided that way). One frame proves no rest: a turn that
 streams shows this very picture for seconds, so `policy` asks for more. Pure: it reads cells and keeps nothing.
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from sot_tui.wake.terminal import Screen
 
 WAKE_LINE = "[sot-comm] you have mail: run comm-poll.sh"
-"""The one line that is ever typed (contract, Waking)."""
+"""The one line that is ever typed (WAK-04)."""
 GLYPH = "❯"
 """What marks Claude Code's input line, U+276F."""
 NO_BREAK = "\u00a0"

@@ -1,6 +1,6 @@
 """One attempt to wake a row: look, hold, type the line, look again, and only then Enter, as a write of its own.
 
-Contract, Waking: the screen holds still for a second and a half before anything is typed; Enter is sent once the box
+Typing waits for 1.5 s without a change on the screen (WAK-03); Enter is sent once the box
 holds just that line. What happens between is nobody's to see, so each step is judged from a fresh look and names the
 revision that it was judged on. It never sends any other key, never the line twice, and gives up rather than guesses.
 Pure: the engine's duty brings the looks and carries out the steps.
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 HOLD_SECS = 4.0
 """Seconds after which an attempt at a screen that does not come to rest is left to the next tick."""
 CONFIRM_SECS = 3.0
-"""Seconds in which the typed line must stand in the box (daemon wire 6)."""
+"""Seconds in which the typed line must stand in the box."""
 SENT_SECS = 1.5
 """Seconds in which Enter must have taken the line out of the box; else it is owed again, to a later tick."""
 

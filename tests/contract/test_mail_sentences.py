@@ -160,7 +160,7 @@ def test_count_when_each_kind_of_line_then_directed_mail_alone_and_all_are_shown
         b'{"to":"h","n":1e999}',
         b'{"to":"h","n":' + b"[" * 127 + b"]" * 127 + b"}",
     ],
-    ids=["invalid UTF-8", "a byte-order mark", "NaN", "a number out of range", "nesting past 127"],
+    ids=["invalid UTF-8", "a byte-order mark", "not a number", "an overflow", "nesting past 127"],
 )
 def test_count_when_a_line_is_not_strict_json_then_not_counted_and_shown(home: Home, line: bytes) -> None:
     """FRM-14: a line that only a lenient JSON parser accepts never counts as unread, though poll shows it."""

@@ -232,6 +232,7 @@ def test_dialog_when_only_a_title_tells_of_it_then_it_is_pushed_once_across_a_re
 def test_dialog_when_its_agents_hooks_push_it_then_the_engine_does_not(machine, monkeypatch):
     with ntfy.serving() as topic:
         monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)
+        machine.write(".claude/settings.json", {})
         machine.run("hooks", "install", "--notify")
         row = started(machine)
         do(row, report("blocked", "the hook's"))

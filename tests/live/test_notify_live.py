@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.live, pytest.mark.timeout(180)]
 def test_claude_when_its_turn_ends_then_one_push_with_its_answer_under_a_name_of_its_own(
     machine, set_up, topic
 ) -> None:
-    """Contract, Framing: "a Claude Stop scans its transcript once to capture ... reliable completion identity"."""
+    """A finished turn of Claude Code is told from the next by what its transcript says."""
     set_up("claude", hooks=True)
     ran = subprocess.run(
         ["claude", "-p", "say hello"], cwd=machine.project, capture_output=True, text=True, input="", check=False

@@ -60,7 +60,7 @@ def test_answer_when_chosen_then_its_key_is_the_one_that_the_dialog_offers(file,
     assert moment.waiting is not None
 
 
-@pytest.mark.parametrize("agent", ["claude", "codex"])
+@pytest.mark.parametrize("agent", ["claude", "codex", "opencode"])
 def test_dialog_when_its_agent_has_no_room_for_it_then_it_is_known_to_be_cut(agent):
     moment = end_of(f"dialogs/{agent}-tall.cast")
     assert choices.offered(moment.screen).cut
@@ -119,3 +119,9 @@ def test_option_when_it_is_wrapped_then_it_is_one_answer():
     long = "Yes, and do not ask again for any such command in"
     offer = offered(RULE, " Allow?", "", "   Yes", f"   {long}", "   /very/long/path", " ❯ No", "", " esc to cancel")
     assert (offer.labels, offer.focused) == (("Yes", f"{long} /very/long/path", "No"), 2)
+
+
+def test_question_when_it_has_boxes_to_tick_then_an_answer_is_known_not_to_end_it():
+    asked = ("Which? (select all that apply)", "1. [ ] Red", "2. Skip", "⇆ tab  ↑↓ select  enter toggle  esc dismiss")
+    offer = offered("before", *(f"  ┃  {line}" for line in asked))
+    assert (offer.needs_more(0), offer.needs_more(1)) == (True, False)

@@ -69,40 +69,38 @@ class Dialogs:
         if row is None:
             return Outcome(good=False, sentence=f"there is no row {asked.row}; nothing was typed")
         try:
-            good, words = (
-                (False, f"{CHANGED} ({lane})") if isinstance(lane, str) else await self._given(row.id, lane, asked)
-            )
+            given = f"{CHANGED} ({lane})" if isinstance(lane, str) else await self._given(row.id, lane, asked)
         except LaneGone as gone:
-            good, words = False, gone.sentence
-        if not good:
-            return Outcome(good=False, sentence=f"row '{row.label}': {words}")
-        return Outcome(good=True, sentence=f"{words} row '{row.label}': {asked.seen[0].strip()}")
+            given = gone.sentence
+        if isinstance(given, str):
+            return Outcome(good=False, sentence=f"row '{row.label}': {given}")
+        choice = int(asked.key) - 1
+        did = f"typed {asked.key} for you into" if given.numbered else f"chose “{given.labels[choice]}” in"
+        about = "open the row to finish the answer" if given.needs_more(choice) else asked.seen[0].strip()
+        return Outcome(good=True, sentence=f"{did} row '{row.label}': {about}")
 
-    async def _given(self, row: str, lane: Lane, asked: AnswerDialog) -> tuple[bool, str]:
-        """Press the keys of an answer; return whether it was given, and what was done or why not."""
+    async def _given(self, row: str, lane: Lane, asked: AnswerDialog) -> Offer | str:
+        """Press the keys of an answer; return the dialog that took it, or why none did."""
         async with self._shown(row, lane, whole=True) as seen:
             if isinstance(seen, str):
-                return False, f"{CHANGED} ({seen})"
+                return f"{CHANGED} ({seen})"
             if seen.cut or seen.lines != asked.seen:
-                return False, CUT if seen.cut else CHANGED
+                return CUT if seen.cut else CHANGED
             if asked.key not in seen.keys:
-                return False, f"its dialog has no option {asked.key}; nothing was typed"
+                return f"its dialog has no option {asked.key}; nothing was typed"
             choice, now = int(asked.key) - 1, seen
             for _ in seen.labels:
                 key, gives = now.next_key(choice)
                 if refused := await lane.keys([Key(key.removeprefix("shift+"), shift=key.startswith("shift+"))]):
-                    return False, refused
+                    return refused
                 await self._until(lane, partial(ne, now))
                 if gives:
-                    return (
-                        True,
-                        f"typed {asked.key} for you into" if seen.numbered else f"chose “{seen.labels[choice]}” in",
-                    )
+                    return seen
                 after = await _twice(lane)
                 if isinstance(after, str) or after == now or (after.matter, after.labels) != (seen.matter, seen.labels):
                     break
                 now = after
-            return False, "its dialog did not follow the arrow keys; no answer was given"
+            return "its dialog did not follow the arrow keys; no answer was given"
 
     @asynccontextmanager
     async def _shown(self, row: str, lane: Lane, *, whole: bool) -> AsyncIterator[Offer | str]:

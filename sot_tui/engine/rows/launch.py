@@ -8,6 +8,7 @@ program that is not there is a refusal with the folders that were searched, neve
 from __future__ import annotations
 
 import os
+import shlex
 import stat
 import sys
 import uuid
@@ -117,6 +118,12 @@ class Launch:
     environ: dict[str, str]
     conversation: str = ""
     """Its id; empty where the agent chooses it."""
+
+    @property
+    def shown(self) -> str:
+        """Return the agent's own command line, for a person."""
+        words = self.words[6:] if _JOIN_FIRST in self.words else self.words
+        return shlex.join(words).replace(self.environ["PATH"], "$PATH")
 
 
 def plan(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resumes: bool) -> Launch:

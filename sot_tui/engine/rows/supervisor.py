@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import asyncio
 import secrets
-import shlex
 import signal
 from collections import deque
 from contextlib import suppress
@@ -309,7 +308,7 @@ class Rows:
             planned = launch.plan(self._home, kept.row, self._environ, self.here, resumes=bool(kept.row.run))
         except launch.NotFound as why:
             return ResumeWords("", str(why))
-        return ResumeWords(shlex.join(planned.words).replace(planned.environ["PATH"], "$PATH"))
+        return ResumeWords(planned.shown)
 
     # -- what sessions and screens ask -------------------------------------------------------------------------------
 

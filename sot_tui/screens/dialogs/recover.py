@@ -1,6 +1,6 @@
 """The recover dialog: the registry lock's record, the proof of death in words, and what will happen.
 
-Contract, The registry lock: no timeout proves anything, so only a holder that this box proves dead is cleared, by the
+No timeout proves anything, so only a holder that this box proves dead is cleared, by the
 contract's reclaim path, and never by a bare removal. For any other lock there is nothing to press: the dialog says who
 can do what, word for word as the FAILED line does. Every writer reclaims by itself, so the dialog also says when
 another one was first.

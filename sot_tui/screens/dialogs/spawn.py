@@ -59,7 +59,7 @@ _ABOUT = {
     "unsupported_agent_on_this_host": "agent",
     "unknown_account": "account",
 }
-"""Which field a refusal is about, by its kind (daemon wire 3.8); what is about none leaves the keys where they are."""
+"""Which field a refusal is about, by its kind; what is about none leaves the keys where they are."""
 _TAKEN = " · esc: its line opens it by enter and ends it by x; for one more beside it: sot-tui worktree-new"
 _WAYS_OUT = {"label_in_use": _TAKEN, "duplicate_root": _TAKEN}
 """What a person can do here about a refusal, behind the daemon's own words."""

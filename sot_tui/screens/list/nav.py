@@ -444,7 +444,7 @@ class NavScreen(Place[None]):
 
     @on(Lines.Clicked, "#fleet")
     def _viewed(self, event: Lines.Clicked) -> None:
-        """A click is "a person viewed this line" (product, The nav)."""
+        """A click is "a person viewed this line"."""
         self._settled = True
         self.viewed(event.key)
 

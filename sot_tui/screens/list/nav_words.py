@@ -75,7 +75,7 @@ def nobody(fleet: Fleet, width: int) -> Content:
     longest = max(show.width(command) for command, _ in commands)
     lines = [
         Content.styled("No session has joined yet.", "b"),
-        Content("Three commands, run in a session's project folder, fill this list:"),
+        Content("Press n to start an agent, or run these in a session's folder:"),
         Content(""),
     ]
     for command, about in commands:
@@ -130,7 +130,8 @@ def asking(reasons: list[tuple[str, str]], dialog: RowDialog, width: int, room: 
         told = told[: max(0, left - len(lines))]
     whole = len(lines) <= left and not dialog.cut
     if len(lines) > left:
-        lines = [*lines[: left - 1], f"  {show.ELLIPSIS} {len(lines) - left + 1} more lines"]
+        more = "and more" if dialog.cut else f"{len(lines) - left + 1} more lines"
+        lines = [*lines[: left - 1], f"  {show.ELLIPSIS} {more}"]
     said = "type the number; the screen is read again before it is sent" if wide else "type the number"
     keys = answer_keys(dialog, said if whole else "shows all of it first", width)
     return Content("\n").join([*told, *map(Content, lines), keys]), whole

@@ -1,6 +1,6 @@
 """What every list of messages is made of: an index on the left, the selected message on the right, and what one does.
 
-Contract, Message frame and Delivery: a message that lies in an inbox is filed; it is read when the reader's cursor has
+A message that lies in an inbox is filed; it is read when the reader's cursor has
 passed it; whatever else is not known is not said. That a person has opened a message is a mark of our own. Of a long
 message the beginning comes with the index and the rest when it is looked at. All of it is foreign text.
 """

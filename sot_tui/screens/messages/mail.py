@@ -1,7 +1,7 @@
 """The mail of one handle: its whole inbox as an index, and the message itself.
 
 The operator's own inbox is polled: the whole batch is listed, and then the cursor is written from the batch's own bytes
-(contract, Delivery). Any other inbox is a peek that moves no cursor, and the title says which of the two it is. Every
+(docs/protocol.md). Any other inbox is a peek that moves no cursor, and the title says which of the two it is. Every
 line of the inbox has its place in the index from the start; its newest lines are read at once, older ones when they
 come into sight, so that a hundred thousand of them open like ten.
 """

@@ -1,6 +1,6 @@
 """The terminal of a row on another box, as its own daemon tells it: to be looked at, never typed into.
 
-Product, The nav over boxes: viewing another box's row asks that box, and says so when it does not answer. It is asked
+Viewing another box's row asks that box, and says so when it does not answer. It is asked
 again while one looks, one question at a time, so a slow box costs its own picture and nothing else.
 """
 

@@ -1,6 +1,6 @@
 """A row's live screen: its agent's terminal, and the facts about it on the frame.
 
-Product, Rows: the person's keys go to the agent, one visible key leaves, and the terminal takes the size of the panel
+The person's keys go to the agent, one visible key leaves, and the terminal takes the size of the panel
 of whoever types into it; who only looks changes nothing of it. A row whose agent ended shows its last screen, how it
 ended and the command that would resume it. On a wide screen, while nobody types, the handles stand beside it, and each
 shows its terminal as one passes by.
