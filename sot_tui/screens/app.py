@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, ClassVar
 from textual.app import App
 from textual.command import CommandPalette
 from textual.css.query import NoMatches
+from textual.events import Event, Key
 from textual.message import Message
 from textual.worker import Worker, WorkerFailed, WorkerState
 
@@ -40,6 +41,7 @@ from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.place import Place, fault_words
 from sot_tui.screens.terminal_driver import TerminalDriver
 from sot_tui.screens.widgets.cells import UnderlineKinds
+from sot_tui.screens.widgets.field import Field
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -186,6 +188,13 @@ class SotApp(App[None]):
 
     def _changed(self) -> None:
         self.post_message(FleetChanged())
+
+    async def on_event(self, event: Event) -> None:
+        """Let a key that may move the focus do so before the next is passed on, so that none overtakes another."""
+        field = self.focused if isinstance(event, Key) and not event.is_forwarded else None
+        await super().on_event(event)
+        if isinstance(field, Field) and isinstance(event, Key) and event.key in field.keys:
+            await field.answered()
 
     def on_fleet_changed(self) -> None:
         """Have every open screen show the newest fleet; what lies below a dialog is seen too."""

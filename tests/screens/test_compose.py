@@ -622,6 +622,19 @@ async def test_keys_when_they_come_fast_then_each_reaches_the_field_it_is_meant_
         assert receiver(opened).value == "anna"
 
 
+async def test_keys_when_more_come_while_the_focus_moves_then_none_overtakes_another(comm_home):
+    put(comm_home, anna=IDLE)
+    text = "abcdefghijklmnopqrstuvwxyz"
+    async with joined(comm_home) as opened:
+        await opened.pilot.press("c")
+        for keys in (("a", "n", "tab", "tab", *text[:9]), *text[9:]):
+            for key in keys:
+                opened.app.post_message(Key(key, key if len(key) == 1 else None))
+            await asyncio.sleep(0)
+        await opened.until(lambda: len(writing(opened).text) == len(text))
+        assert writing(opened).text == text
+
+
 async def test_keys_when_they_come_fast_after_a_slash_then_they_are_searched_for(comm_home: Path) -> None:
     home = put(comm_home, anna=IDLE)
     mail_to(home, "anna", "first hit", "second hit", sender="bob")

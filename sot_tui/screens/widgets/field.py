@@ -6,6 +6,8 @@ here as well, are meant for whatever has the keys then.
 
 from __future__ import annotations
 
+import asyncio
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from textual.events import Key
@@ -15,6 +17,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from textual.widget import Widget
+
+
+_ANSWER_SECS = 1.0
+"""Seconds that later keys wait at most: a field that is closed meanwhile never answers."""
 
 
 def hand_on(widget: Widget, event: Key) -> None:
@@ -27,6 +33,13 @@ class Field(Input):
 
     keys: frozenset[str] = frozenset()
     ending: Callable[[str], bool] | None = None
+
+    async def answered(self) -> None:
+        """Wait until the keys that have come here are answered."""
+        done = asyncio.Event()
+        if self.call_later(done.set):
+            with suppress(TimeoutError):
+                await asyncio.wait_for(done.wait(), _ANSWER_SECS)
 
     async def _on_key(self, event: Key) -> None:
         if self.screen.focused is not self:
