@@ -5,6 +5,10 @@ VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.made-from-pyproject
 
+# Tests wait for processes and terminals half of the time, and start thousands that would each compile the source.
+WORKERS ?= $(shell echo $$(( $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) + 2 )))
+unexport PYTHONDONTWRITEBYTECODE
+
 .DEFAULT_GOAL := help
 .PHONY: help env run install uninstall demo test again fast check bench mutants torture live snapshots pictures docs
 
@@ -33,13 +37,13 @@ demo: $(STAMP) ## open the dashboard on eight sessions at work, in a folder of i
 	@$(BIN)/python tools/demo.py $(ARGS)
 
 test: $(STAMP) ## run every test but the torture ones, on all cores (minutes)
-	$(BIN)/python -m pytest -n auto --dist worksteal
+	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
 
 again: $(STAMP) ## run the tests that failed last, one after the other
 	$(BIN)/python -m pytest --last-failed --last-failed-no-failures none --snapshot-warn-unused
 
 fast: $(STAMP) ## run what one runs between edits: no stress, no end-to-end
-	$(BIN)/python -m pytest -n auto --dist worksteal -q --snapshot-warn-unused -m "not (stress or e2e or torture or live)"
+	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q --snapshot-warn-unused -m "not (stress or e2e or torture or live)"
 
 check: $(STAMP) ## lint, format, types, arrows, circles, weight, clauses, dependencies
 	$(BIN)/ruff check

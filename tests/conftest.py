@@ -6,6 +6,7 @@ every word that would make a test behave as the session it was started from.
 
 from __future__ import annotations
 
+import gc
 import os
 import shutil
 import signal
@@ -35,6 +36,13 @@ for _number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):
         signal.signal(_number, signal.default_int_handler if _number == signal.SIGINT else signal.SIG_DFL)
 
 _SAID_BY_A_SESSION = ("SOT_", "COMM_", "CLAUDE", "CODEX", "STEWARD_")
+
+
+def pytest_collection_finish():
+    """Keep the collector off ten thousand tests and their modules: a pass over them stalls a test for seconds."""
+    gc.collect()
+    gc.freeze()
+    gc.set_threshold(50_000, 5, 5)
 
 
 @pytest.fixture(autouse=True)

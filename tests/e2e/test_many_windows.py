@@ -106,7 +106,7 @@ class Windows:
     def served_by(self, other_than: int, secs: float = TAKEN_OVER_SECS) -> int:
         """Wait until somebody else has the lock and answers; return who."""
         until(lambda: holder().pid not in {"", str(other_than)}, f"another one than {other_than} hosts", secs)
-        until(lambda: asked(self.socket, "ping", {}) == {"ok": True}, "it answers", secs)
+        until(lambda: asked(self.socket, "ping", {}) == {"ok": True}, "it answers", max(secs, WAKE_SECS))
         self.pids.add(int(holder().pid))
         return int(holder().pid)
 
