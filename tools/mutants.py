@@ -47,7 +47,10 @@ SECONDS = 240.0
 """The same for what runs in processes of its own."""
 PROCESS = {
     "sot_tui/wire/bridge.py": ("tests/e2e/test_wire_process.py", "tests/e2e/test_sotd.py"),
-    "sot_tui/setup/doctor.py": ("tests/e2e/test_json.py", "tests/e2e/test_verbs_process.py"),
+    **{
+        str(path.relative_to(ROOT)): ("tests/e2e/test_json.py", "tests/e2e/test_verbs_process.py")
+        for path in ROOT.glob("sot_tui/setup/checks/*.py")
+    },
     "sot_tui/fleet/look.py": ("tests/e2e/test_verbs_process.py", "tests/e2e/test_json.py"),
     "sot_tui/base/disk.py": ("tests/unit/test_mount_watch.py", "tests/e2e/test_flushes.py"),
     "sot_tui/wire/endpoints.py": ("tests/unit/test_endpoints.py",),

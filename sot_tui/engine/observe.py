@@ -10,7 +10,7 @@ import stat
 from typing import TYPE_CHECKING
 
 from sot_tui.comm import registry as book_of, registry_lock
-from sot_tui.comm.registry_lock import LockIs
+from sot_tui.comm.lock_files import LockIs
 from sot_tui.engine.client import ANOTHER_WRITER, Locks, Recovered, Recovery
 from sot_tui.engine.fold import LockLooked, RegistryRead, RegistryUnread
 from sot_tui.fleet import look as looks, proc_locks

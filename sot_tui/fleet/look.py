@@ -18,8 +18,8 @@ from sot_tui.base import paths
 from sot_tui.base.errors import Refused
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import inbox, names, registry, registry_lock
+from sot_tui.comm.lock_files import LockIs
 from sot_tui.comm.registry import Registry, Unread
-from sot_tui.comm.registry_lock import LockIs
 from sot_tui.fleet import entries, matching, set_aside, unopened_mail, wake_reasons
 from sot_tui.fleet.values import (
     WEDGED_SECS,

@@ -1,6 +1,6 @@
 """`sot-tui doctor`: check the setup, and give the next step for whatever is wrong.
 
-It looks and judges: nothing is made, locked, stamped or written. The judgements are `setup.doctor`'s.
+It looks and judges: nothing is made, locked, stamped or written. The judgements are in `setup.checks`.
 """
 
 from __future__ import annotations
@@ -23,8 +23,11 @@ from sot_tui.comm.registry import Registry
 from sot_tui.fleet import look, set_aside
 from sot_tui.hooks import hook_entries, settings as hook_settings
 from sot_tui.notify import settings as notifier
-from sot_tui.setup import doctor, scripts, services
-from sot_tui.setup.doctor import Finding, Hooks, Level, Seen, Terminal
+from sot_tui.setup import scripts, services
+from sot_tui.setup.checks import box_checks, daemon_checks, finding, home_checks, notifier_checks, terminal_checks
+from sot_tui.setup.checks.box_checks import Hooks, Seen
+from sot_tui.setup.checks.finding import Finding, Level
+from sot_tui.setup.checks.terminal_checks import Terminal
 from sot_tui.verbs.shared import setup_look
 from sot_tui.verbs.shared.console import ask, misused, say, say_json
 from sot_tui.wire import daemon_lock, endpoints, topology
@@ -101,30 +104,30 @@ def _findings(home: Home) -> list[Finding]:
     host, fault = setup_look.host_of(home)
     found = setup_look.entry_at(home, home.path)
     is_folder = found.mode is not None and stat.S_ISDIR(found.mode)
-    findings = [doctor.of_home(home.path, found, os.geteuid(), anothers=is_folder and _is_anothers(home))]
+    findings = [home_checks.of_home(home.path, found, os.geteuid(), anothers=is_folder and _is_anothers(home))]
     if found.mode is not None and stat.S_ISDIR(found.mode) and found.mode & FOLDER_MODE == FOLDER_MODE:
         if stat.S_IMODE(found.mode) == FOLDER_MODE:  # an open one is to be closed with all that is in it
             findings.append(_modes(home))
         findings += _in_home(home, host)
-    findings.append(doctor.of_host(host, fault))
+    findings.append(box_checks.of_host(host, fault))
     if host:
         wanted = settings.of("operator")
-        findings.append(doctor.of_operator(look.operator(host, settings), wanted, settings.path))
+        findings.append(box_checks.of_operator(look.operator(host, settings), wanted, settings.path))
         findings += _ways(home, host)
     run, link = program.of_the_scripts(os.environ), program.to_link(os.environ)
-    findings.append(doctor.of_command(*run, program.own_path(), link))
+    findings.append(box_checks.of_command(*run, program.own_path(), link))
     findings += _settings(home, settings)
     root = paths.state_root(os.environ)
-    findings.append(doctor.of_state_root(root, mounts.mount_under(home, root), setup_look.entry_at(home, root)))
-    room = doctor.of_room(root, _room(home, root), "state root")
-    if os.path.isdir(root) and room.level is not doctor.Level.OK:
+    findings.append(box_checks.of_state_root(root, mounts.mount_under(home, root), setup_look.entry_at(home, root)))
+    room = home_checks.of_room(root, _room(home, root), "state root")
+    if os.path.isdir(root) and room.level is not finding.Level.OK:
         findings.append(room)
-    findings += doctor.of_service(_service(home))
+    findings += daemon_checks.of_service(_service(home))
     kept = paths.set_aside_file(os.environ)
-    findings += doctor.of_set_aside(kept, set_aside.read(home, os.environ).fault)
-    findings += [doctor.of_hooks(_hooks(home, agent)) for agent in HOOKED]
-    findings += doctor.of_notifier(_notifier(home, settings))
-    findings += doctor.of_terminal(_terminal(), ascii_signs=settings.switch("ascii"))
+    findings += box_checks.of_set_aside(kept, set_aside.read(home, os.environ).fault)
+    findings += [box_checks.of_hooks(_hooks(home, agent)) for agent in HOOKED]
+    findings += notifier_checks.of_notifier(_notifier(home, settings))
+    findings += terminal_checks.of_terminal(_terminal(), ascii_signs=settings.switch("ascii"))
     return findings
 
 
@@ -135,52 +138,52 @@ def _in_home(home: Home, host: str) -> list[Finding]:
     me = own_record(home.procs, fresh_reads=fresh)
     book, lock = registry.read(home), registry_lock.look(home)
     findings = [
-        doctor.of_mount(home.path, mount, linux=linux),
-        doctor.of_proof(me, mount, fresh=fresh),
-        doctor.of_room(home.path, _room(home, home.path)),
-        doctor.of_registry(home, book, dangling=setup_look.entry_at(home, home.registry).dangling),
+        home_checks.of_mount(home.path, mount, linux=linux),
+        home_checks.of_proof(me, mount, fresh=fresh),
+        home_checks.of_room(home.path, _room(home, home.path)),
+        home_checks.of_registry(home, book, dangling=setup_look.entry_at(home, home.registry).dangling),
     ]
     if isinstance(book, Registry):
-        findings.append(doctor.of_version(book.version))
-    findings.append(doctor.of_lock(home.lock, lock, here=doctor.is_of_here(lock, me)))
+        findings.append(home_checks.of_version(book.version))
+    findings.append(home_checks.of_lock(home.lock, lock, here=home_checks.is_of_here(lock, me)))
     hub = topology.names_hub(os.environ, host, home.disk) or mounts.is_on_own_disk(home)
     own, record = mounts.lock_identity(home), _lock_record(home)
-    findings.append(doctor.of_filing(home, own, record, hub=hub, linux=linux))
+    findings.append(home_checks.of_filing(home, own, record, hub=hub, linux=linux))
     if isinstance(book, Registry):
-        findings.append(doctor.of_inboxes(home, _unread(home, book)))
-        findings += doctor.of_cursors(home, _odd_cursors(home, book))
-    findings.append(doctor.of_scripts(scripts.standing(home, setup_look.release())))
-    findings.append(doctor.of_clock(home.clock.now(), _stamps(home, book)))
+        findings.append(home_checks.of_inboxes(home, _unread(home, book)))
+        findings += home_checks.of_cursors(home, _odd_cursors(home, book))
+    findings.append(box_checks.of_scripts(scripts.standing(home, setup_look.release())))
+    findings.append(box_checks.of_clock(home.clock.now(), _stamps(home, book)))
     return findings
 
 
 def _ways(home: Home, host: str) -> list[Finding]:
     """Judge what this box is among the others, where daemons are asked, and how its links stand."""
     boxes = topology.read(os.environ, home.disk)
-    findings = list(doctor.of_topology(paths.topology_file(os.environ), host, boxes))
+    findings = list(daemon_checks.of_topology(paths.topology_file(os.environ), host, boxes))
     own = endpoints.of_this_box(home, os.environ)
     socket, silence = endpoints.own_socket(home, os.environ), setup_look.silence_of(home, host, own.endpoint)
     pid = daemon_lock.last_holder(home, os.environ).pid if silence else ""
-    findings.append(doctor.of_daemon(socket, own.endpoint, own.notes, silence, pid))
+    findings.append(daemon_checks.of_daemon(socket, own.endpoint, own.notes, silence, pid))
     if all(one.level is not Level.FAULT for one in findings):  # else its fault is told already
         way = endpoints.of_the_hub(home, os.environ, host)
         gone, hub = "", boxes.hub if isinstance(boxes, topology.Topology) else ""
         if hub and hub != host and way.endpoint.startswith("unix:"):
             path = way.endpoint.removeprefix("unix:")
             gone = "" if os.path.exists(path) else path
-        findings.append(doctor.of_relay(way.endpoint, way.notes, gone, hub))
+        findings.append(daemon_checks.of_relay(way.endpoint, way.notes, gone, hub))
         found = setup_look.links_of(home, host)
         if found is not None:
             log = paths.events_log(os.environ)
             holder = daemon_lock.last_holder(home, os.environ)
             serves = (holder.what, int(holder.pid) if holder.pid.isdecimal() else 0)
-            findings += doctor.of_links(found.concern, found.standing, found.fault, log, serves)
+            findings += daemon_checks.of_links(found.concern, found.standing, found.fault, log, serves)
             if found.concern.hub and not mounts.is_on_own_disk(home) and mounts.appends_here(home, daemon=True) is None:
-                findings.append(doctor.of_behind_link(home.path, mounts.home_mount(home)))
+                findings.append(daemon_checks.of_behind_link(home.path, mounts.home_mount(home)))
     return findings
 
 
-def _service(home: Home) -> doctor.Service:
+def _service(home: Home) -> daemon_checks.Service:
     """Return how the service file of the daemon stands; no manager is asked."""
     path = "the service file"
     try:
@@ -193,17 +196,17 @@ def _service(home: Home) -> doctor.Service:
         sender = services.sender(home.disk, one, found.text).value if there else ""
         left = services.left_out(os.environ) if there else ()
         said = services.said_of(left) if left else ""
-        return doctor.Service(path, found.stand, lacks, found.enabled, lingers, sender=sender, left_out=said)
+        return daemon_checks.Service(path, found.stand, lacks, found.enabled, lingers, sender=sender, left_out=said)
     except SotError as error:
-        return doctor.Service(path, services.Stand.FOREIGN, fault=error.sentence)
+        return daemon_checks.Service(path, services.Stand.FOREIGN, fault=error.sentence)
 
 
 def _modes(home: Home) -> Finding:
     try:
-        return doctor.of_modes(home, open_entries(home))
+        return home_checks.of_modes(home, open_entries(home))
     except OSError as error:
         fact = f"the entries of the comm home cannot be looked at: {error.strerror}"
-        return Finding(Level.FAULT, "modes", fact, f"ls -la {doctor.word(home.path)}")
+        return Finding(Level.FAULT, "modes", fact, f"ls -la {finding.word(home.path)}")
 
 
 def _lock_record(home: Home) -> LockRecord | str | None:
@@ -213,15 +216,15 @@ def _lock_record(home: Home) -> LockRecord | str | None:
         return error.strerror or str(error)
 
 
-def _room(home: Home, path: str) -> doctor.Room | doctor.Fault:
+def _room(home: Home, path: str) -> finding.Room | finding.Fault:
     try:
         found = home.disk.space(path)
     except OSError as error:
-        return doctor.Fault(error.strerror or str(error), error.errno or 0)
-    return doctor.Room(found.f_bavail * found.f_frsize, found.f_favail if found.f_files else None)
+        return finding.Fault(error.strerror or str(error), error.errno or 0)
+    return finding.Room(found.f_bavail * found.f_frsize, found.f_favail if found.f_files else None)
 
 
-def _unread(home: Home, book: Registry) -> list[tuple[str, doctor.Fault]]:
+def _unread(home: Home, book: Registry) -> list[tuple[str, finding.Fault]]:
     """Return the joined handles whose inboxes cannot be opened, and why; a handle without any mail has none."""
     found = []
     for handle in book.agents:
@@ -232,7 +235,7 @@ def _unread(home: Home, book: Registry) -> list[tuple[str, doctor.Fault]]:
         except FileNotFoundError:
             continue
         except OSError as error:
-            found.append((handle, doctor.Fault(error.strerror or str(error), error.errno or 0)))
+            found.append((handle, finding.Fault(error.strerror or str(error), error.errno or 0)))
     return found
 
 
@@ -276,11 +279,11 @@ def _stamps(home: Home, book: Registry | registry.Unread) -> list[Seen]:
 
 def _settings(home: Home, settings: Config) -> list[Finding]:
     there = setup_look.entry_at(home, settings.path).mode is not None
-    findings = list(doctor.of_settings(settings.path, settings.warnings, there=there))
+    findings = list(box_checks.of_settings(settings.path, settings.warnings, there=there))
     for variable in setup_look.VARIABLES:
         fault = setup_look.fault_of(variable)
         if fault:
-            findings.append(doctor.of_variable(fault, variable.name))
+            findings.append(box_checks.of_variable(fault, variable.name))
     return findings
 
 
@@ -300,7 +303,7 @@ def _hooks(home: Home, agent: str) -> Hooks:
     return found._replace(missing=len(missing))
 
 
-def _notifier(home: Home, settings: Config) -> doctor.Notifier:
+def _notifier(home: Home, settings: Config) -> notifier_checks.Notifier:
     """Return how the pushes stand; nobody is dialled and nothing is sent."""
     from sot_tui.notify import notifier_status  # noqa: PLC0415  (what serves is heavy, and a usage error needs none)
     from sot_tui.notify.decision_outcome import Came  # noqa: PLC0415
@@ -308,7 +311,7 @@ def _notifier(home: Home, settings: Config) -> doctor.Notifier:
 
     found = notifier_status.standing(home, os.environ, settings)
     serves, last = found.server, found.last
-    return doctor.Notifier(
+    return notifier_checks.Notifier(
         found.sender,
         found.disabled,
         f"{serves.what}, pid {serves.pid}" if serves else "",
@@ -318,7 +321,7 @@ def _notifier(home: Home, settings: Config) -> doctor.Notifier:
         f"{last.result} at {last.at}" if last else "",
         last is not None and last.result == Came.FAILED.value,
         tuple(
-            doctor.Unlike(
+            notifier_checks.Unlike(
                 one.pid,
                 one.what,
                 one.managed,

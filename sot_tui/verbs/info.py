@@ -18,7 +18,8 @@ from sot_tui.base.text import visible
 from sot_tui.comm import mounts
 from sot_tui.comm.home import PROTOCOL_VERSION, home_here
 from sot_tui.fleet import look
-from sot_tui.setup import doctor, scripts
+from sot_tui.setup import scripts
+from sot_tui.setup.checks import daemon_checks
 from sot_tui.verbs.shared import setup_look
 from sot_tui.verbs.shared.console import ask, misused, say, say_json, tell
 from sot_tui.wire import endpoints, topology
@@ -136,7 +137,7 @@ def _topology(home: Home, host: str) -> dict[str, Any]:
     found = topology.read(os.environ, home.disk)
     listed = found if isinstance(found, topology.Topology) else None
     return {
-        "role": doctor.role(host, found) or None,
+        "role": daemon_checks.role(host, found) or None,
         "hub": listed.hub if listed else None,
         "boxes": list(listed.boxes) if listed else [],
         "fault": found.why if isinstance(found, topology.Unlisted) else None,

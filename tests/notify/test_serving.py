@@ -17,8 +17,9 @@ from sot_tui.comm.home import home_here
 from sot_tui.notify import running_senders, settings
 from sot_tui.notify.running_senders import Sends, Serves
 from sot_tui.notify.settings import Target
-from sot_tui.setup import doctor
-from sot_tui.setup.doctor import Level, Unlike
+from sot_tui.setup.checks import notifier_checks
+from sot_tui.setup.checks.finding import Level
+from sot_tui.setup.checks.notifier_checks import Unlike
 from tests.notify.running import Notifyd
 from tests.notify.test_standing import SOMEBODY, info, ran
 from tests.screens.real import put
@@ -184,11 +185,11 @@ ENGINE = Unlike(7, "daemon", managed=False, sends=True, same=False, settings="")
     ],
 )
 def test_pushes_when_one_is_unlike_this_environment_then_this_step(found: Unlike, level: Level, step: str) -> None:
-    (*_, last) = doctor.of_notifier(SOMEBODY._replace(unlike=(found,)))
+    (*_, last) = notifier_checks.of_notifier(SOMEBODY._replace(unlike=(found,)))
     assert (last.level, last.step) == (level, step)
 
 
 def test_pushes_when_only_an_engine_has_a_sender_then_that_nothing_is_pushed_is_not_said() -> None:
-    first, second = doctor.of_notifier(SOMEBODY._replace(sender=False, unlike=(ENGINE,)))
+    first, second = notifier_checks.of_notifier(SOMEBODY._replace(sender=False, unlike=(ENGINE,)))
     assert "nothing is pushed and no hook is served" not in first.fact
     assert (first.level, second.level, second.step) == (Level.OK, Level.OK, "")

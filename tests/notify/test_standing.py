@@ -22,8 +22,9 @@ from sot_tui.notify import (
 )
 from sot_tui.notify.decision_log import Entry
 from sot_tui.notify.decision_outcome import Came, Decided
-from sot_tui.setup import doctor
-from sot_tui.setup.doctor import Level, Notifier
+from sot_tui.setup.checks import notifier_checks
+from sot_tui.setup.checks.finding import Level
+from sot_tui.setup.checks.notifier_checks import Notifier
 from tests.e2e.box import COMMAND
 from tests.notify.pieces import PI_TURN, fields, line
 from tests.notify.running import ACCEPTED, Notifyd
@@ -208,7 +209,7 @@ def test_record_when_it_names_no_process_that_lives_then_nobody_serves(words: st
     ],
 )
 def test_pushes_when_they_stand_so_then_this(found: Notifier, expected: list[tuple[Level, str, str]]) -> None:
-    assert [(one.level, one.what, one.step) for one in doctor.of_notifier(found)] == expected
+    assert [(one.level, one.what, one.step) for one in notifier_checks.of_notifier(found)] == expected
 
 
 def test_frame_when_it_claims_to_be_the_engines_own_then_it_is_none() -> None:

@@ -10,7 +10,8 @@ import pytest
 
 from sot_tui.base.proof import SystemProcs, own_record
 from sot_tui.comm import registry_lock
-from sot_tui.comm.registry_lock import LockIs, look
+from sot_tui.comm.lock_files import LockIs
+from sot_tui.comm.registry_lock import look
 from tests.actors import Actor, proving_home
 
 if TYPE_CHECKING:

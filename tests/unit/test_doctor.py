@@ -11,11 +11,15 @@ import pytest
 
 from sot_tui.base.proof import Record
 from sot_tui.comm.home import Home, ensure_home, open_entries
+from sot_tui.comm.lock_files import LockIs
 from sot_tui.comm.mounts import LockRecord, Mount
 from sot_tui.comm.registry import Registry, Unread
-from sot_tui.comm.registry_lock import LockIs, LockLook
-from sot_tui.setup import doctor
-from sot_tui.setup.doctor import Entry, Fault, Finding, Hooks, Level, Notifier, Room, Seen, Terminal, Unlike
+from sot_tui.comm.registry_lock import LockLook
+from sot_tui.setup.checks import box_checks, daemon_checks, finding, home_checks, notifier_checks, terminal_checks
+from sot_tui.setup.checks.box_checks import Hooks, Seen
+from sot_tui.setup.checks.finding import Entry, Fault, Finding, Level, Room
+from sot_tui.setup.checks.notifier_checks import Notifier, Unlike
+from sot_tui.setup.checks.terminal_checks import Terminal
 from sot_tui.setup.scripts import SCRIPTS, Stand, Standing
 from sot_tui.wire.links import Concern, LinkStanding
 from sot_tui.wire.topology import Box, Topology, Unlisted
@@ -62,14 +66,14 @@ def folder(mode: int, owner: int = 7) -> Entry:
     ],
 )
 def test_word_when_a_shell_reads_it_then_it_is_the_text_and_a_terminal_gets_nothing(text: str) -> None:
-    quoted = doctor.word(text)
+    quoted = finding.word(text)
     ran = subprocess.run(["bash", "-c", f"printf %s {quoted}"], capture_output=True, check=True)
     assert ran.stdout == text.encode("utf-8", "surrogateescape")
     assert quoted.isprintable()
 
 
 def test_word_when_a_sign_is_plain_then_it_stays_as_it_is_beside_those_that_are_not() -> None:
-    assert doctor.word("a b~\x1b") == "$'a b~\\x1b'"
+    assert finding.word("a b~\x1b") == "$'a b~\\x1b'"
 
 
 # -- the comm home ----------------------------------------------------------------------------------------------------
@@ -90,22 +94,22 @@ def test_word_when_a_sign_is_plain_then_it_stays_as_it_is_beside_those_that_are_
     ],
 )
 def test_home_when_found_so_then_this(found: Entry, expected: tuple[Level, str]) -> None:
-    assert of(doctor.of_home("/c", found, 7)) == expected
+    assert of(home_checks.of_home("/c", found, 7)) == expected
 
 
 def test_home_when_it_is_used_for_something_else_then_nobody_is_told_to_close_it() -> None:
-    assert of(doctor.of_home("/c", folder(0o755), 7, anothers=True)) == (FAULT, "unset SOT_COMM_HOME")
-    assert of(doctor.of_home("/c", folder(0o700), 7, anothers=True)) == (OK, "")
+    assert of(home_checks.of_home("/c", folder(0o755), 7, anothers=True)) == (FAULT, "unset SOT_COMM_HOME")
+    assert of(home_checks.of_home("/c", folder(0o700), 7, anothers=True)) == (OK, "")
 
 
 def test_modes_when_entries_are_open_then_the_folders_they_are_in_are_closed() -> None:
-    assert of(doctor.of_modes(HOME, [])) == (OK, "")
-    found = doctor.of_modes(HOME, ["inbox", "inbox/a.jsonl", "registry.json"])
+    assert of(home_checks.of_modes(HOME, [])) == (OK, "")
+    found = home_checks.of_modes(HOME, ["inbox", "inbox/a.jsonl", "registry.json"])
     assert of(found) == (WARN, "chmod -R go-rwx /c/inbox /c/registry.json")
     assert found.fact == "inbox and 2 more are open to others, behind the closed comm home"
-    found = doctor.of_modes(HOME, ["inbox", "inbox/a.jsonl"])
+    found = home_checks.of_modes(HOME, ["inbox", "inbox/a.jsonl"])
     assert found.fact == "inbox and 1 more are open to others, behind the closed comm home"
-    assert doctor.of_modes(HOME, ["inbox"]).fact == "inbox is open to others, behind the closed comm home"
+    assert home_checks.of_modes(HOME, ["inbox"]).fact == "inbox is open to others, behind the closed comm home"
 
 
 def test_modes_when_looked_at_then_what_the_contract_wants_closed_counts_and_nothing_else(comm_home: Path) -> None:
@@ -137,7 +141,7 @@ def test_modes_when_looked_at_then_what_the_contract_wants_closed_counts_and_not
     ],
 )
 def test_mount_when_it_is_so_then_this(mount: Mount | None, linux: bool, level: Level) -> None:
-    assert doctor.of_mount("/c", mount, linux=linux).level is level
+    assert home_checks.of_mount("/c", mount, linux=linux).level is level
 
 
 @pytest.mark.parametrize(
@@ -154,7 +158,7 @@ def test_mount_when_its_locks_are_this_machines_own_then_says_so_and_what_follow
     kind: str, options: str, why: str
 ) -> None:
     mount = EXT4._replace(kind=kind, source="nas:/home", point="/c", options=frozenset(options.split()))
-    found = doctor.of_mount("/c", mount, linux=True)
+    found = home_checks.of_mount("/c", mount, linux=True)
     told = f"{kind}, nas:/home mounted on /c"
     if why:
         told += f": its locks exclude no other box ({why}), so every box but one files through the hub"
@@ -178,13 +182,13 @@ def test_mount_when_its_locks_are_this_machines_own_then_says_so_and_what_follow
 def test_proof_when_a_field_is_missing_then_warns_with_the_way_to_it(
     me: Record, fresh: bool, expected: tuple[Level, str]
 ) -> None:
-    assert of(doctor.of_proof(me, OVERLAY, fresh=fresh)) == expected
+    assert of(home_checks.of_proof(me, OVERLAY, fresh=fresh)) == expected
 
 
 def test_proof_when_reads_are_not_known_to_be_fresh_then_names_the_mount_if_there_is_one() -> None:
     me = Record("box", "-", "-", "-", "10", "-")
     for mount, named in ((OVERLAY, "overlay"), (None, "its mount")):
-        found = doctor.of_proof(me, mount, fresh=False)
+        found = home_checks.of_proof(me, mount, fresh=False)
         assert found.fact.endswith(f": a read on {named} is not known to be fresh")
 
 
@@ -199,16 +203,16 @@ def test_proof_when_reads_are_not_known_to_be_fresh_then_names_the_mount_if_ther
     ],
 )
 def test_command_when_the_scripts_find_it_or_not_then_this(name: str, found: str, expected: tuple[Level, str]) -> None:
-    assert of(doctor.of_command(name, found, "/b/sot-tui", "ln -s")) == expected
+    assert of(box_checks.of_command(name, found, "/b/sot-tui", "ln -s")) == expected
 
 
 # -- the registry -----------------------------------------------------------------------------------------------------
 
 
 def test_registry_when_read_or_not_then_this() -> None:
-    assert doctor.of_registry(HOME, Registry({"agents": {"a": {}}})).fact == "it is read, and lists 1 handle"
-    assert of(doctor.of_registry(HOME, Unread(missing=True, why="x"))) == (WARN, "sot-tui join")
-    found = doctor.of_registry(HOME, Unread(missing=False, why="it is empty"))
+    assert home_checks.of_registry(HOME, Registry({"agents": {"a": {}}})).fact == "it is read, and lists 1 handle"
+    assert of(home_checks.of_registry(HOME, Unread(missing=True, why="x"))) == (WARN, "sot-tui join")
+    found = home_checks.of_registry(HOME, Unread(missing=False, why="it is empty"))
     assert of(found) == (FAULT, "mv /c/registry.json /c/registry.json.aside")
     assert "it is empty" in found.fact
 
@@ -228,13 +232,13 @@ def test_registry_when_read_or_not_then_this() -> None:
 )
 def test_registry_when_it_merely_cannot_be_read_then_it_is_not_moved_aside(found: Unread, step: str) -> None:
     """A whole registry that a mode of 000 hid was once to be moved aside: everybody would have lost their handles."""
-    judged = doctor.of_registry(HOME, found)
+    judged = home_checks.of_registry(HOME, found)
     assert of(judged) == (FAULT, step)
     assert ("moved aside" in judged.fact) is step.startswith("mv ")
 
 
 def test_registry_when_a_link_leads_nowhere_then_a_join_would_not_make_it() -> None:
-    found = doctor.of_registry(HOME, Unread(missing=True, why="x"), dangling=HOME.registry)
+    found = home_checks.of_registry(HOME, Unread(missing=True, why="x"), dangling=HOME.registry)
     assert of(found) == (FAULT, "rm /c/registry.json")
 
 
@@ -251,29 +255,29 @@ def test_registry_when_a_link_leads_nowhere_then_a_join_would_not_make_it() -> N
 )
 def test_room_when_so_much_is_left_then_this(room: Room | Fault, level: Level, step: str) -> None:
     """On a full file system nothing is filed and nobody joins, and once all was well here."""
-    assert of(doctor.of_room("/c", room)) == (level, step)
+    assert of(home_checks.of_room("/c", room)) == (level, step)
 
 
 def test_inboxes_when_one_cannot_be_read_then_names_it_and_the_way_to_it() -> None:
-    assert of(doctor.of_inboxes(HOME, [])) == (OK, "")
+    assert of(home_checks.of_inboxes(HOME, [])) == (OK, "")
     denied, pipe = Fault("Permission denied", errno.EACCES), Fault("it is no regular file", errno.ENXIO)
-    found = doctor.of_inboxes(HOME, [("a", denied), ("b", pipe)])
+    found = home_checks.of_inboxes(HOME, [("a", denied), ("b", pipe)])
     assert found == (FAULT, "inboxes", "the inbox of @a could not be read: Permission denied, and 1 more",
                      "chmod 600 /c/inbox/a.jsonl")  # fmt: skip
-    found = doctor.of_inboxes(HOME, [("b", pipe)])
+    found = home_checks.of_inboxes(HOME, [("b", pipe)])
     assert found.step == "mv /c/inbox/b.jsonl /c/inbox/b.jsonl.aside"
     assert found.fact == "the inbox of @b could not be read: it is no regular file"
 
 
 @pytest.mark.parametrize(("version", "level"), [(1, OK), (2, WARN), (None, WARN), ("1", WARN), (True, WARN)])
 def test_version_when_it_is_not_ours_then_warns(version: object, level: Level) -> None:
-    assert doctor.of_version(version).level is level
+    assert home_checks.of_version(version).level is level
 
 
 def test_version_when_none_is_named_then_that_is_said_and_not_another_one() -> None:
     update = "this client speaks v1: update all machines"
-    assert doctor.of_version(None).fact == f"the registry names no version, {update}"
-    assert doctor.of_version(2).fact == f"the registry names v2, {update}"
+    assert home_checks.of_version(None).fact == f"the registry names no version, {update}"
+    assert home_checks.of_version(2).fact == f"the registry names v2, {update}"
 
 
 HELD = LockLook(LockIs.HELD, ME, 30.0, "dead: same boot, pid 10 is gone", True, "R", "S")
@@ -297,7 +301,7 @@ HELD = LockLook(LockIs.HELD, ME, 30.0, "dead: same boot, pid 10 is gone", True, 
     ],
 )
 def test_lock_when_held_so_then_this(look: LockLook, here: bool, expected: tuple[Level, str]) -> None:
-    assert of(doctor.of_lock("/c/l", look, here=here)) == expected
+    assert of(home_checks.of_lock("/c/l", look, here=here)) == expected
 
 
 @pytest.mark.parametrize(
@@ -310,8 +314,8 @@ def test_lock_when_held_so_then_this(look: LockLook, here: bool, expected: tuple
     ],
 )
 def test_holder_when_its_machine_is_named_then_that_decides_and_its_name_otherwise(holder: Record, here: bool) -> None:
-    assert doctor.is_of_here(HELD._replace(record=holder), ME) is here
-    assert not doctor.is_of_here(LockLook(LockIs.FREE), ME)
+    assert home_checks.is_of_here(HELD._replace(record=holder), ME) is here
+    assert not home_checks.is_of_here(LockLook(LockIs.FREE), ME)
 
 
 # -- mail -------------------------------------------------------------------------------------------------------------
@@ -340,11 +344,11 @@ OWN = "local m1"
 def test_filing_when_recorded_so_then_this(
     own: str, record: LockRecord | str | None, hub: bool, expected: tuple[Level, str]
 ) -> None:
-    assert of(doctor.of_filing(HOME, own, record, hub=hub, linux=True)) == expected
+    assert of(home_checks.of_filing(HOME, own, record, hub=hub, linux=True)) == expected
 
 
 def test_filing_when_the_system_is_not_linux_then_a_daemon_files() -> None:
-    assert doctor.of_filing(HOME, OWN, LockRecord(OWN, "m1"), hub=True, linux=False).level is WARN
+    assert home_checks.of_filing(HOME, OWN, LockRecord(OWN, "m1"), hub=True, linux=False).level is WARN
 
 
 # -- links ------------------------------------------------------------------------------------------------------------
@@ -420,12 +424,12 @@ def test_links_when_they_stand_so_then_so_bad_and_the_next_step(
     concern: Concern, standing: LinkStanding | None, fault: str, level: Level, fact: str, step: str
 ) -> None:
     what = "link" if concern.hub else "links"
-    found = doctor.of_links(concern, standing, fault, "/s/events.log")
+    found = daemon_checks.of_links(concern, standing, fault, "/s/events.log")
     assert found == (Finding(level, what, fact, step),)
 
 
 def test_behind_link_when_the_folder_is_not_known_as_its_own_disk_then_no_offer_is_filed_there() -> None:
-    found = doctor.of_behind_link("/c", OVERLAY)
+    found = daemon_checks.of_behind_link("/c", OVERLAY)
     assert of(found) == (FAULT, "export SOT_COMM_HOME=/a/folder/on/a/local/disk")
     words = "lies on overlay, not known as this box's own disk, so its daemon is a guest there and files no offer"
     assert found.fact == f"/c {words}"
@@ -439,32 +443,32 @@ def test_behind_link_when_the_folder_is_not_known_as_its_own_disk_then_no_offer_
 )
 def test_clock_when_the_newest_stamp_is_ahead_then_so_bad(ahead: float, level: Level) -> None:
     stamps = [Seen("@old on far", NOW - 9), Seen("@new on far", NOW + ahead), Seen("the file server", NOW - 3)]
-    found = doctor.of_clock(NOW, stamps)
+    found = box_checks.of_clock(NOW, stamps)
     assert found.level is level
     assert ("@new on far" in found.fact) is (level is not OK)
-    assert doctor.of_clock(NOW, []).level is OK
+    assert box_checks.of_clock(NOW, []).level is OK
 
 
 def test_names_when_they_make_no_sense_then_the_way_to_them() -> None:
-    assert of(doctor.of_host("box", "")) == (OK, "")
-    assert of(doctor.of_host("", "SOT_SELF_HOST='a/b' cannot be ...")) == (FAULT, "unset SOT_SELF_HOST")
-    assert of(doctor.of_host("", "this machine has no host name, so no declared host; set SOT_SELF_HOST")) == (
+    assert of(box_checks.of_host("box", "")) == (OK, "")
+    assert of(box_checks.of_host("", "SOT_SELF_HOST='a/b' cannot be ...")) == (FAULT, "unset SOT_SELF_HOST")
+    assert of(box_checks.of_host("", "this machine has no host name, so no declared host; set SOT_SELF_HOST")) == (
         FAULT,
         "hostname",
     )
-    assert of(doctor.of_operator("anna", "", "/t")) == (OK, "")
-    assert of(doctor.of_operator("", "an na", "/t")) == (FAULT, "${EDITOR:-vi} /t")
-    assert of(doctor.of_variable("X is ...", "X")) == (FAULT, "unset X")
+    assert of(box_checks.of_operator("anna", "", "/t")) == (OK, "")
+    assert of(box_checks.of_operator("", "an na", "/t")) == (FAULT, "${EDITOR:-vi} /t")
+    assert of(box_checks.of_variable("X is ...", "X")) == (FAULT, "unset X")
 
 
 def test_settings_when_there_are_warnings_then_one_finding_each() -> None:
-    assert [of(found) for found in doctor.of_settings("/t", ("a", "b"), there=True)] == [
+    assert [of(found) for found in box_checks.of_settings("/t", ("a", "b"), there=True)] == [
         (WARN, "${EDITOR:-vi} /t"),
         (WARN, "${EDITOR:-vi} /t"),
     ]
-    assert doctor.of_settings("/t", (), there=True) == (Finding(OK, "settings", "/t"),)
+    assert box_checks.of_settings("/t", (), there=True) == (Finding(OK, "settings", "/t"),)
     absent = "/t is not there, so every default counts"
-    assert doctor.of_settings("/t", (), there=False) == (Finding(OK, "settings", absent),)
+    assert box_checks.of_settings("/t", (), there=False) == (Finding(OK, "settings", absent),)
 
 
 @pytest.mark.parametrize(
@@ -480,18 +484,18 @@ def test_settings_when_there_are_warnings_then_one_finding_each() -> None:
     ],
 )
 def test_state_root_when_found_so_then_this(mount: Mount | None, found: Entry, level: Level) -> None:
-    assert doctor.of_state_root("/s", mount, found).level is level
+    assert box_checks.of_state_root("/s", mount, found).level is level
 
 
 def test_state_root_when_it_is_not_there_yet_then_says_that_it_is_made() -> None:
-    assert doctor.of_state_root("/s", EXT4, folder(0o700)).fact == "/s"
-    assert doctor.of_state_root("/s", EXT4, Entry()).fact == "/s (made when it is needed)"
+    assert box_checks.of_state_root("/s", EXT4, folder(0o700)).fact == "/s"
+    assert box_checks.of_state_root("/s", EXT4, Entry()).fact == "/s (made when it is needed)"
 
 
 def test_set_aside_when_its_file_cannot_be_read_then_that_alone_is_worth_a_line() -> None:
-    assert doctor.of_set_aside("/s/aside", "") == ()
+    assert box_checks.of_set_aside("/s/aside", "") == ()
     found = Finding(WARN, "set aside", "Permission denied", "mv /s/aside /s/aside.aside")
-    assert doctor.of_set_aside("/s/aside", "Permission denied") == (found,)
+    assert box_checks.of_set_aside("/s/aside", "Permission denied") == (found,)
 
 
 # -- the scripts, the boxes, the daemon -------------------------------------------------------------------------------
@@ -535,7 +539,7 @@ def test_set_aside_when_its_file_cannot_be_read_then_that_alone_is_worth_a_line(
     ],
 )
 def test_scripts_when_they_stand_so_then_this(found: Standing, level: Level, words: str, step: str) -> None:
-    assert doctor.of_scripts(found) == Finding(level, "scripts", words, step)
+    assert box_checks.of_scripts(found) == Finding(level, "scripts", words, step)
 
 
 BOXES = Topology("hub", {"hub": Box(daemon=True), "lab": Box(daemon=True), "desk": Box(frontend=True)})
@@ -555,42 +559,42 @@ BOXES = Topology("hub", {"hub": Box(daemon=True), "lab": Box(daemon=True), "desk
 def test_role_when_a_box_is_listed_or_not_then_in_words(
     host: str, found: Topology | Unlisted | None, told: str
 ) -> None:
-    assert doctor.role(host, found) == told
+    assert daemon_checks.role(host, found) == told
 
 
 def test_topology_when_it_can_be_used_or_not_then_this() -> None:
     edit = "${EDITOR:-vi} /t"
-    assert doctor.of_topology("/t", "hub", Unlisted("no hub")) == (Finding(FAULT, "topology", "no hub", edit),)
-    assert doctor.of_topology("/t", "moon", BOXES) == (
+    assert daemon_checks.of_topology("/t", "hub", Unlisted("no hub")) == (Finding(FAULT, "topology", "no hub", edit),)
+    assert daemon_checks.of_topology("/t", "moon", BOXES) == (
         Finding(FAULT, "topology", "/t does not list this box, moon", edit),
     )
     alone = "this box is on its own: there is no list of boxes"
-    assert doctor.of_topology("/t", "hub", None) == (Finding(OK, "topology", alone),)
-    assert doctor.of_topology("/t", "hub", BOXES._replace(warnings=("w",))) == (
+    assert daemon_checks.of_topology("/t", "hub", None) == (Finding(OK, "topology", alone),)
+    assert daemon_checks.of_topology("/t", "hub", BOXES._replace(warnings=("w",))) == (
         Finding(OK, "topology", "this box is the hub"),
         Finding(WARN, "topology", "/t: w", edit),
     )
 
 
 def test_daemon_and_relay_when_they_are_found_or_not_then_this() -> None:
-    assert doctor.of_daemon("/r/s", "", ("odd",)) == Finding(FAULT, "daemon", "odd", "unset SOT_SPAWN_ENDPOINT")
-    assert doctor.of_daemon("/r/s", "unix:/r/s", ()) == Finding(OK, "daemon", "unix:/r/s")
-    silent = doctor.of_daemon("/r/s", "unix:/r/s", (), "no answer within 2s", "7")
+    assert daemon_checks.of_daemon("/r/s", "", ("odd",)) == Finding(FAULT, "daemon", "odd", "unset SOT_SPAWN_ENDPOINT")
+    assert daemon_checks.of_daemon("/r/s", "unix:/r/s", ()) == Finding(OK, "daemon", "unix:/r/s")
+    silent = daemon_checks.of_daemon("/r/s", "unix:/r/s", (), "no answer within 2s", "7")
     said = "unix:/r/s is there, and does not answer: no answer within 2s"
     assert silent == Finding(FAULT, "daemon", said, "kill -CONT 7; kill 7")
-    assert doctor.of_daemon("/r/s", "unix:/r/s", (), "no answer within 2s").step.startswith("pgrep ")
-    other = doctor.of_daemon("/r/s", "unix:/r/s", (), "hello refused: it serves /a", "7")
+    assert daemon_checks.of_daemon("/r/s", "unix:/r/s", (), "no answer within 2s").step.startswith("pgrep ")
+    other = daemon_checks.of_daemon("/r/s", "unix:/r/s", (), "hello refused: it serves /a", "7")
     assert (other.level, other.step) == (WARN, "sot-tui info"), "one that answers is not to be killed"
-    assert doctor.of_daemon("/r/s", "", ()).fact.startswith("none listens at /r/s; ")
-    assert doctor.of_daemon("", "", ()).fact.startswith("none listens at any path; ")
+    assert daemon_checks.of_daemon("/r/s", "", ()).fact.startswith("none listens at /r/s; ")
+    assert daemon_checks.of_daemon("", "", ()).fact.startswith("none listens at any path; ")
     unset = "unset SOT_RELAY_ENDPOINT SOT_SPAWN_ENDPOINT"
-    assert doctor.of_relay("", ("odd",)) == Finding(WARN, "relay", "odd", unset)
-    assert doctor.of_relay("ssh:hub", ()) == Finding(OK, "relay", "ssh:hub")
-    gone = doctor.of_relay("unix:/r/sot-relay.sock", (), "/r/sot-relay.sock", "hub")
+    assert daemon_checks.of_relay("", ("odd",)) == Finding(WARN, "relay", "odd", unset)
+    assert daemon_checks.of_relay("ssh:hub", ()) == Finding(OK, "relay", "ssh:hub")
+    gone = daemon_checks.of_relay("unix:/r/sot-relay.sock", (), "/r/sot-relay.sock", "hub")
     fact = "unix:/r/sot-relay.sock is not there: nothing carries the socket of hub to this box"
     step = "ssh -f -N -L /r/sot-relay.sock:$(ssh -- hub sotd session-socket-path sot) -- hub"
     assert gone == Finding(FAULT, "relay", fact, step)
-    assert doctor.of_relay("", ()).fact == "the hub is this box, where no daemon listens"
+    assert daemon_checks.of_relay("", ()).fact == "the hub is this box, where no daemon listens"
 
 
 # -- the notifier -----------------------------------------------------------------------------------------------------
@@ -647,7 +651,7 @@ NO_SENDER = Finding(OK, "pushes", "no sender is configured, so nothing is pushed
     ],
 )
 def test_notifier_when_pushes_stand_so_then_this(found: Notifier, expected: list[Finding]) -> None:
-    assert list(doctor.of_notifier(found)) == expected
+    assert list(notifier_checks.of_notifier(found)) == expected
 
 
 KEEPS = "; it keeps what it was started with"
@@ -696,7 +700,7 @@ BY_HAND = Unlike(7, "daemon", managed=False, sends=True, same=False, settings=""
 def test_process_when_it_began_with_another_environment_then_what_differs_and_how_it_begins_anew(
     found: Unlike, *, here: bool, level: Level, fact: str, step: str
 ) -> None:
-    assert doctor.of_unlike(found, here=here) == Finding(level, "pushes", fact, step)
+    assert notifier_checks.of_unlike(found, here=here) == Finding(level, "pushes", fact, step)
 
 
 # -- the agents -------------------------------------------------------------------------------------------------------
@@ -715,12 +719,12 @@ HOOKS = Hooks("claude", "/h/.claude/settings.json", here=True, total=6)
     ],
 )
 def test_hooks_when_they_stand_so_then_this(found: Hooks, expected: tuple[Level, str]) -> None:
-    assert of(doctor.of_hooks(found)) == expected
+    assert of(box_checks.of_hooks(found)) == expected
 
 
 @pytest.mark.parametrize(("missing", "stand"), [(6, "none of 6"), (5, "only 1 of 6"), (1, "only 5 of 6")])
 def test_hooks_when_some_are_missing_then_says_how_many_stand(missing: int, stand: str) -> None:
-    assert doctor.of_hooks(HOOKS._replace(missing=missing)).fact.startswith(f"{stand} stand in ")
+    assert box_checks.of_hooks(HOOKS._replace(missing=missing)).fact.startswith(f"{stand} stand in ")
 
 
 # -- the terminal -----------------------------------------------------------------------------------------------------
@@ -747,7 +751,7 @@ GOOD = Terminal(there=True, term="xterm-256color", true_colour=True, utf8=True, 
     ],
 )
 def test_terminal_when_it_can_do_so_much_then_this(seen: Terminal, ascii_signs: bool, bad: dict[str, Level]) -> None:
-    found = doctor.of_terminal(seen, ascii_signs=ascii_signs)
+    found = terminal_checks.of_terminal(seen, ascii_signs=ascii_signs)
     assert {one.what: one.level for one in found if one.level is not OK} == bad
     assert all(bool(one.step) is (one.level is not OK) for one in found)
     assert any(one.what == "clipboard" for one in found) is bool(seen.clipboard), "told where there is tmux alone"
@@ -765,7 +769,7 @@ def test_terminal_when_it_can_do_so_much_then_this(seen: Terminal, ascii_signs: 
     ],
 )
 def test_size_when_just_at_or_below_a_bound_then_so_much_room(size: tuple[int, int], level: Level, words: str) -> None:
-    found = doctor.of_terminal(GOOD._replace(size=size), ascii_signs=False)[-1]
+    found = terminal_checks.of_terminal(GOOD._replace(size=size), ascii_signs=False)[-1]
     assert (found.level, found.fact.startswith(words), "layout" in found.fact) == (level, True, "layout" in words)
 
 
@@ -779,5 +783,5 @@ def test_size_when_just_at_or_below_a_bound_then_so_much_room(size: tuple[int, i
     ],
 )
 def test_colours_when_the_terminal_says_so_then_so_many(changes: dict[str, object], words: str) -> None:
-    found = doctor.of_terminal(GOOD._replace(**changes), ascii_signs=False)  # type: ignore[arg-type]  # names fields
+    found = terminal_checks.of_terminal(GOOD._replace(**changes), ascii_signs=False)  # type: ignore[arg-type]  # names fields
     assert next(one.fact for one in found if one.what == "colours") == words

@@ -14,13 +14,13 @@ import pytest
 from sot_tui.base.errors import Misuse
 from sot_tui.base.proof import Record
 from sot_tui.base.reach import listen
-from sot_tui.comm import registry_lock
+from sot_tui.comm import lock_files, registry_lock
 from sot_tui.comm.home import Home
+from sot_tui.comm.lock_files import LockIs
 from sot_tui.comm.registry_lock import (
     Cleared,
     Free,
     Held,
-    LockIs,
     NotCleared,
     NotTaken,
     Wait,
@@ -923,7 +923,7 @@ class Mounted(MountedDisk):
 
 def test_self_when_locks_are_taken_then_the_mount_is_looked_at_once_a_second(world: World) -> None:
     """A mount that has changed must be seen soon; a look for each take would cost more than the take."""
-    registry_lock._selves.clear()  # or others' homes may push this one's out
+    lock_files._selves.clear()  # or others' homes may push this one's out
     disk = Mounted()
     home, other = world.process(disk), world.process(disk)
     for passed, looks in ((0.0, 2), (0.5, 2), (0.499, 2), (0.001, 4), (0.9, 4)):
@@ -934,15 +934,15 @@ def test_self_when_locks_are_taken_then_the_mount_is_looked_at_once_a_second(wor
 
 
 def test_self_when_one_process_works_on_many_homes_then_few_are_kept_in_mind(tmp_path: Path) -> None:
-    registry_lock._selves.clear()
+    lock_files._selves.clear()
     kept = []
-    for number in range(3 * registry_lock.FRESH_HOMES):
+    for number in range(3 * lock_files.FRESH_HOMES):
         folder = tmp_path / str(number)
         folder.mkdir()
         home = World(folder).process()
         release(home, taken(take(home, Wait.RULED)))
-        kept.append(len(registry_lock._selves))
-    assert max(kept) == registry_lock.FRESH_HOMES
+        kept.append(len(lock_files._selves))
+    assert max(kept) == lock_files.FRESH_HOMES
 
 
 # -- what lies at the lock's path -------------------------------------------------------------------------------------

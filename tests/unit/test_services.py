@@ -15,8 +15,9 @@ import pytest
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import Refused, Unreadable
 from sot_tui.comm.home import Home
-from sot_tui.setup import doctor, services
-from sot_tui.setup.doctor import Level
+from sot_tui.setup import services
+from sot_tui.setup.checks import daemon_checks, finding
+from sot_tui.setup.checks.finding import Level
 from sot_tui.setup.services import Manager, Service, Stand
 
 SOTD = '/opt/a b/50%/$x/"q"/sotd'
@@ -265,8 +266,8 @@ def test_linger_when_asked_then_by_the_name_of_the_account(tmp_path: Path) -> No
 
 def test_doctor_when_no_row_would_outlive_the_daemon_then_a_fault_with_the_very_next_step() -> None:
     def said(**more: Any) -> list[tuple[Level, str, str]]:
-        found = doctor.Service("/u/sotd.service", Stand.INSTALLED)._replace(**more)
-        return [(one.level, one.fact, one.step) for one in doctor.of_service(found)]
+        found = daemon_checks.Service("/u/sotd.service", Stand.INSTALLED)._replace(**more)
+        return [(one.level, one.fact, one.step) for one in daemon_checks.of_service(found)]
 
     assert said() == [(Level.OK, "/u/sotd.service", "")]
     assert said(stand=Stand.MISSING, lingers=False)[0][0] is Level.OK
@@ -324,6 +325,6 @@ def test_daemon_command_when_none_lies_beside_then_the_first_of_the_search_path_
 
 
 def test_doctor_when_a_secret_cannot_stand_in_the_service_file_then_that_is_a_line_of_its_own() -> None:
-    found = doctor.Service("/u/sotd.service", Stand.INSTALLED, left_out="the token is not in it")
-    said = doctor.Finding(Level.WARN, "service", "the token is not in it", "sot-tui service install")
-    assert doctor.of_service(found)[1:] == (said,)
+    found = daemon_checks.Service("/u/sotd.service", Stand.INSTALLED, left_out="the token is not in it")
+    said = finding.Finding(Level.WARN, "service", "the token is not in it", "sot-tui service install")
+    assert daemon_checks.of_service(found)[1:] == (said,)

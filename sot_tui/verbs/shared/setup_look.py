@@ -15,7 +15,7 @@ from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
 from sot_tui.comm.inbox_lock import DEFAULT_WAITS, READ_WAIT, WRITE_WAIT
 from sot_tui.comm.registry_lock import Wait
-from sot_tui.setup.doctor import Entry
+from sot_tui.setup.checks.finding import Entry
 from sot_tui.wire import endpoints, links, topology
 from sot_tui.wire.endpoints import Local
 

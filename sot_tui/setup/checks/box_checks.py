@@ -1,0 +1,162 @@
+"""Checks of this box: its clock, name, settings, commands and hooks."""
+
+from __future__ import annotations
+
+import os
+import stat
+
+from sot_tui.base.clock import CLOCK_SLACK_SECS, age_text
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.program import NAME, NAMED_BY
+from sot_tui.comm import names
+from sot_tui.comm.mounts import NETWORK_KINDS, Mount
+from sot_tui.comm.registry import LIVE_SECS
+from sot_tui.setup.checks.finding import Entry, Finding, Level, leads_nowhere, word
+from sot_tui.setup.scripts import SCRIPTS, Stand, Standing
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+
+class Seen(NamedTuple):
+    """The newest stamp there is."""
+
+    of: str
+    """Whose it is: `@handle on host`, or a file."""
+    at: float
+
+
+def of_clock(now: float, newest: Sequence[Seen]) -> Finding:
+    """Judge this box's clock by the newest stamps of others and the file server's time on the registry.
+
+    A stamp in the future shows that this clock is behind, or another one ahead. One that is ahead of all others cannot
+    be told from a quiet comm home.
+    """
+    what = "clock"
+    ahead = max(newest, key=lambda seen: seen.at, default=None)
+    if ahead is None or ahead.at - now <= CLOCK_SLACK_SECS:
+        return Finding(Level.OK, what, "no stamp lies in the future")
+    by = ahead.at - now
+    fact = f"the stamp of {ahead.of} lies {age_text(by)} in the future: this clock is behind, or that one ahead"
+    if by < LIVE_SECS:
+        return Finding(Level.WARN, what, fact, "timedatectl status")
+    return Finding(Level.FAULT, what, f"{fact}; live handles may seem stale", "timedatectl status")
+
+
+def of_host(host: str, fault: str) -> Finding:
+    """Judge the name that this box goes by; `fault` says why it has none."""
+    if fault:
+        return Finding(Level.FAULT, "host", fault, "unset SOT_SELF_HOST" if "SOT_SELF_HOST=" in fault else "hostname")
+    return Finding(Level.OK, "host", host)
+
+
+def of_operator(handle: str, wanted: str, path: str) -> Finding:
+    """Judge the person's own handle; an empty one cannot be taken."""
+    if handle:
+        return Finding(Level.OK, "operator", f"@{handle}")
+    fact = f"the settings name {wanted!r}, which is no handle ({names.HANDLE_LIMIT} of A-Z a-z 0-9 . _ - at most)"
+    return Finding(Level.FAULT, "operator", fact, f"${{EDITOR:-vi}} {word(path)}")
+
+
+def of_settings(path: str, warnings: Sequence[str], *, there: bool) -> tuple[Finding, ...]:
+    """Judge the settings file: one finding for each warning."""
+    if warnings:
+        step = f"${{EDITOR:-vi}} {word(path)}"
+        return tuple(Finding(Level.WARN, "settings", warning, step) for warning in warnings)
+    return (Finding(Level.OK, "settings", path if there else f"{path} is not there, so every default counts"),)
+
+
+def of_variable(sentence: str, name: str) -> Finding:
+    """Judge a variable of the environment that makes no sense; whatever needs it fails."""
+    return Finding(Level.FAULT, "environment", sentence, f"unset {name}")
+
+
+def of_state_root(path: str, mount: Mount | None, found: Entry) -> Finding:
+    """Judge the folder of what is kept on this box alone."""
+    what = "state root"
+    if found.dangling:
+        return leads_nowhere(what, path, found.dangling)
+    if found.fault:
+        return Finding(Level.FAULT, what, f"{path} cannot be looked at: {found.fault}", f"ls -ld {word(path)}")
+    if found.mode is not None and not stat.S_ISDIR(found.mode):
+        return Finding(Level.FAULT, what, f"{path} is no folder", f"mv {word(path)} {word(path + '.aside')}")
+    if mount is not None and mount.kind in NETWORK_KINDS:
+        fact = f"{path} lies on {mount.kind}, which other boxes share; it is this box's own"
+        return Finding(Level.WARN, what, fact, "export XDG_STATE_HOME=/a/folder/on/a/local/disk")
+    return Finding(Level.OK, what, path if found.mode is not None else f"{path} (made when it is needed)")
+
+
+def of_set_aside(path: str, fault: str) -> tuple[Finding, ...]:
+    """Judge what the person set aside; a file that cannot be read hides no need, and only that is worth a line."""
+    if not fault:
+        return ()
+    return (Finding(Level.WARN, "set aside", fault, f"mv {word(path)} {word(path + '.aside')}"),)
+
+
+def of_command(name: str, found: str, own: str, link: str) -> Finding:
+    """Judge what the scripts in `bin/` run here, `found` under the `name`: without it none of them does anything.
+
+    `own` is the path of this very command, `link` what has it found by its name.
+    """
+    what = "command"
+    if not found and name != NAME:
+        fact = f"{NAMED_BY} names {name}, which cannot be run, so the scripts in bin/ run nothing"
+        return Finding(Level.WARN, what, fact, f"unset {NAMED_BY}")
+    if not found:
+        fact = f"{name} is not on the search path, so neither a person nor the scripts in bin/ find it"
+        return Finding(Level.WARN, what, fact, link)
+    if os.path.realpath(found) != os.path.realpath(own):
+        fact = f"the scripts in bin/ run {found}, which is another one than this, {own}"
+        return Finding(Level.WARN, what, fact, f"export {NAMED_BY}={word(own)}")
+    return Finding(Level.OK, what, f"{name} is {found}")
+
+
+def of_scripts(found: Standing) -> Finding:
+    """Judge the scripts in `bin/`: what a session is told to run has to be there."""
+    what, install = "scripts", "sot-tui install"
+    some = f"{', '.join(found.names[:3])}{', …' if len(found.names) > 3 else ''}"
+    said = f"VERSION says {found.version!r}" if found.version else "there is no VERSION"
+    match found.stand:
+        case Stand.INSTALLED:
+            return Finding(Level.OK, what, f"all {len(SCRIPTS)} in {found.folder}, of {found.version}")
+        case Stand.MISSING:
+            fact = f"none in {found.folder}, so a session outside a row that is told to run comm-poll.sh finds none"
+            return Finding(Level.WARN, what, fact, install)
+        case Stand.INCOMPLETE:
+            return Finding(Level.WARN, what, f"not there in {found.folder}: {some}", install)
+        case Stand.OTHER_VERSION:
+            return Finding(Level.WARN, what, f"another release wrote those in {found.folder}: {said}", install)
+        case Stand.FOREIGN:
+            fact = f"another install's stand in {found.folder} ({some}); {said}; ours would replace them"
+            return Finding(Level.WARN, what, fact, f"{install} --force")
+        case Stand.UNREAD:
+            return Finding(Level.FAULT, what, f"{found.folder}: {found.fault}", f"ls -la {word(found.folder)}")
+
+
+class Hooks(NamedTuple):
+    """How an agent's settings stand to the hooks it is to run."""
+
+    agent: str
+    path: str
+    """Its settings file."""
+    here: bool
+    """Whether the agent has a folder here at all."""
+    missing: int = 0
+    """How many of our entries do not stand there as an install would put them."""
+    total: int = 0
+    fault: str = ""
+    """Why the settings say nothing."""
+
+
+def of_hooks(found: Hooks) -> Finding:
+    """Judge whether an agent runs our hooks; a session without them says nothing of its state by itself."""
+    what = f"hooks of {found.agent}"
+    if not found.here:
+        return Finding(Level.OK, what, f"{found.agent} is not here: there is no {os.path.dirname(found.path)}")
+    if found.fault:
+        return Finding(Level.FAULT, what, found.fault, f"${{EDITOR:-vi}} {word(found.path)}")
+    if not found.missing:
+        return Finding(Level.OK, what, f"all {found.total} stand in {found.path}")
+    none = "none" if found.missing == found.total else f"only {found.total - found.missing}"
+    fact = f"{none} of {found.total} stand in {found.path}, so its sessions may show no state"
+    return Finding(Level.WARN, what, fact, f"sot-tui hooks install --agent {found.agent}")

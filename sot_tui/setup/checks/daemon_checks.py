@@ -1,0 +1,183 @@
+"""Checks of the daemon, its service, and its links to other boxes."""
+
+from __future__ import annotations
+
+from sot_tui.base.clock import age_text
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.setup.checks.finding import Finding, Level, word
+from sot_tui.setup.services import Stand as Stands
+from sot_tui.wire import client as wire
+from sot_tui.wire.endpoints import Remote
+from sot_tui.wire.topology import Topology, Unlisted
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.comm.mounts import Mount
+    from sot_tui.wire.links import Concern, LinkStanding
+
+
+_WITHOUT = {
+    "KillMode=process": (Level.FAULT, "to stop or restart the daemon ends every row"),
+    "AbandonProcessGroup": (Level.FAULT, "to stop or restart the daemon ends every row"),
+    "OOMPolicy=continue": (Level.WARN, "a row that takes too much memory ends the daemon, too"),
+}
+"""What follows when a service file does not say this."""
+
+
+def role(host: str, found: Topology | Unlisted | None) -> str:
+    """Return what a box is among the others, in words; empty when its topology does not tell."""
+    if found is None:
+        return "on its own: there is no list of boxes"
+    if isinstance(found, Unlisted) or host not in found.boxes:
+        return ""
+    if host == found.hub:
+        return "the hub"
+    kind = "a frontend" if found.boxes[host].frontend else "a box"
+    return f"{kind} of the hub {found.hub}"
+
+
+def of_topology(path: str, host: str, found: Topology | Unlisted | None) -> tuple[Finding, ...]:
+    """Judge the list of boxes: one that cannot be used names no hub and gives no way to it."""
+    what, edit = "topology", f"${{EDITOR:-vi}} {word(path)}"
+    if isinstance(found, Unlisted):
+        return (Finding(Level.FAULT, what, found.why, edit),)
+    told = role(host, found)
+    if not told:
+        return (Finding(Level.FAULT, what, f"{path} does not list this box, {host}", edit),)
+    warnings = () if found is None else found.warnings
+    warned = (Finding(Level.WARN, what, f"{path}: {warning}", edit) for warning in warnings)
+    return (Finding(Level.OK, what, f"this box is {told}"), *warned)
+
+
+def of_daemon(socket: str, endpoint: str, notes: Sequence[str], silence: str = "", pid: str = "") -> Finding:
+    """Judge where this box's daemon is asked; that none runs is well, for mail on this box needs none.
+
+    `silence` is why one that listens has not answered, `pid` the process that has its duties.
+    """
+    if notes:
+        return Finding(Level.FAULT, "daemon", notes[0], "unset SOT_SPAWN_ENDPOINT")
+    if silence.startswith("hello refused"):  # what is to be set instead, it says itself
+        return Finding(Level.WARN, "daemon", f"{endpoint} serves none of this: {silence}", "sot-tui info")
+    if silence:  # one that is stopped hears nothing else
+        step = f"kill -CONT {pid}; kill {pid}" if pid else "pgrep -af 'sotd|sot-tui'"
+        return Finding(Level.FAULT, "daemon", f"{endpoint} is there, and does not answer: {silence}", step)
+    if endpoint:
+        return Finding(Level.OK, "daemon", endpoint)
+    return Finding(Level.OK, "daemon", f"none listens at {socket or 'any path'}; a dashboard or `sotd run` does")
+
+
+def of_relay(endpoint: str, notes: Sequence[str], missing: str = "", hub: str = "") -> Finding:
+    """Judge how the hub is asked; without a list of boxes it is this box's own daemon.
+
+    `missing` is the path of a socket that should lead to `hub` and is not there.
+    """
+    if notes:
+        return Finding(Level.WARN, "relay", notes[0], "unset SOT_RELAY_ENDPOINT SOT_SPAWN_ENDPOINT")
+    if missing:
+        fact = f"{endpoint} is not there: nothing carries the socket of {hub} to this box"
+        to = f"{word(missing)}:$(ssh -- {word(hub)} sotd session-socket-path sot)"
+        return Finding(Level.FAULT, "relay", fact, f"ssh -f -N -L {to} -- {word(hub)}")
+    return Finding(Level.OK, "relay", endpoint or "the hub is this box, where no daemon listens")
+
+
+def of_links(
+    concern: Concern, standing: LinkStanding | None, fault: str, log: str, host: tuple[str, int] = ("", 0)
+) -> tuple[Finding, ...]:
+    """Judge this box's link to its hub, or those of others to it; without one no box reaches the sessions behind it.
+
+    `standing` is what its daemon says, None without one; `fault` why it does not say it; `log` where it writes; `host`
+    what has the duties here, a `daemon` or a `dashboard`, and its process.
+    """
+    what = "link" if concern.hub else "links"
+    if fault:
+        return (Finding(Level.WARN, what, f"how it stands is not known: {fault}", f"tail {word(log)}"),)
+    if standing is None:
+        lacks = f"holds its link to {concern.hub}" if concern.hub else "takes the links of the other boxes"
+        fact = f"no daemon runs here that {lacks}, so mail passes on to no session behind it"
+        return (Finding(Level.WARN, what, fact, "sotd run"),)
+    return (_of_own_link(concern.hub, standing, host),) if concern.hub else (_of_others(standing),)
+
+
+def of_behind_link(path: str, mount: Mount | None) -> Finding:
+    """Judge the comm home of a box whose daemon may not append there itself: it refuses whatever the hub offers it."""
+    kind = mount.kind if mount is not None else "its mount"
+    fact = f"{path} lies on {kind}, not known as this box's own disk, so its daemon is a guest there and files no offer"
+    return Finding(Level.FAULT, "link", fact, "export SOT_COMM_HOME=/a/folder/on/a/local/disk")
+
+
+def _of_own_link(hub: str, standing: LinkStanding, host: tuple[str, int]) -> Finding:
+    age = age_text(standing.since_s)
+    if standing.hub != hub:
+        held = f"one to {standing.hub}" if standing.hub else "none"
+        what, pid = host
+        anew = "close the dashboard (q) and open it anew" if what == "dashboard" else "restart it"
+        holds = f"the {what or 'daemon'} holds {held}, as it was when it started"
+        fact = f"the list of boxes has a link to {hub}, and {holds}: {anew}"
+        step = "sot-tui" if what == "dashboard" else f"kill {pid} && sot-tui" if pid else "sot-tui service status"
+        return Finding(Level.FAULT, "link", fact, step)
+    if standing.up:
+        return Finding(Level.OK, "link", f"it leads to {hub}, and stands for {age}")
+    if not standing.why:
+        return Finding(Level.WARN, "link", f"it leads to {hub}, and is just being tried", "sot-tui doctor")
+    again = f"next try in {standing.next_try_s} s" if standing.next_try_s else "it is just being tried"
+    fact = f"it leads to {hub}, and does not stand for {age}: {standing.why}; {again}"
+    if standing.why.startswith("hello refused"):
+        return Finding(Level.FAULT, "link", fact, f"ssh -- {word(hub)} sot-tui doctor")
+    target, bridge = wire.bridge_command(Remote(hub, ""), shared=())[-2:]
+    return Finding(Level.FAULT, "link", fact, f"ssh -o BatchMode=yes -- {word(target)} {word(f'{bridge} </dev/null')}")
+
+
+def _of_others(standing: LinkStanding) -> Finding:
+    linked = f"linked: {', '.join(standing.linked) or 'nobody'}"
+    if not standing.missing:
+        return Finding(Level.OK, "links", linked)
+    fact = f"not linked: {', '.join(standing.missing)}; {linked}"
+    return Finding(Level.WARN, "links", fact, f"ssh -- {word(standing.missing[0])} sot-tui doctor")
+
+
+class Service(NamedTuple):
+    """How the service file of the daemon stands."""
+
+    path: str
+    stand: Stands
+    lacks: tuple[str, ...] = ()
+    """What it has to say for the rows, and does not."""
+    enabled: bool = False
+    lingers: bool | None = None
+    """Whether it goes on after the last logout; None where that cannot be told, or means nothing."""
+    fault: str = ""
+    """Why it says nothing."""
+    sender: str = ""
+    """Whether its daemon can push, in words."""
+    left_out: str = ""
+    """What of this environment's secrets it cannot hold, and what to do; empty when that is none."""
+
+
+def of_service(found: Service) -> tuple[Finding, ...]:
+    """Judge the service file: that no row ends with the daemon, and that both outlive a logout; none is well."""
+    what = "service"
+    if found.fault:
+        return (Finding(Level.WARN, what, found.fault, f"ls -l {word(found.path)}"),)
+    if found.stand is Stands.MISSING:
+        fact = "none is installed: a dashboard does the duties, and leaves them to `sotd run` while rows run"
+        return (Finding(Level.OK, what, fact),)
+    by_hand = found.stand in {Stands.FOREIGN, Stands.CHANGED}
+    install = f"sot-tui service install{' --force' if by_hand else ''}"
+    findings = [
+        Finding(_WITHOUT[one][0], what, f"{found.path} does not say {one}: {_WITHOUT[one][1]}", install)
+        for one in found.lacks
+    ]
+    if found.stand is Stands.OLDER:
+        findings.append(Finding(Level.WARN, what, f"{found.path} is {found.stand.value}", install))
+    if not findings:
+        pushes = f"; its daemon {found.sender}" if found.sender else ""
+        findings.append(Finding(Level.OK, what, f"{found.path}{', enabled' if found.enabled else ''}{pushes}"))
+    if found.left_out:
+        findings.append(Finding(Level.WARN, what, found.left_out, "sot-tui service install"))
+    if found.lingers is False:
+        fact = "off, so the daemon, and what it started, ends with your last logout"
+        findings.append(Finding(Level.WARN, "linger", fact, "loginctl enable-linger"))
+    elif found.lingers:
+        findings.append(Finding(Level.OK, "linger", "on: the daemon outlives a logout"))
+    return tuple(findings)

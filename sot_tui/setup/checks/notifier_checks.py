@@ -1,0 +1,96 @@
+"""Checks of the notifier: who serves the hooks, and with which settings."""
+
+from __future__ import annotations
+
+from sot_tui.base.light import NamedTuple
+from sot_tui.setup.checks.finding import Finding, Level
+
+PUSH, PUSHES = "sot-tui notify test", "sot-tui info"
+
+
+class Unlike(NamedTuple):
+    """A process that pushes, or would, and began with another environment than this one."""
+
+    pid: int
+    what: str
+    """`dashboard`, `daemon` or `notifyd`. Foreign text."""
+    managed: bool
+    """Whether a service manager started it."""
+    sends: bool
+    """Whether it has a sender at all."""
+    same: bool
+    """Whether it is the one of this environment."""
+    settings: str
+    """The settings file that it reads, where it is another one than is read here. Foreign text."""
+
+
+def of_unlike(found: Unlike, *, here: bool) -> Finding:
+    """Judge a process that began with another environment: that this one alone names no sender is no harm."""
+    facts = []
+    if not found.same:
+        other = "sends to another topic, or with another token, than this environment names"
+        only = "has a sender, and this environment names none"
+        facts.append((other if here else only) if found.sends else "has no sender, and this environment names one")
+    if found.settings:
+        facts.append(f"reads its quiet hours in {found.settings}")
+    until = ", until you close it (q) and open it anew" if found.what == "dashboard" else ""
+    fact = f"the {found.what} of pid {found.pid} {' and '.join(facts)}; it keeps what it was started with{until}"
+    if not (here or found.settings):
+        return Finding(Level.OK, "pushes", fact)
+    return Finding(Level.WARN, "pushes", fact, _anew(found))
+
+
+def _anew(found: Unlike) -> str:
+    """Return the command by which a process begins with this environment; no row ends with any of them."""
+    if found.managed:
+        return "sot-tui service install && systemctl --user daemon-reload && systemctl --user restart sotd.service"
+    if found.what == "dashboard":
+        return "sot-tui"
+    return f"kill {found.pid} && sot-tui{' notifyd' if found.what == 'notifyd' else ''}"
+
+
+class Notifier(NamedTuple):
+    """How the pushes to a person who is away stand."""
+
+    sender: bool
+    """Whether somebody is configured to send to."""
+    disabled: bool
+    served_by: str
+    """Who takes the hooks' events, as `daemon, pid 7`; empty when none of ours does. Foreign text."""
+    quiet: str
+    """The quiet hours; empty when there are none."""
+    quiet_now: bool
+    held: int | None
+    """Pushes that wait for their end; None when that cannot be read."""
+    last: str
+    """What came of the last push; empty when there was none. Foreign text."""
+    last_failed: bool
+    unlike: tuple[Unlike, ...] = ()
+    """Who pushes otherwise than this environment says."""
+    doubts: tuple[str, ...] = ()
+    """What of the environment cannot be used, a sentence each."""
+
+
+def of_notifier(found: Notifier) -> tuple[Finding, ...]:
+    """Judge the pushes: that nobody is configured is well, that the last one was not delivered is not."""
+    what = "pushes"
+    findings = [Finding(Level.WARN, what, doubt, "env | grep ^STEWARD_NTFY_") for doubt in found.doubts]
+    if found.disabled:
+        findings.append(Finding(Level.OK, what, "switched off by $STEWARD_NTFY_DISABLED"))
+    elif not found.sender:
+        nothing = "nothing is pushed and no hook is served"
+        if any(one.sends for one in found.unlike):
+            nothing = "what is started from here pushes nothing"
+        findings.append(Finding(Level.OK, what, f"no sender is configured, so {nothing}"))
+    else:
+        serves = f"served by the {found.served_by}" if found.served_by else "each hook sends by itself: nothing serves"
+        fact = f"a sender is configured; {serves}; last push: {found.last or 'none'}"
+        step = PUSH if found.last_failed else ""
+        findings.append(Finding(Level.WARN if found.last_failed else Level.OK, what, fact, step))
+    if found.held is None:
+        findings.append(Finding(Level.WARN, "quiet hours", "what is held back cannot be read", PUSHES))
+    elif found.quiet or found.held:
+        now = ", now" if found.quiet_now else ""
+        findings.append(Finding(Level.OK, "quiet hours", f"{found.quiet or 'none'}{now}; {found.held} held back"))
+    findings += [of_unlike(one, here=found.sender) for one in found.unlike]
+    return tuple(findings)
