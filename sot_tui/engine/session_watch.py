@@ -12,6 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, conversations
+from sot_tui.agents.report import IDLE
 from sot_tui.agents.sessions import links
 from sot_tui.agents.sessions.machine import Machine
 from sot_tui.base import paths, processes
@@ -67,7 +68,9 @@ class SessionWatch:
                     await _end(watcher)
                     watched, watcher = folders, asyncio.create_task(self._watch(folders)) if folders else None
                     self._hint.set()  # for what happens until it watches
-                await self._rest()
+                # The watcher tells of all but a kill, and that of a session at rest can wait for another tick.
+                at_rest = watcher and not watcher.done() and all(one.report.state == IDLE for one in sessions)
+                await self._rest(2 * self._tick_s if at_rest else self._tick_s)
         finally:
             unheard()
             await _end(watcher)
@@ -110,13 +113,13 @@ class SessionWatch:
         except OSError:
             return False
 
-    async def _rest(self) -> None:
+    async def _rest(self, secs: float) -> None:
         loop, servers = asyncio.get_running_loop(), self._machine.descriptors
         began = loop.time()
         for descriptor in servers:
             loop.add_reader(descriptor, self._hint.set)
         try:
-            await until(self._hint, self._tick_s)
+            await until(self._hint, secs)
         finally:
             for descriptor in servers:
                 loop.remove_reader(descriptor)

@@ -17,9 +17,9 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
     from sot_tui.engine.executors import Executor
 
-STEP_MS = 10
+STEP_MS = 16
 """Milliseconds without a further change after which a hint is given. A person waits for it twice; the watcher wakes as
-often while nothing happens, for half a percent of a core."""
+often while nothing happens, for a fifth of a percent of a core."""
 DEBOUNCE_MS = 50
 """Milliseconds after which a hint is given while changes go on."""
 PAUSE_SECS = 0.05

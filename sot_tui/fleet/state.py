@@ -251,7 +251,7 @@ def evidence_of(fleet: Fleet, one: Agent) -> Evidence:
 
 def verdict(fleet: Fleet, one: Agent, now: float) -> Verdict:
     """Return what the evidence of a line comes to, whether its handle is live or not."""
-    has_more = one.workspace_id or one.handle in fleet.links or one.handle in fleet.sessions
+    has_more = one.handle in fleet.links or (fleet.sessions and session_of(fleet, one))
     if not has_more and (not fleet.rows or row_of(fleet, one) is None):
         return _by_entry(one)
     if is_session(one) and (session := session_of(fleet, one)) is not None and session.elsewhere:

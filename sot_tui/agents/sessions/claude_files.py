@@ -7,6 +7,7 @@ names are the agent's own business: they are never read or used.
 from __future__ import annotations
 
 import sys
+from functools import cache, partial
 
 from sot_tui.agents import claude
 from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, Part, Report
@@ -29,16 +30,24 @@ _KINDS = {"permission prompt": "permission", "input needed": "question"}
 
 def sessions(files: Files, procs: Procs, folder: str) -> Iterator[Session]:
     """Yield the sessions in one folder of Claude Code that are not proved to be gone."""
+    is_ours = cache(partial(_is_ours, procs=procs))
     for name in files.names(f"{folder}/{FOLDER}"):
         pid = pid_in(name.removesuffix(".json"))
-        said = files.read(f"{folder}/{FOLDER}/{name}", object_in) if pid else {}
-        if not text(said, "sessionId"):
+        written = files.read(f"{folder}/{FOLDER}/{name}", _written) if pid else None
+        if written is None:
             continue
-        one = Session(claude.TABLE.key, text(said, "sessionId"), text(said, "cwd"), text(said, "name"), _report(said))
-        if not _is_ours(text(said, "pidDomain"), procs):
+        one, domain, start = written
+        if not is_ours(domain):
             yield one._replace(elsewhere=True)
-        elif _lives(procs.start_of(pid), str(said.get("procStart", ""))):
+        elif _lives(procs.start_of(pid), start):
             yield one._replace(pid=pid)
+
+
+def _written(data: bytes) -> tuple[Session, str, str] | None:
+    """Return the session in a file, with the domain and the start of its process."""
+    said = object_in(data)
+    one = Session(claude.TABLE.key, text(said, "sessionId"), text(said, "cwd"), text(said, "name"), _report(said))
+    return (one, text(said, "pidDomain"), str(said.get("procStart", ""))) if one.id else None
 
 
 def _report(said: dict[str, Any]) -> Report:

@@ -62,13 +62,15 @@ def note(home: Home, environ: Mapping[str, str], handle: str, session: str = "",
 
 def read(home: Home, environ: Mapping[str, str], handles: Mapping[str, object]) -> dict[str, Link]:
     """Return the links of those handles that have one."""
-    found = {}
+    found, below, domain = {}, folder(environ), ""
     with suppress(OSError):
-        for name in home.disk.listdir(folder(environ)):
+        for name in home.disk.listdir(below):
             handle, ending = os.path.splitext(name)
-            said = _read(home, f"{folder(environ)}/{name}") if ending == ".json" and handle in handles else {}
+            said = _read(home, f"{below}/{name}") if ending == ".json" and handle in handles else {}
             if said.get("home") == home.path:
-                found[handle] = Link(str(said.get("session", "")), str(said.get("asked", "")), _is_gone(home, said))
+                domain = domain or _domain(home)
+                gone = said.get("domain") == domain and _is_gone(home, said)
+                found[handle] = Link(str(said.get("session", "")), str(said.get("asked", "")), gone)
     return found
 
 
@@ -92,7 +94,7 @@ def _agent_above(pid: int) -> tuple[int, str]:
 
 def _is_gone(home: Home, said: Mapping[str, object]) -> bool:
     pid, start = said.get("pid"), said.get("start")
-    if not isinstance(pid, int) or not 0 < pid < 1 << 31 or said.get("domain") != _domain(home):
+    if not isinstance(pid, int) or not 0 < pid < 1 << 31:
         return False
     now = home.procs.start_of(pid)
     return now is None or (UNREAD not in (now, start) and now != start)
