@@ -118,7 +118,10 @@ class Dialogs:
                 yield await _twice(lane)
             finally:
                 with suppress(LaneGone):
+                    stands = await _once(lane) != NONE_SHOWN
                     await lane.resize(was.cols, was.lines, was.sized_by)
+                    if stands:  # until the agent has drawn it again, the next reader would find no dialog
+                        await self._until(lane, lambda now: isinstance(now, Offer))
 
     async def _until(self, lane: Lane, is_so: Callable[[Offer | str], bool]) -> None:
         deadline = self._clock.monotonic() + DRAW_SECS
