@@ -50,10 +50,17 @@ class Foreground:
         self.due: float | None = clock.monotonic()
         """When `turn` has to look."""
 
+    @property
+    def _look_secs(self) -> float:
+        """Return how soon a sound is looked into: an agent that is the row's own process rarely makes way."""
+        return (
+            JOB_SECS if self._job == self._child.pid and not self._runs.at_prompt and self._runs.program else LOOK_SECS
+        )
+
     def stirred(self) -> None:
         """Note that something went through the terminal."""
         self._stirred = True
-        soon = self._clock.monotonic() + LOOK_SECS
+        soon = self._clock.monotonic() + self._look_secs
         self.due = soon if self.due is None else min(self.due, soon)
 
     def viewed(self) -> None:
@@ -74,7 +81,11 @@ class Foreground:
             self._wrapped = (self._job, 0 if self._runs.at_prompt else _agent_below(self._job))
         if is_due:
             pause = (
-                LOOK_SECS if self._stirred else JOB_SECS if self._job != self._child.pid or self._wrapped[1] else None
+                self._look_secs
+                if self._stirred
+                else JOB_SECS
+                if self._job != self._child.pid or self._wrapped[1]
+                else None
             )
             if self._runs.at_prompt:
                 self._told[self._job] = NO_SIGNS
