@@ -188,7 +188,7 @@ def test_daemon_when_more_clients_dawdle_than_it_serves_then_the_others_wait_and
     topic: Ntfy,
 ) -> None:
     daemon = Notifyd(topic.url)
-    at_rest = daemon.open_files()
+    at_rest = min(daemon.open_files() for _ in range(20_000))  # its start may still have a file open
     dawdling = []
     try:
         for _ in range(servers.CONNECTIONS):

@@ -51,7 +51,18 @@ MAIL = st.builds(Mail, st.sampled_from(MailCount), COUNT, TEXT, TEXT, COUNT)
 ASIDE = st.builds(Aside, TEXT, TEXT, COUNT, TEXT)
 REPORT = st.builds(Report, TEXT, TEXT, TEXT, NUMBER, parts=st.tuples(st.builds(Part, TEXT, TEXT, TEXT, NUMBER)))
 ROW = st.builds(
-    RowSeen, TEXT, TEXT, TEXT, TEXT, TEXT, TEXT, handle=TEXT, report=REPORT, screen=REPORT, running=st.none() | TEXT
+    RowSeen,
+    TEXT,
+    TEXT,
+    TEXT,
+    TEXT,
+    TEXT,
+    TEXT,
+    handle=TEXT,
+    since=NUMBER,
+    report=REPORT,
+    screen=REPORT,
+    running=st.none() | TEXT,
 )
 UNWOKEN = st.builds(Unwoken, TEXT, NUMBER)
 LOCK = st.builds(
