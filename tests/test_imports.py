@@ -53,13 +53,9 @@ NOT_IN_A_CAPSULE = frozenset({"sot_tui.engine.service", "sot_tui.engine.client",
 """The engine's own parts, which have no place in a row's process."""
 
 
-def _modules() -> list[tuple[str, str]]:
-    found = []
-    for room in ROOMS:
-        for path in sorted((PACKAGE / room).rglob("*.py")):
-            parts = path.relative_to(PACKAGE.parent).with_suffix("").parts
-            found.append((room, ".".join(parts).removesuffix(".__init__")))
-    return found
+def _modules(room: str) -> list[str]:
+    paths = (path.relative_to(PACKAGE.parent).with_suffix("") for path in sorted((PACKAGE / room).rglob("*.py")))
+    return [".".join(path.parts).removesuffix(".__init__") for path in paths]
 
 
 def _verbs() -> list[str]:
@@ -74,14 +70,17 @@ def _check(loaded: list[str], weight: Weight) -> None:
         assert {name.partition(".")[0] for name in loaded} <= sys.stdlib_module_names | {"sot_tui"}
 
 
-@pytest.mark.parametrize(("room", "module"), _modules(), ids=lambda word: word)
-def test_module_when_imported_alone_then_it_loads_nothing_its_room_may_not(room: str, module: str) -> None:
+@pytest.mark.parametrize("room", ROOMS)
+def test_room_when_all_its_modules_are_imported_then_they_load_nothing_it_may_not(room: str) -> None:
     code = (
         "import sys; before = set(sys.modules); sys.path.insert(0, sys.argv[1]); "
-        "__import__(sys.argv[2]); print(*sorted(set(sys.modules) - before))"
+        "list(map(__import__, sys.argv[2:])); print(*sorted(set(sys.modules) - before))"
     )
     ran = subprocess.run(
-        [sys.executable, "-I", "-c", code, str(PACKAGE.parent), module], capture_output=True, text=True, check=False
+        [sys.executable, "-I", "-c", code, str(PACKAGE.parent), *_modules(room)],
+        capture_output=True,
+        text=True,
+        check=False,
     )
     assert ran.returncode == 0, ran.stderr
     _check(ran.stdout.split(), ROOMS[room])

@@ -14,11 +14,15 @@ import pytest
 from pytest_textual_snapshot import SVGImageExtension
 from syrupy.extensions.single_file import SingleFileSnapshotExtension, WriteMode
 
+from tests.screens.pilot import patient_pilot
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from syrupy.assertion import SnapshotAssertion
     from syrupy.location import PyTestLocation
+
+__all__ = ["patient_pilot"]
 
 SNAPSHOTS = Path(__file__).parents[2] / "snapshots"
 

@@ -1,17 +1,11 @@
-"""How a picture of a screen is taken: a fleet made in code, keys, a size, a theme; nothing in it moves by itself.
-
-Textual's own pauses look at how busy this process is, which says nothing on a machine that others keep busy. Here a
-picture is taken when the app has nothing left to do: a fact, which a busy machine only delays.
-"""
+"""How a picture of a screen is taken: a fleet made in code, keys, a size, a theme; nothing in it moves by itself."""
 
 from __future__ import annotations
 
-import asyncio
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING
 
 import pytest
-from textual.pilot import Pilot
 from textual.widgets import Input, TextArea
 
 from sot_tui.screens.app import SotApp
@@ -21,15 +15,17 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
     from syrupy.assertion import SnapshotAssertion
-    from textual.screen import Screen
+    from textual.pilot import Pilot
 
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.glyphs import AsciiSigns
 
-MOST_ROUNDS = 10_000
-"""Rounds of the loop after which an app that still has something to do is taken for one that never rests."""
 Size = tuple[int, int]
 SIZES = pytest.mark.parametrize("size", [(80, 24), (120, 40), (50, 20)], ids=["80x24", "120x40", "50x20"])
+EXTREMES = pytest.mark.parametrize(
+    ("size", "theme"), [((120, 40), "sot-dark"), ((50, 20), "sot-mono")], ids=["colour-120x40", "mono-50x20"]
+)
+"""The two extremes, for a further state of a screen whose plain state has every size in both themes."""
 THEMES = pytest.mark.parametrize("theme", ["sot-dark", "sot-mono"], ids=["colour", "mono"])
 
 
@@ -48,55 +44,9 @@ async def opened(
         laid_out(client)
     app = SotApp(client, theme=theme, signs=signs)
     async with app.run_test(size=size) as pilot:
-        patient = PatientPilot(pilot.app)
-        await patient.pause()
-        await patient.press(*keys)
-        yield patient
-
-
-class PatientPilot(Pilot[None]):
-    """A pilot that goes on when the app has nothing left to do, and everything is painted."""
-
-    async def press(self, *keys: str) -> None:
-        """Press keys as a person does who sees what each of them did."""
-        for key in keys:
-            await super().press(key)
-            await self._settle()
-
-    async def pause(self, delay: float | None = None) -> None:
-        """Wait for so long, and then for the app."""
-        await asyncio.sleep(delay or 0)
-        await self._settle()
-
-    async def _settle(self) -> None:
-        app = self.app
-        for _ in range(MOST_ROUNDS):
-            await _until_none_can_run()
-            seen = [*app._background_screens, app.screen]  # what lies below a dialog is in the picture too
-            behind = [screen for screen in seen if _is_behind(screen)]
-            if not behind:
-                return
-            for screen in behind:
-                screen._on_timer_update()  # what it does of itself sixty times a second
-        raise AssertionError("the screen is painted over and over")
-
-
-def _is_behind(screen: Screen[object]) -> bool:
-    """Tell whether a screen still has something to lay out or to paint."""
-    if screen._layout_required or screen._scroll_required or screen._dirty_widgets or screen._callbacks:
-        return True
-    # One below a dialog asks for this anew whenever it was painted.
-    return screen._repaint_required and screen is screen.app.screen
-
-
-async def _until_none_can_run() -> None:
-    """Wait until all others in this loop wait for a person, a timer or an answer that does not come."""
-    ready = asyncio.get_running_loop()._ready  # type: ignore[attr-defined]  # there is no other way to ask
-    for _ in range(MOST_ROUNDS):
-        await asyncio.sleep(0)
-        if not ready:
-            return
-    raise AssertionError("the app never rests")
+        await pilot.pause()
+        await pilot.press(*keys)
+        yield pilot
 
 
 def check(pilot: Pilot[None], svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:

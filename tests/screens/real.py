@@ -82,7 +82,7 @@ class Opened(NamedTuple):
         while not fact():
             if loop.time() > deadline:
                 raise AssertionError(f"it never came: {what or fact}\n{self.screen_text()}\n{self.fleet}")
-            await self.pilot.pause(0.02)
+            await asyncio.sleep(0.02)
         await self.pilot.pause()
 
     async def click_line(self, handle: str, times: int = 1) -> None:

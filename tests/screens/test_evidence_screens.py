@@ -83,7 +83,18 @@ async def test_nav_with_sessions_of_other_terminals(size, svg, txt):
         check(pilot, svg, txt)
 
 
-@pytest.mark.parametrize("theme", BUILTIN_THEMES)
+ONE_OF_EACH_KIND = {(theme.dark, theme.ansi): name for name, theme in BUILTIN_THEMES.items()}
+
+
+async def test_theme_when_it_is_any_of_textuals_then_every_sheet_has_its_colours():
+    async with opened((50, 20), fleet()) as pilot:
+        for theme in BUILTIN_THEMES:
+            pilot.app.theme = theme
+            await pilot.pause()
+            assert "MyRepo-box" in text(pilot), theme
+
+
+@pytest.mark.parametrize("theme", ONE_OF_EACH_KIND.values())
 async def test_theme_when_it_is_not_ours_then_the_dashboard_opens_in_it_and_changes_to_it(theme):
     async with opened((80, 24), fleet(), theme=theme) as pilot:
         for name in ("sot-light", theme):

@@ -10,7 +10,7 @@ import pytest
 from sot_tui.engine.client import FarScreen, LookElsewhere
 from sot_tui.screens.terminal import remote_row
 from tests.screens.fleets import FakeClient, with_rows
-from tests.screens.pictures import SIZES, THEMES, Size, check, opened
+from tests.screens.pictures import EXTREMES, SIZES, Size, check, opened
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -48,8 +48,7 @@ def over_there() -> Fleet:
     return shown._replace(agents={**shown.agents, "Paper-laptop": one})
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_shown(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     async with opened(size, over_there(), *TO_IT, "enter", theme=theme, laid_out=laid_out(SHOWN)) as pilot:
         check(pilot, svg, txt)

@@ -40,6 +40,10 @@ if TYPE_CHECKING:
     from textual.pilot import Pilot
 
 WIDTHS = (120, 80, 50)
+_KINDS = {"markup": HOSTILE[:3], "controls": HOSTILE[3:6] + HOSTILE[11:13], "widths": HOSTILE[6:11] + HOSTILE[13:14]}
+_KINDS |= {"long": HOSTILE[15:13:-1], "empty": ()}
+TEXTS = pytest.mark.parametrize("text", ["".join(texts) for texts in _KINDS.values()], ids=_KINDS)
+"""Those of a kind in one line: a place cleans its text or does not, and `test_show.py` tries each by itself."""
 
 
 def hostile_fleet() -> Fleet:
@@ -83,7 +87,7 @@ async def test_nav_when_everything_is_hostile_then_columns_stay_aligned(width: i
         assert app.is_running
 
 
-@pytest.mark.parametrize("text", HOSTILE, ids=range(len(HOSTILE)))
+@TEXTS
 async def test_mail_when_everything_is_hostile_then_nothing_acts(text: str) -> None:
     letters = (
         Letter(1, Kind.DIRECTED, text, text, text, text, text, read=False),
@@ -102,7 +106,7 @@ async def test_mail_when_everything_is_hostile_then_nothing_acts(text: str) -> N
         assert app.is_running
 
 
-@pytest.mark.parametrize("text", HOSTILE, ids=range(len(HOSTILE)))
+@TEXTS
 async def test_search_sent_and_threads_when_everything_is_hostile_then_nothing_acts(text: str) -> None:
     letters = (
         Letter(1, Kind.DIRECTED, text, text, text, text, text, read=False, inbox=text, mark="1-1", chars=len(text)),
@@ -128,7 +132,7 @@ async def test_search_sent_and_threads_when_everything_is_hostile_then_nothing_a
         assert app.screen.query_one("#index", Lines).keys
 
 
-@pytest.mark.parametrize("text", HOSTILE, ids=range(len(HOSTILE)))
+@TEXTS
 async def test_drafts_when_everything_is_hostile_then_nothing_acts(text: str) -> None:
     client = FakeClient(fleet())
     kept = (
@@ -155,7 +159,7 @@ async def test_drafts_when_everything_is_hostile_then_nothing_acts(text: str) ->
         assert app.is_running
 
 
-@pytest.mark.parametrize("text", HOSTILE, ids=range(len(HOSTILE)))
+@TEXTS
 async def test_sentences_when_everything_is_hostile_then_nothing_acts(text: str) -> None:
     """Banners, dialog and message line quote records, paths and faults."""
     lock = LockState(

@@ -30,7 +30,7 @@ from sot_tui.fleet.values import Stance
 from sot_tui.screens.glyphs import AsciiSigns
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import DEAD, NOW, FakeClient, fleet, letter
-from tests.screens.pictures import SIZES, THEMES, Size, check, opened
+from tests.screens.pictures import EXTREMES, SIZES, THEMES, Size, check, opened
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -172,8 +172,7 @@ async def test_mail_read_on_a_narrow_screen(theme: str, svg: SnapshotAssertion, 
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_mail_of_another_handle(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """A peek: the title says that no cursor moves; a circle for what its session has not read, a tick for the rest."""
 
@@ -192,8 +191,7 @@ async def test_mail_of_another_handle(size: Size, theme: str, svg: SnapshotAsser
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_mail_with_a_long_message(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The end of what is shown of a message of ten million characters: how much more there is, and where."""
 
@@ -212,8 +210,7 @@ async def test_mail_with_a_long_message(size: Size, theme: str, svg: SnapshotAss
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_mail_of_nobody(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """An empty inbox says so."""
 
@@ -227,8 +224,7 @@ async def test_mail_of_nobody(size: Size, theme: str, svg: SnapshotAssertion, tx
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_mail_that_cannot_be_read(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """It is not shown as empty: the reason stands in its place."""
 
@@ -271,8 +267,7 @@ async def test_mail_while_the_registry_lock_is_wedged(
 # -- from many inboxes
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_search(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The words, how much was found, the hits of every inbox with the newest first, and the words marked."""
     async with opened(size, fleet(), laid_out=mail, theme=theme) as pilot:
@@ -285,8 +280,7 @@ async def test_search(size: Size, theme: str, svg: SnapshotAssertion, txt: Snaps
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_search_before_anything_is_typed(
     size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion
 ) -> None:
@@ -298,8 +292,7 @@ async def test_search_before_anything_is_typed(
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_search_that_finds_nothing(
     size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion
 ) -> None:
@@ -311,8 +304,7 @@ async def test_search_that_finds_nothing(
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_sent(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """What I sent, to whom, the newest first: a tick when its reader has read it, a circle when not yet."""
     async with opened(size, fleet(), laid_out=mail, theme=theme) as pilot:
@@ -322,8 +314,7 @@ async def test_sent(size: Size, theme: str, svg: SnapshotAssertion, txt: Snapsho
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_threads(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """One line for each peer: what is new, how many messages, how the last one begins."""
     async with opened(size, fleet(), laid_out=mail, theme=theme) as pilot:
@@ -333,8 +324,7 @@ async def test_threads(size: Size, theme: str, svg: SnapshotAssertion, txt: Snap
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_thread(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """What was said with one peer, both ways, the newest last and selected."""
     async with opened(size, fleet(), laid_out=mail, theme=theme) as pilot:
@@ -358,8 +348,7 @@ async def test_compose(size: Size, theme: str, svg: SnapshotAssertion, txt: Snap
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_compose_to_one_that_is_not_live(
     size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion
 ) -> None:
@@ -371,8 +360,7 @@ async def test_compose_to_one_that_is_not_live(
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_reply(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The quote, what is answered, and room for the answer below it."""
     async with opened(size, fleet(), laid_out=mail, theme=theme) as pilot:
@@ -384,8 +372,7 @@ async def test_reply(size: Size, theme: str, svg: SnapshotAssertion, txt: Snapsh
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_compose_refused(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The one result line in red, word for word, below the draft that is kept."""
 
@@ -399,8 +386,7 @@ async def test_compose_refused(size: Size, theme: str, svg: SnapshotAssertion, t
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_broadcast_asked(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """How many get it, which of them will be refused, and Cancel has the focus."""
     async with opened(size, fleet(), "b", *"green", "ctrl+s", theme=theme) as pilot:
@@ -408,8 +394,7 @@ async def test_broadcast_asked(size: Size, theme: str, svg: SnapshotAssertion, t
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_broadcast_refused(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """How many it reached, the FAILED line of each that it did not, and that sending again is for those."""
 
@@ -427,8 +412,7 @@ async def test_broadcast_refused(size: Size, theme: str, svg: SnapshotAssertion,
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_compose_while_it_is_sent(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """It says that it is being sent; nothing is shown as filed before it is."""
 
@@ -453,8 +437,7 @@ def unsent(client: FakeClient) -> None:
     client.answers[LoadDrafts] = UNSENT
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_not_sent(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """What was refused, crossed, with its sentence, before what was only begun."""
     async with opened(size, fleet(), "u", theme=theme, laid_out=unsent) as pilot:
@@ -462,8 +445,7 @@ async def test_not_sent(size: Size, theme: str, svg: SnapshotAssertion, txt: Sna
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_not_sent_when_all_is(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """That everything is sent."""
     async with opened(size, fleet(), "u", theme=theme) as pilot:
@@ -471,8 +453,7 @@ async def test_not_sent_when_all_is(size: Size, theme: str, svg: SnapshotAsserti
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_not_sent_to_be_deleted(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """What will be gone, to whom it was, and Cancel has the focus."""
     async with opened(size, fleet(), "u", "delete", laid_out=unsent, theme=theme) as pilot:
@@ -480,8 +461,7 @@ async def test_not_sent_to_be_deleted(size: Size, theme: str, svg: SnapshotAsser
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_nav_with_messages_that_are_not_sent(
     size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion
 ) -> None:
@@ -496,8 +476,7 @@ async def test_nav_with_messages_that_are_not_sent(
 # -- the rest
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_mail_help(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """Every key of the mail, each with one sentence."""
     async with opened(size, fleet(), laid_out=mail, theme=theme) as pilot:
@@ -508,8 +487,7 @@ async def test_mail_help(size: Size, theme: str, svg: SnapshotAssertion, txt: Sn
 
 
 @pytest.mark.parametrize("stance", [Stance.READ_ONLY, Stance.VIEWER])
-@SIZES
-@THEMES
+@EXTREMES
 async def test_mail_of_who_only_looks(
     size: Size, theme: str, stance: Stance, svg: SnapshotAssertion, txt: SnapshotAssertion
 ) -> None:

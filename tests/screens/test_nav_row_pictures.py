@@ -11,7 +11,7 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.spawn import Form
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import FakeClient, with_rows
-from tests.screens.pictures import SIZES, THEMES, Size, check, opened
+from tests.screens.pictures import EXTREMES, Size, check, opened
 
 if TYPE_CHECKING:
     from syrupy.assertion import SnapshotAssertion
@@ -40,8 +40,7 @@ def fill(pilot: Pilot[None], filled: Form) -> None:
     pilot.app.desk.form = filled
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_nav_with_rows(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """Rows that nobody has joined from stand among the handles, none idle; what runs in each where it is wide."""
     async with opened(size, with_rows(), theme=theme) as pilot:
@@ -49,8 +48,7 @@ async def test_nav_with_rows(size: Size, theme: str, svg: SnapshotAssertion, txt
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_nav_on_a_dead_row(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """Its run is over, how it ended is told, and it stays."""
     async with opened(size, with_rows(), theme=theme) as pilot:
@@ -58,8 +56,7 @@ async def test_nav_on_a_dead_row(size: Size, theme: str, svg: SnapshotAssertion,
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_nav_on_a_dialog(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The dialog as it stands on the row's screen, its options whole, and the keys that answer it."""
     async with opened(size, with_rows(), theme=theme) as pilot:
@@ -67,16 +64,14 @@ async def test_nav_on_a_dialog(size: Size, theme: str, svg: SnapshotAssertion, t
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_form_when_opened(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """Recent projects are listed, the first of them marked; the folder has the keys."""
     async with opened(size, with_rows(), "n", theme=theme) as pilot:
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_form_when_refused(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """Why, in the daemon's own words, and all that was filled in."""
     async with opened(size, with_rows(), laid_out=refused, theme=theme) as pilot:
@@ -85,8 +80,7 @@ async def test_form_when_refused(size: Size, theme: str, svg: SnapshotAssertion,
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_form_of_a_command(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The command in the place of the account; it has the keys."""
     async with opened(size, with_rows(), theme=theme) as pilot:
@@ -95,8 +89,7 @@ async def test_form_of_a_command(size: Size, theme: str, svg: SnapshotAssertion,
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 @pytest.mark.parametrize(
     ("key", "pressed"),
     [("MyRepo-box", "x"), ("row:ws-paper-52", "x"), ("row:ws-paper-52", "a")],
@@ -112,8 +105,7 @@ async def test_question_about_a_row(
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_help_of_the_form(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The keys of the form alone."""
     async with opened(size, with_rows(), "n", "f1", theme=theme) as pilot:

@@ -22,7 +22,6 @@ from sot_tui.screens.show import Words
 from sot_tui.screens.widgets.lines import Lines
 from tests.rows.supervised import capsules_below
 from tests.screens.fleets import DIALOG, FakeClient, with_rows
-from tests.screens.pictures import PatientPilot
 from tests.screens.real import Opened, joined
 
 if TYPE_CHECKING:
@@ -152,8 +151,7 @@ async def test_dialog_when_answered_from_the_nav_then_its_row_goes_on(comm_home:
 async def test_action_when_a_line_has_not_what_it_needs_then_says_why(key: str, pressed: str, words: str) -> None:
     client = FakeClient(with_rows())
     app = SotApp(client)
-    async with app.run_test(size=(80, 24)):
-        pilot = PatientPilot(app)
+    async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
         app.screen.query_one("#fleet", Lines).select(key)
         await pilot.press(pressed)
@@ -167,8 +165,7 @@ async def test_dialog_when_none_is_read_then_its_reason_is_told_and_nothing_is_t
     client = FakeClient(with_rows())
     client.answers[ReadDialog] = RowDialog(fault="its screen shows no dialog")
     app = SotApp(client)
-    async with app.run_test(size=(80, 24)):
-        pilot = PatientPilot(app)
+    async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
         app.screen.query_one("#fleet", Lines).select("MyRepo-box")
         await pilot.press("1")
@@ -182,8 +179,7 @@ async def test_dialog_when_another_took_its_place_then_a_key_waits_until_it_can_
 ) -> None:
     client = FakeClient(with_rows())
     app = SotApp(client)
-    async with app.run_test(size=(80, 24)):
-        pilot = PatientPilot(app)
+    async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
         app.screen.query_one("#fleet", Lines).select("MyRepo-box")
         await pilot.pause()
@@ -202,8 +198,7 @@ async def test_dialog_when_another_took_its_place_then_a_key_waits_until_it_can_
 async def test_end_when_the_run_is_over_then_only_removes() -> None:
     client = FakeClient(with_rows())
     app = SotApp(client)
-    async with app.run_test(size=(80, 24)):
-        pilot = PatientPilot(app)
+    async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
         app.screen.query_one("#fleet", Lines).select("row:ws-paper-52")
         await pilot.press("x")
@@ -216,8 +211,7 @@ async def test_run_again_when_its_command_is_not_there_then_says_so_and_asks_not
     client = FakeClient(with_rows())
     client.answers[ResumeLine] = Line("", "codex not found (searched: /bin)")
     app = SotApp(client)
-    async with app.run_test(size=(80, 24)):
-        pilot = PatientPilot(app)
+    async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
         app.screen.query_one("#fleet", Lines).select("row:ws-paper-52")
         await pilot.press("a")

@@ -19,7 +19,7 @@ from sot_tui.fleet.values import Fault, Reading, RegistryState, Stance
 from sot_tui.screens.glyphs import AsciiSigns
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import ALIEN, DEAD, FREE, NOW, FakeClient, agents, counted, entry, fleet
-from tests.screens.pictures import SIZES, THEMES, Size, check, opened
+from tests.screens.pictures import EXTREMES, SIZES, Size, check, opened
 
 if TYPE_CHECKING:
     from syrupy.assertion import SnapshotAssertion
@@ -35,64 +35,56 @@ def nothing_held(client: FakeClient) -> None:
     client.locks = Locks(FREE, Markers(), InboxLocks(unseen=unseen))
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_locks(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The wedged registry lock on top, red; the reclaim that died too; two inboxes; the proof of the first in words."""
     async with opened(size, fleet(lock=DEAD), "l", theme=theme) as pilot:
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_locks_of_an_inbox(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """Who reads the inbox, who waits to write it, that the kernel lets it go by itself, and what to do if it hangs."""
     async with opened(size, fleet(lock=DEAD), "l", "end", theme=theme) as pilot:
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_locks_of_another_machine(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """No recovery is offered; the screen shows the FAILED line's advice in full."""
     async with opened(size, fleet(lock=ALIEN), "l", theme=theme) as pilot:
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_locks_when_none_is_held(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The registry lock is free; no inbox lock is held as far as can be seen, and it says what cannot be."""
     async with opened(size, fleet(), "l", laid_out=nothing_held, theme=theme) as pilot:
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_events(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """Newest last and selected, its whole text below; what failed is marked; the file it also stands in."""
     async with opened(size, fleet(), "e", theme=theme) as pilot:
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_events_filtered(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """Only what is about mail; the filter stays in sight, with how many of all are shown."""
     async with opened(size, fleet(), "e", "slash", *"kind:mail", "enter", theme=theme) as pilot:
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_nav_filtered(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """Who works, and a warning that the filter hides some who need me."""
     async with opened(size, fleet(), "slash", *"state:work", theme=theme) as pilot:
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_nav_with_a_need_set_aside(
     size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion
 ) -> None:
@@ -107,17 +99,16 @@ async def test_nav_with_a_need_set_aside(
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_palette(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """Every action with its key and one sentence; what can do nothing now says why."""
     async with opened(size, fleet(), "ctrl+p", theme=theme) as pilot:
         await pilot.pause(0.3)
+        await pilot.pause()
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_question_before_a_removal(
     size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion
 ) -> None:
@@ -126,8 +117,7 @@ async def test_question_before_a_removal(
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_viewer(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """A second dashboard: who hosts, that this one only looks, and until when."""
     shown = fleet()._replace(stance=Stance.VIEWER, stance_why=VIEWER)
@@ -135,8 +125,7 @@ async def test_viewer(size: Size, theme: str, svg: SnapshotAssertion, txt: Snaps
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_read_only_without_a_comm_home(
     size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion
 ) -> None:
@@ -174,8 +163,7 @@ async def test_nav_in_ascii(size: Size, svg: SnapshotAssertion, txt: SnapshotAss
 MANY = {f"Project{number:02}-box": entry(at=60 * number, state="working", summary="at it") for number in range(60)}
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_nav_of_sixty(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """One screenful of sixty, the selected one in sight, a bar that says where in all of them this is."""
     shown = fleet(agents=agents(MANY), mail=MappingProxyType(dict.fromkeys(MANY, counted(0))), operator="")
@@ -183,8 +171,7 @@ async def test_nav_of_sixty(size: Size, theme: str, svg: SnapshotAssertion, txt:
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_nav_of_another_protocol_version(
     size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion
 ) -> None:
@@ -193,8 +180,7 @@ async def test_nav_of_another_protocol_version(
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_nav_when_a_duty_fails(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The message line says which duty of the engine is at fault and when it is tried again; all else goes on."""
     fault = Fault("watch", "No such file or directory; next try in 0.5 s", NOW)
@@ -202,8 +188,7 @@ async def test_nav_when_a_duty_fails(size: Size, theme: str, svg: SnapshotAssert
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_nav_below_an_agent(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """It only looks, and says that it was started by an agent; every handle is shown all the same."""
     why = "an agent runs above this process (claude, pid 812), so it acts for nobody"
@@ -211,8 +196,7 @@ async def test_nav_below_an_agent(size: Size, theme: str, svg: SnapshotAssertion
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_nav_when_the_lock_is_cleared(
     size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion
 ) -> None:
@@ -224,17 +208,16 @@ async def test_nav_when_the_lock_is_cleared(
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_palette_of_a_few_letters(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The handles that the letters may mean, each with its state, the letters marked."""
     async with opened(size, fleet(), "ctrl+p", *"back", theme=theme) as pilot:
         await pilot.pause(0.5)
+        await pilot.pause()
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 @pytest.mark.parametrize("keys", [["l"], ["e"], ["u"]], ids=["locks", "events", "not sent"])
 async def test_help_of_a_screen(
     keys: list[str], size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion

@@ -24,15 +24,11 @@ def take(into: Path, *names: str) -> list[str]:
     return sorted(path.stem for path in into.glob("*.svg"))
 
 
-@pytest.mark.parametrize("name", NAMES)
-def test_picture_when_it_is_taken_anew_then_it_is_the_one_that_lies_here(name: str, tmp_path: Path) -> None:
-    """When it is not: `make pictures`, and look at each before it is committed."""
-    assert take(tmp_path, name) == [name]
-    assert (tmp_path / f"{name}.svg").read_text(encoding="utf-8") == (PICTURES / f"{name}.svg").read_text("utf-8")
-
-
-def test_picture_when_all_are_taken_then_none_lies_here_besides(tmp_path: Path) -> None:
+def test_pictures_when_they_are_taken_anew_then_they_are_the_ones_that_lie_here(tmp_path: Path) -> None:
+    """When they are not: `make pictures`, and look at each before it is committed."""
     assert take(tmp_path) == NAMES
+    for name in NAMES:
+        assert (tmp_path / f"{name}.svg").read_text("utf-8") == (PICTURES / f"{name}.svg").read_text("utf-8"), name
 
 
 @pytest.mark.parametrize("name", NAMES)

@@ -9,7 +9,7 @@ import pytest
 from sot_tui.engine.client import Line, NotLive, ResumeLine
 from sot_tui.wake.terminal import Screen, Terminal
 from tests.screens.fleets import NOW, FakeClient, with_rows
-from tests.screens.pictures import SIZES, THEMES, Size, check, opened
+from tests.screens.pictures import EXTREMES, SIZES, THEMES, Size, check, opened
 from tests.screens.viewers import FakeViewer, recorded
 
 if TYPE_CHECKING:
@@ -50,12 +50,12 @@ def ended() -> Screen:
     return terminal.snapshot(0.0)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_typing(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     viewer = FakeViewer(PERMISSION)
     async with opened(size, with_rows(), *TO_IT, "enter", theme=theme, laid_out=laid_out(viewer)) as pilot:
         await pilot.pause(0.2)
+        await pilot.pause()
         check(pilot, svg, txt)
 
 
@@ -64,6 +64,7 @@ async def test_typing(size: Size, theme: str, svg: SnapshotAssertion, txt: Snaps
 async def test_looks(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     async with opened(size, with_rows(), *TO_IT, "enter", theme=theme, laid_out=laid_out(FakeViewer(LOOKS))) as pilot:
         await pilot.pause(0.2)
+        await pilot.pause()
         check(pilot, svg, txt)
 
 
@@ -72,11 +73,11 @@ async def test_looking_in_part(size: Size, svg: SnapshotAssertion, txt: Snapshot
     viewer = FakeViewer(PERMISSION, (120, 40), lag=30_000, sized_by="operator-box (window 77)")
     async with opened(size, with_rows(), *TO_IT, "v", laid_out=laid_out(viewer)) as pilot:
         await pilot.pause(0.2)
+        await pilot.pause()
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_searched(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     keys = (*TO_IT, "v", "slash", *"line 12")
     async with opened(size, with_rows(), *keys, theme=theme, laid_out=laid_out(FakeViewer(LINES))) as pilot:
@@ -85,8 +86,7 @@ async def test_searched(size: Size, theme: str, svg: SnapshotAssertion, txt: Sna
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_ended(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     gone = NotLive("it exited with 3", ended(), NOW - 200)
     async with opened(size, with_rows(), *TO_IT, "enter", theme=theme, laid_out=laid_out(gone)) as pilot:

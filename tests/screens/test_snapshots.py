@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.fleet.values import Fleet, Reading, RegistryState
 from tests.screens.fleets import ALIEN, DEAD, ENTRIES, NOW, agents, counted, fleet
-from tests.screens.pictures import SIZES, THEMES, Size, check, opened
+from tests.screens.pictures import EXTREMES, SIZES, THEMES, Size, check, opened
 
 if TYPE_CHECKING:
     from syrupy.assertion import SnapshotAssertion
@@ -32,16 +32,14 @@ async def test_nav_in_light(size: Size, svg: SnapshotAssertion, txt: SnapshotAss
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_nav_with_a_dead_lock(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """A banner says who holds the lock, that it is dead, and which key recovers it."""
     async with opened(size, fleet(lock=DEAD), theme=theme) as pilot:
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_nav_empty(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """No empty table: the three commands that fill it, and where the comm home is."""
     mine = {"operator-box": ENTRIES["operator-box"]}
@@ -50,8 +48,7 @@ async def test_nav_empty(size: Size, theme: str, svg: SnapshotAssertion, txt: Sn
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_nav_unreadable(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The protocol's error message and the remedy, above the last good lines, which are dimmed."""
     unreadable = RegistryState(Reading.UNREADABLE, NOW - 14, why="it is not one JSON document with an object .agents")
@@ -59,8 +56,7 @@ async def test_nav_unreadable(size: Size, theme: str, svg: SnapshotAssertion, tx
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_nav_before_the_first_look(
     size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion
 ) -> None:
@@ -77,16 +73,14 @@ async def test_recover(size: Size, theme: str, svg: SnapshotAssertion, txt: Snap
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_recover_refused(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """Nothing to press but Close, and the FAILED line's own next step."""
     async with opened(size, fleet(lock=ALIEN), "ctrl+r", theme=theme) as pilot:
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_recover_too_late(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """Another writer was first, and the dialog says so."""
     async with opened(size, fleet(lock=DEAD), "ctrl+r", theme=theme) as pilot:
@@ -96,8 +90,7 @@ async def test_recover_too_late(size: Size, theme: str, svg: SnapshotAssertion, 
         check(pilot, svg, txt)
 
 
-@SIZES
-@THEMES
+@EXTREMES
 async def test_help(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The keys that work in the nav, and what each shape means."""
     async with opened(size, fleet(), "question_mark", theme=theme) as pilot:

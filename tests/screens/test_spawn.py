@@ -23,7 +23,6 @@ from sot_tui.screens.widgets.lines import Lines
 from sot_tui.screens.widgets.pick import Pick
 from tests.rows.supervised import capsules_below
 from tests.screens.fleets import ROWS, FakeClient, agents, entry, fleet, with_rows
-from tests.screens.pictures import PatientPilot
 from tests.screens.real import Opened, joined
 
 if TYPE_CHECKING:
@@ -202,8 +201,7 @@ async def test_first_task_when_a_session_joins_then_is_filed_and_until_then_is_n
 async def test_new_when_nobody_can_be_asked_then_says_what_is_missing(filled: Form, words: str) -> None:
     client = FakeClient(with_rows())
     app = SotApp(client)
-    async with app.run_test(size=(80, 24)):
-        pilot = PatientPilot(app)
+    async with app.run_test(size=(80, 24)) as pilot:
         app.desk.form = filled
         await pilot.press("n", "ctrl+s")
         assert str(app.screen.query_one("#spawn-result").content) == words  # type: ignore[attr-defined]
@@ -223,8 +221,7 @@ async def test_new_when_nobody_can_be_asked_then_the_field_that_it_is_about_has_
     filled: Form, field: str
 ) -> None:
     app = SotApp(FakeClient(with_rows()))
-    async with app.run_test(size=(80, 24)):
-        pilot = PatientPilot(app)
+    async with app.run_test(size=(80, 24)) as pilot:
         app.desk.form = filled
         await pilot.press("n")
         app.screen.query_one("#spawn-label").focus()
@@ -251,8 +248,7 @@ async def test_new_when_refused_then_the_field_that_the_refusal_is_about_has_the
     client = FakeClient(with_rows())
     client.answers[CreateRow] = RowDone(good=False, sentence="no", code=code)
     app = SotApp(client)
-    async with app.run_test(size=(80, 24)):
-        pilot = PatientPilot(app)
+    async with app.run_test(size=(80, 24)) as pilot:
         app.desk.form = filled
         await pilot.press("n")
         app.screen.query_one("#spawn-task").focus()
@@ -303,8 +299,7 @@ async def test_folder_when_an_older_list_comes_after_tab_then_none_of_it_is_take
 
     client.answers[ListFolders] = listed
     app = SotApp(client)
-    async with app.run_test(size=(80, 24)):
-        pilot = PatientPilot(app)
+    async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("n")
         screen = app.screen
         assert isinstance(screen, SpawnScreen)
@@ -348,8 +343,7 @@ async def test_account_when_there_is_only_one_then_none_is_asked_for() -> None:
     client = FakeClient(with_rows())
     client.answers[ListFolders] = Folders(accounts=("default",))
     app = SotApp(client)
-    async with app.run_test(size=(80, 24)):
-        pilot = PatientPilot(app)
+    async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("n")
         assert not app.screen.query_one("#spawn-account-line").display
         await pilot.press("enter", "enter", "enter")
@@ -375,8 +369,7 @@ async def test_new_when_its_folder_cannot_be_listed_then_says_why_and_can_be_sta
     client.answers[ListFolders] = Folders(fault="/x: Permission denied")
     client.answers[CreateRow] = RowDone(good=True, sentence="", row=next(iter(client.fleet.rows)))
     app = SotApp(client)
-    async with app.run_test(size=(80, 24)):
-        pilot = PatientPilot(app)
+    async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("n", "slash", "x")
         assert str(app.screen.query_one("#spawn-result").content) == "/x: Permission denied"  # type: ignore[attr-defined]
         await pilot.press("ctrl+s")
@@ -388,8 +381,7 @@ async def test_first_task_when_the_row_is_over_before_anybody_joined_then_stays_
     client = FakeClient(with_rows())
     client.answers[CreateRow] = RowDone(good=True, sentence="started", row="ws-fit-63")
     app = SotApp(client)
-    async with app.run_test(size=(80, 24)):
-        pilot = PatientPilot(app)
+    async with app.run_test(size=(80, 24)) as pilot:
         app.desk.form = Form("/a", "claude", task="look")
         await pilot.press("n", "ctrl+s")
         assert client.asked_for(KeepDraft)
@@ -405,8 +397,7 @@ async def test_first_task_when_its_session_is_only_announced_then_waits_on() -> 
     client = FakeClient(with_rows())
     client.answers[CreateRow] = RowDone(good=True, sentence="started", row="ws-fit-63")
     app = SotApp(client)
-    async with app.run_test(size=(80, 24)):
-        pilot = PatientPilot(app)
+    async with app.run_test(size=(80, 24)) as pilot:
         app.desk.form = Form("/a", "claude", task="look")
         await pilot.press("n", "ctrl+s")
         said = {"fit-box": entry(workspace_id="ws-fit-63", status="spawning")}
@@ -427,8 +418,7 @@ async def test_first_task_when_it_is_refused_then_is_kept_and_not_tried_again_by
     client.answers[CreateRow] = RowDone(good=True, sentence="started", row="ws-fit-63")
     client.answers[Send] = Outcome(good=False, sentence="FAILED -> @fit-box: its inbox is being written")
     app = SotApp(client)
-    async with app.run_test(size=(80, 24)):
-        pilot = PatientPilot(app)
+    async with app.run_test(size=(80, 24)) as pilot:
         app.desk.form = Form("/a", "claude", task="look")
         await pilot.press("n", "ctrl+s")
         said = {"fit-box": entry(workspace_id="ws-fit-63", status="idle")}
@@ -442,8 +432,7 @@ async def test_first_task_when_it_is_refused_then_is_kept_and_not_tried_again_by
 
 async def test_task_when_written_then_what_is_pasted_acts_on_nothing() -> None:
     app = SotApp(FakeClient(with_rows()))
-    async with app.run_test(size=(80, 24)):
-        pilot = PatientPilot(app)
+    async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("n")
         task = app.screen.query_one("#spawn-task", TextArea)
         task.focus()

@@ -1,0 +1,85 @@
+"""When Textual's pilot goes on after a key, a click or a pause.
+
+By itself it looks at how busy this process is, which says nothing on a machine that others keep busy. Here it goes on
+when the app has nothing left to do and the engine's threads have answered: a fact, which a busy machine only delays.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import time
+
+import pytest
+import textual.app
+import textual.pilot
+from textual._context import active_app
+from textual.css.stylesheet import Stylesheet
+
+from sot_tui.engine.executors import Executor, Pool
+
+MOST_ROUNDS = 2_000
+"""Rounds of the loop after which an app is taken for one that never rests, such as one that shows a flood."""
+ANSWER_SECS = 0.5
+"""A thread that has been at its work for longer waits for something, such as a lock, and is not waited for."""
+_asked_at = []
+_parsed = {}
+
+
+@pytest.fixture(autouse=True)
+def patient_pilot(monkeypatch):
+    """Make every pilot wait for facts, and parse a style sheet once for each theme and not for each app."""
+    monkeypatch.setattr(textual.app, "wait_for_idle", settle)
+    monkeypatch.setattr(textual.pilot, "wait_for_idle", settle)
+    monkeypatch.setattr(Stylesheet, "_parse_rules", _once(Stylesheet._parse_rules))
+    for threads in (Executor, Pool):
+        monkeypatch.setattr(threads, "run", _watched(threads.run))
+
+
+def _once(parse):
+    def parse_once(sheet, css, **how):
+        key = (css, *how.items(), *sheet._variables.values())
+        if key not in _parsed:
+            _parsed[key] = parse(sheet, css, **how)
+        return _parsed[key]
+
+    return parse_once
+
+
+def _watched(run):
+    @functools.wraps(run)
+    async def watched(threads, function):
+        _asked_at.append(at := time.monotonic())
+        try:
+            return await run(threads, function)
+        finally:
+            _asked_at.remove(at)
+
+    return watched
+
+
+async def settle(*_):
+    """Return when all is painted, and all others in this loop wait for a person, a timer or another process."""
+    app, ready = active_app.get(), asyncio.get_running_loop()._ready
+    for _round in range(MOST_ROUNDS):
+        await asyncio.sleep(0)
+        if ready:
+            continue
+        if _asked_at and time.monotonic() < _asked_at[-1] + ANSWER_SECS:
+            await asyncio.sleep(0.005)
+            continue
+        if not app.is_running or not app.screen_stack:
+            return
+        behind = [screen for screen in (*app._background_screens, app.screen) if _is_behind(screen)]
+        if not behind:
+            return
+        for screen in behind:
+            screen._on_timer_update()  # what it does by itself sixty times a second
+
+
+def _is_behind(screen):
+    """Tell whether a screen still has something to lay out or to paint."""
+    if screen._layout_required or screen._scroll_required or screen._dirty_widgets or screen._callbacks:
+        return True
+    # One below a dialog asks for this anew whenever it was painted.
+    return screen._repaint_required and screen is screen.app.screen
