@@ -132,13 +132,15 @@ def _answered(argv: list[str]) -> int:
 def _run(words: list[str]) -> int:
     if not words or words == [READ_ONLY]:
         return _dashboard(readonly=bool(words))
+    from sot_tui.verbs.shared.console import ask, say, tell
+
     verb = words[0]
     if verb in VERBS:
         # Called by name, so that nothing but the one verb is loaded.
         module = __import__(module_of(verb), fromlist=["main"])
+        if verb not in ELSEWHERE and ask(words[1:], module.USAGE):
+            return 0
         return int(module.main(words[1:]))
-    from sot_tui.verbs.shared.console import say, tell
-
     if verb in {"-h", "--help", "help"}:
         say(_HELP.format(verbs="\n".join(f"  {name:<16} {what}" for name, what in VERBS.items())))
         return 0

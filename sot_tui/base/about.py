@@ -6,14 +6,14 @@ UNKNOWN = "(not installed)"
 """The version of a program that runs without being installed."""
 
 
-def version() -> str:
-    """Return the version of this program, as it is installed."""
+def version(package: str = "sot-tui", otherwise: str = UNKNOWN) -> str:
+    """Return the version of this program, or of another package, as it is installed."""
     from importlib.metadata import PackageNotFoundError, version as installed  # noqa: PLC0415  (few ask, and it is dear)
 
     try:
-        return installed("sot-tui")
+        return installed(package)
     except PackageNotFoundError:
-        return UNKNOWN
+        return otherwise
 
 
 def window_name(pid: int) -> str:

@@ -11,11 +11,6 @@ import errno
 import os
 import struct
 
-from sot_tui.base.light import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from typing import Any
-
 MNT_LOCAL = 0x1000
 """Flag of a mount that is stored on the machine itself (sys/mount.h)."""
 
@@ -67,7 +62,14 @@ def uuid_text(data: bytes) -> str:
 
 def boot_session() -> str:
     """Return the UUID of the running boot; raises OSError when it cannot be read."""
-    return _sysctl(b"kern.bootsessionuuid").split(b"\0", 1)[0].decode("ascii", "replace")
+    import ctypes  # noqa: PLC0415  (as above)
+
+    library = ctypes.CDLL(None, use_errno=True)
+    room = ctypes.create_string_buffer(256)
+    size = ctypes.c_size_t(256)
+    if library.sysctlbyname(b"kern.bootsessionuuid", room, ctypes.byref(size), None, ctypes.c_size_t(0)) != 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return room.raw[: size.value].split(b"\0", 1)[0].decode("ascii", "replace")
 
 
 def start_of(pid: int) -> str | None:
@@ -94,14 +96,3 @@ def start_of_kinfo(data: bytes) -> str | None:
         return None
     (seconds,) = struct.unpack_from("=q", data, 0)
     return str(seconds)
-
-
-def _sysctl(name: bytes) -> bytes:
-    import ctypes  # noqa: PLC0415  (as above)
-
-    library: Any = ctypes.CDLL(None, use_errno=True)
-    room = ctypes.create_string_buffer(256)
-    size = ctypes.c_size_t(256)
-    if library.sysctlbyname(name, room, ctypes.byref(size), None, ctypes.c_size_t(0)) != 0:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-    return room.raw[: size.value]

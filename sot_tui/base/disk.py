@@ -194,12 +194,7 @@ class Disk:
 
         A draft bears its writer's number: one that lies there already is of a dead process that had the same.
         """
-        flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL
-        try:
-            descriptor = self.open(draft, flags)
-        except FileExistsError:
-            self.unlink(draft)
-            descriptor = self.open(draft, flags)
+        descriptor = open_anew(self, draft)
         try:
             self.write(descriptor, data)
             self.flush(descriptor)
@@ -255,6 +250,25 @@ class Disk:
         import fcntl  # noqa: PLC0415  (only what touches an inbox needs it)
 
         fcntl.flock(descriptor, operation)
+
+
+def open_anew(disk: Disk, temp: str) -> int:
+    """Make a temp file new, 0600 and not anybody's link; what a dead writer left under its name goes."""
+    flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL
+    try:
+        return disk.open(temp, flags)
+    except FileExistsError:
+        disk.unlink(temp)
+        return disk.open(temp, flags)
+
+
+def read_head(disk: Disk, path: str, count: int, flags: int = 0) -> bytes:
+    """Return the first `count` bytes of the file at `path`, however long it is."""
+    descriptor = disk.open(path, os.O_RDONLY | flags)
+    try:
+        return disk.read_at(descriptor, count, 0)
+    finally:
+        disk.close(descriptor)
 
 
 class _MountWatch:

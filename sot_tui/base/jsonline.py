@@ -17,6 +17,7 @@ from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.base.text import ACTING
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
     from typing import Any, NoReturn
 
 DEPTH_LIMIT = 127
@@ -110,6 +111,17 @@ def encode(value: object) -> str:
         return text + "\n"
     escapes: dict[int, str] = {code: _escape(code) for code in ACTING if code >= 0x7F}
     return text.translate(escapes) + "\n"
+
+
+def compact(value: object) -> str:
+    """Return a value as JSON on one line, without blanks."""
+    return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
+
+
+def text_at(fields: Mapping[str, object], key: str) -> str:
+    """Return a field of an object if it is a text, else nothing."""
+    value = fields.get(key)
+    return value if isinstance(value, str) else ""
 
 
 def _escape(code: int) -> str:

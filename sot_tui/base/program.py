@@ -34,7 +34,7 @@ def own_command(environ: Mapping[str, str]) -> str:
     """Return this command as a shell word: by its name where the search path finds this very one, else by its path."""
     own = own_path()
     found = on_path(NAME, environ)
-    return NAME if found and os.path.realpath(found) == os.path.realpath(own) else _word(own)
+    return NAME if found and os.path.realpath(found) == os.path.realpath(own) else shell_word(own)
 
 
 def as_typed(command: str, environ: Mapping[str, str]) -> str:
@@ -61,12 +61,13 @@ def of_the_scripts(environ: Mapping[str, str]) -> tuple[str, str]:
 def to_link(environ: Mapping[str, str]) -> str:
     """Return the command line after which this one is found by its name."""
     links = os.path.join(environ.get("HOME", ""), LINKS)
-    line = f"mkdir -p ~/{LINKS} && ln -s {_word(own_path())} ~/{LINKS}/"
+    line = f"mkdir -p ~/{LINKS} && ln -s {shell_word(own_path())} ~/{LINKS}/"
     listed = links in environ.get("PATH", os.defpath).split(os.pathsep)
     return line if listed else f'{line} && export PATH="$HOME/{LINKS}:$PATH"'
 
 
-def _word(text: str) -> str:
+def shell_word(text: str) -> str:
+    """Return a text as one word of a shell command."""
     from shlex import quote  # noqa: PLC0415  (only a path needs it)
 
     return quote(text)

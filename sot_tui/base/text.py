@@ -72,7 +72,7 @@ def printable(text: str) -> str:
 
     Programs get the exact bytes; a person's terminal never gets a foreign control byte.
     """
-    return _unbounded(text) if _is_terminal(1) else text
+    return text.translate(_LINES) if _is_terminal(1) else text
 
 
 def printable_line(text: str) -> str:
@@ -87,16 +87,12 @@ def printable_entry(text: str) -> str:
     """
     if not _is_terminal(1):
         return text
-    return _unbounded(text.removesuffix("\n")).replace("\n", f"\n{INDENT}") + "\n"
+    return text.removesuffix("\n").translate(_LINES).replace("\n", f"\n{INDENT}") + "\n"
 
 
 def printable_error(text: str) -> str:
     """Return what a command writes to stderr, by the rule of `printable`."""
-    return _unbounded(text) if _is_terminal(2) else text
-
-
-def _unbounded(text: str) -> str:
-    return text.translate(_LINES)
+    return text.translate(_LINES) if _is_terminal(2) else text
 
 
 def _is_terminal(descriptor: int) -> bool:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from enum import Enum
 
+from sot_tui.base.jsonline import text_at
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -65,14 +66,14 @@ MACHINE = "machine"
 def derive(entry: dict[str, Any]) -> State:
     """Return the work state of an entry's facts; the first matching rule wins (WRK-04)."""
     if _is_set(entry, "dialog"):
-        return State("blocked", _text(entry, "dialog"))
+        return State("blocked", text_at(entry, "dialog"))
     if _is_set(entry, "question") and not _is_set(entry, "floor"):
-        return State("blocked", _text(entry, "question"))
+        return State("blocked", text_at(entry, "question"))
     if _is_set(entry, "floor"):
-        return State("working", _text(entry, "note"))
+        return State("working", text_at(entry, "note"))
     if _is_set(entry, "waiting"):
-        return State("waiting", _text(entry, "waiting"))
-    return State("done" if _is_set(entry, "done") else "idle", _text(entry, "note"))
+        return State("waiting", text_at(entry, "waiting"))
+    return State("done" if _is_set(entry, "done") else "idle", text_at(entry, "note"))
 
 
 def apply(entry: dict[str, Any], verb: Verb, text: str | None, origin: str, now: Stamp) -> dict[str, Any]:
@@ -96,7 +97,7 @@ def apply(entry: dict[str, Any], verb: Verb, text: str | None, origin: str, now:
                 after["done"] = True
             _clear(after, "floor", "dialog", "stop_at")
         case Verb.DIALOG:
-            after["dialog"] = text if text is not None else _text(after, "dialog")
+            after["dialog"] = text if text is not None else text_at(after, "dialog")
         case Verb.RESUMED:
             _clear(after, "dialog")
         case Verb.JOIN:
@@ -126,7 +127,7 @@ def restamped(entry: dict[str, Any], now: Stamp) -> dict[str, Any]:
 def _ask(after: dict[str, Any], fact: str, text: str | None) -> None:
     """Set `question` or `waiting`; its text replaces the note, and without one it says what was last said."""
     if text is None:
-        after[fact] = _text(after, fact if _is_set(after, fact) else "note")
+        after[fact] = text_at(after, fact if _is_set(after, fact) else "note")
     else:
         after[fact] = text
         _clear(after, "note")
@@ -141,8 +142,3 @@ def _is_set(entry: dict[str, Any], fact: str) -> bool:
     """Tell whether a fact is present; an empty text is, null and false are not."""
     value = entry.get(fact)
     return value is not None and value is not False
-
-
-def _text(entry: dict[str, Any], fact: str) -> str:
-    value = entry.get(fact)
-    return value if isinstance(value, str) else ""

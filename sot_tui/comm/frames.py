@@ -7,10 +7,9 @@ own lines, and those with an absent, non-string or foreign `to` (FRM-12). Readin
 
 from __future__ import annotations
 
-import json
 import re
 
-from sot_tui.base.jsonline import NotStrict, decode_like_jq, decode_object
+from sot_tui.base.jsonline import NotStrict, compact, decode_like_jq, decode_object
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -83,7 +82,7 @@ def counts(line: bytes, handle: str) -> bool:
 
 def _compact(value: Any) -> str:
     # jq escapes DEL like the other control characters, the standard encoder does not.
-    return json.dumps(value, ensure_ascii=False, separators=(",", ":")).replace("\x7f", "\\u007f")
+    return compact(value).replace("\x7f", "\\u007f")
 
 
 def _text(value: Any) -> str:

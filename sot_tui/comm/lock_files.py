@@ -6,7 +6,7 @@ import errno
 import os
 from enum import Enum
 
-from sot_tui.base.disk import NotRegular
+from sot_tui.base.disk import NotRegular, read_head
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.base.proof import Record, own_record, parse_record
 from sot_tui.base.reach import reach
@@ -131,11 +131,7 @@ def read_afresh(home: Home, path: str) -> Content:
     disk = home.disk
     try:
         disk.revalidate(home.path)
-        descriptor = disk.open(path, os.O_RDONLY | os.O_NOFOLLOW)
-        try:
-            data = disk.read_at(descriptor, RECORD_BYTES, 0)
-        finally:
-            disk.close(descriptor)
+        data = read_head(disk, path, RECORD_BYTES, os.O_NOFOLLOW)
     except FileNotFoundError:
         return Content(LockIs.FREE)
     except IsADirectoryError:
@@ -180,7 +176,7 @@ def unlink_quietly(home: Home, path: str) -> None:
     try:
         home.disk.unlink(path)
     except OSError:
-        return  # nobody waits for the file, and its name is never used again
+        return  # nobody waits for the file, and whoever uses its name again makes it new
 
 
 class Taker(NamedTuple):

@@ -12,8 +12,10 @@ import os
 from contextlib import suppress
 
 from sot_tui.base.clock import is_stamp_shape, seconds_said, stamp
+from sot_tui.base.disk import open_anew
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.base.reach import reach
+from sot_tui.comm.lock_files import unlink_quietly
 from sot_tui.comm.registry_lock import Held, NotTaken, Wait, release, still_held, take
 from sot_tui.comm.registry_text import Agents, Registry, data_of, parse
 
@@ -200,15 +202,18 @@ def is_of_host(entry: Mapping[str, Any], host: str) -> bool:
     return isinstance(said, str) and said.lower() == host.lower()
 
 
-def forget_row(registry: Registry, row: str, handle: str, own_host: str) -> bool:
+def forget_row(registry: Registry, row: str, handle: str, own_host: str | None) -> bool:
     """Remove what the registry says of a row that is gone; tell whether there was anything.
 
     Entries of this box's own host that name the row, and the one of `handle`, unless that names another row.
+    Without a host, those of any box.
     """
     gone = [
         name
         for name, entry in registry.agents.items()
-        if isinstance(entry, dict) and _is_of(entry, name, row, handle) and is_of_host(entry, own_host)
+        if isinstance(entry, dict)
+        and _is_of(entry, name, row, handle)
+        and (own_host is None or is_of_host(entry, own_host))
     ]
     for name in gone:
         del registry.agents[name]
@@ -257,7 +262,7 @@ def _put(home: Home, held: Held, data: bytes) -> str:
     """
     disk, temp = home.disk, f"{home.registry}.tmp"
     try:
-        descriptor = _open_anew(home, temp)
+        descriptor = open_anew(disk, temp)
     except OSError:
         return NOT_WRITTEN
     sentence = NOT_WRITTEN
@@ -271,37 +276,22 @@ def _put(home: Home, held: Held, data: bytes) -> str:
         reach("registry.flushed")
         sentence = "FAILED: the registry update could not be renamed into place ({}), so nothing was written"
         if not still_held(home, held):
-            _unlink_quietly(home, temp)
+            unlink_quietly(home, temp)
             return NOT_WRITTEN
         disk.rename(temp, home.registry)
     except OSError as error:
         if _stands(home, data):
             return ""
-        _unlink_quietly(home, temp)
+        unlink_quietly(home, temp)
         return sentence.format(_fault(error))
     reach("registry.renamed")
     return ""
-
-
-def _open_anew(home: Home, temp: str) -> int:
-    """Make the temp file new, 0600 and not anybody's link; what a dead writer left under its name goes."""
-    flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL
-    try:
-        return home.disk.open(temp, flags)
-    except FileExistsError:
-        home.disk.unlink(temp)
-        return home.disk.open(temp, flags)
 
 
 def _stands(home: Home, data: bytes) -> bool:
     """Tell whether the registry is `data`: a server can answer an error to its own second try of a rename."""
     found = _bytes_once(home)
     return isinstance(found, bytes) and found == data
-
-
-def _unlink_quietly(home: Home, path: str) -> None:
-    with suppress(OSError):  # the next writer makes it new
-        home.disk.unlink(path)
 
 
 def _fault(error: OSError) -> str:

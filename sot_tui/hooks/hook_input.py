@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base.jsonline import NotStrict, decode_object
+from sot_tui.base.jsonline import NotStrict, decode_object, text_at
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -41,8 +41,7 @@ class Input(NamedTuple):
 
     def text(self, name: str) -> str:
         """Return a field that is a text, else nothing."""
-        value = self.fields.get(name)
-        return value if isinstance(value, str) else ""
+        return text_at(self.fields, name)
 
     def has_text(self, name: str) -> bool:
         """Tell whether a field is there and a text, be it an empty one."""

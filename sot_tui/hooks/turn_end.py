@@ -76,9 +76,8 @@ class _Mail(NamedTuple):
 
 def cap_said(environ: Mapping[str, str]) -> int:
     """Return the agent's bound on held turn ends, as Claude Code reads its variable."""
-    said = environ.get(CAP, "")
     try:
-        return int(said) if said else CAP_DEFAULT
+        return int(environ.get(CAP, ""))
     except ValueError:
         return CAP_DEFAULT
 

@@ -12,7 +12,9 @@ import os
 import stat
 from enum import Enum
 
+from sot_tui.base.disk import read_head
 from sot_tui.base.errors import Misuse, Refused, Unreadable, told_by
+from sot_tui.base.jsonline import text_at
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import ensure_home
@@ -142,7 +144,7 @@ def row_binding(book: Registry | Unread, handle: str, row: str) -> tuple[Binding
     """Return which row holds a handle, seen from a process in `row` (empty: outside any), and that row's id."""
     if isinstance(book, Unread):
         return Binding.UNREADABLE, ""
-    bound = _said(book, handle, "workspace_id")
+    bound = text_at(book.entry(handle) or {}, "workspace_id")
     if not bound:
         return Binding.UNBOUND, ""
     return (Binding.OWNER if bound == row else Binding.OTHER), bound
@@ -150,12 +152,7 @@ def row_binding(book: Registry | Unread, handle: str, row: str) -> tuple[Binding
 
 def root_of(book: Registry, handle: str) -> str:
     """Return the project root an entry was joined from; empty when there is no entry or it does not say."""
-    return _said(book, handle, "root")
-
-
-def _said(book: Registry, handle: str, key: str) -> str:
-    value = (book.entry(handle) or {}).get(key)
-    return value if isinstance(value, str) else ""
+    return text_at(book.entry(handle) or {}, "root")
 
 
 def sender_fault(here: Context) -> str | None:
@@ -307,11 +304,7 @@ def _read_slot(home: Home, slot: SelfFile, raw: str, project: Project) -> SelfFi
 def _read_self_file(home: Home, path: str) -> bytes | None:
     """Return a self file's bytes, None when there is no such file."""
     try:
-        descriptor = home.disk.open(path, os.O_RDONLY)
-        try:
-            return home.disk.read_at(descriptor, SELF_FILE_LIMIT, 0)
-        finally:
-            home.disk.close(descriptor)
+        return read_head(home.disk, path, SELF_FILE_LIMIT)
     except FileNotFoundError:
         return None
     except (OSError, ValueError) as error:

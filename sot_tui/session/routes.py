@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.comm.home import Home
-    from sot_tui.wire.endpoints import Found
 
 NO_DAEMON = (
     "no sotd daemon found; `sotd topology relay-endpoint` gave no endpoint for this box, or no sotd is installed"
@@ -84,12 +83,12 @@ def send(
     host = entry.get("host") if entry is not None else None
     message = _Message(sender, to, msg, broadcast)
     if not isinstance(host, str) or not host:
-        return _by_the_hub(home, environ, message)
+        return _asked(home, environ, message, listed=False)
     if not registry.is_live(entry, home.clock.now()):
         return _failed(to, f"no live session holds @{to}")
     manager = mounts.appends_here(home)
     if manager is None:
-        return _by_the_owner(home, environ, message)
+        return _asked(home, environ, message, listed=True)
     line = frames.frame(sender, "" if broadcast else to, repo, msg, stamp(home.clock.now()))
     outcome = inbox.file_lines(home, to, line, manager)
     note = inbox.cut_note(to, outcome)
@@ -98,39 +97,24 @@ def send(
     return Filed(f"filed -> @{to}", note)
 
 
-def _by_the_hub(home: Home, environ: Mapping[str, str], message: _Message) -> Filed | Failed:
-    """Ask the hub to file for a handle that this folder does not list."""
-    from sot_tui.wire import endpoints  # noqa: PLC0415  (most messages need no daemon)
+def _asked(home: Home, environ: Mapping[str, str], message: _Message, *, listed: bool) -> Filed | Failed:
+    """Make the one request, and say what its one answer was.
+
+    For a handle that this folder lists, the folder's daemon is asked: this box's own, else the hub. For others the hub.
+    """
+    from sot_tui.wire import client as wire, endpoints  # noqa: PLC0415  (most messages need no daemon)
 
     host = names.declared_host(environ, home.procs)
-    return _asked(home, environ, endpoints.of_the_hub(home, environ, host), message, NO_DAEMON)
-
-
-def _by_the_owner(home: Home, environ: Mapping[str, str], message: _Message) -> Filed | Failed:
-    """Pass the message to the comm folder's daemon: this box's own, else the hub."""
-    from sot_tui.wire import endpoints  # noqa: PLC0415  (as above)
-
-    host = names.declared_host(environ, home.procs)
-    return _asked(home, environ, endpoints.of_this_box_else_the_hub(home, environ, host), message, NO_LOCK_HERE)
-
-
-def _asked(home: Home, environ: Mapping[str, str], found: Found, message: _Message, nobody: str) -> Filed | Failed:
-    """Make the one request, and say what its one answer was; `nobody` is why, where there is nobody to ask."""
-    from sot_tui.wire import client as wire  # noqa: PLC0415  (as above)
-
+    found = (endpoints.of_this_box_else_the_hub if listed else endpoints.of_the_hub)(home, environ, host)
     note = "\n".join(found.notes)
     if not found.endpoint:
-        return _failed(message.to, nobody, note)
-    asker = wire.caller(environ, names.declared_host(environ, home.procs), message.sender, home.path)
+        return _failed(message.to, NO_LOCK_HERE if listed else NO_DAEMON, note)
+    asker = wire.caller(environ, host, message.sender, home.path)
     request = {"from": message.sender, "to": message.to, "text": message.text, "broadcast": message.broadcast}
     seconds = inbox_lock.wait_bound(inbox_lock.WRITE_WAIT, environ) + ANSWER_SECS
     answer = wire.ask(home.clock, found.endpoint, asker, "comm.file", request, seconds)
-    if isinstance(answer, wire.NoAnswer):
-        return _failed(message.to, answer.why, note)
-    if answer.error:
-        return _failed(message.to, answer.error, note)
-    if answer.payload.get("ok") is not True:
-        return _failed(message.to, f"the daemon answered neither ok nor a refusal: {wire.shown(answer.payload)}", note)
+    if why := wire.why_not_ok(answer):
+        return _failed(message.to, why, note)
     return Filed(f"filed -> @{message.to}", note, by_daemon=True)
 
 

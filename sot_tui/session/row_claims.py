@@ -8,6 +8,7 @@ for a yes.
 
 from __future__ import annotations
 
+from sot_tui.base.jsonline import text_at
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import registry
 from sot_tui.session import identity
@@ -61,7 +62,8 @@ def asked(home: Home, environ: Mapping[str, str], here: Context, handles: Iterab
         if isinstance(answer, wire.NoAnswer):
             break
         if answer.code == "held_by_row":
-            rulings[handle] = Ruling(held=True, row=_row_in(answer), seen=None)
+            named = (text_at(answer.payload, key) for key in ("held_by_row", "row", "workspace_id"))
+            rulings[handle] = Ruling(held=True, row=next(filter(None, named), ""), seen=None)
         elif answer.payload.get("ok") is True and not answer.error:
             rulings[handle] = Ruling(held=False, row="", seen=_binding_of(book, handle))
     return Clearance(rulings, found.notes)
@@ -98,15 +100,6 @@ def declared(home: Home, environ: Mapping[str, str], here: Context, handle: str)
         return f"{warning}{answer.why}; {until}"
     if answer.error or answer.payload.get("ok") is not True:
         return f"{warning}the daemon did not take it: {answer.error or wire.shown(answer.payload)}; {until}"
-    return ""
-
-
-def _row_in(answer: wire.Answer) -> str:
-    """Return the row a refusal names, under whichever of its keys."""
-    for key in ("held_by_row", "row", "workspace_id"):
-        said = answer.payload.get(key)
-        if isinstance(said, str) and said:
-            return said
     return ""
 
 

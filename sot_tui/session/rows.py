@@ -7,6 +7,7 @@ by the caller.
 
 from __future__ import annotations
 
+from sot_tui.base.jsonline import text_at
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.wire import client as wire, endpoints
 
@@ -90,17 +91,17 @@ def listed(daemon: Daemon) -> list[Row] | NotDone:
     if isinstance(said, NotDone):
         return said
     rows = said.get("workspaces")
-    if not isinstance(rows, list) or not all(isinstance(row, dict) and _text(row, "workspace_id") for row in rows):
+    if not isinstance(rows, list) or not all(isinstance(row, dict) and text_at(row, "workspace_id") for row in rows):
         return NotDone("the daemon's list of rows could not be read")
     return [
         Row(
-            _text(row, "workspace_id"),
-            _text(row, "slug"),
-            _text(row, "label"),
-            _text(row, "project_root"),
-            _text(row, "phase"),
-            _text(row, "agent_handle") or _text(row, "agent_name"),
-            _text(row, "agent"),
+            text_at(row, "workspace_id"),
+            text_at(row, "slug"),
+            text_at(row, "label"),
+            text_at(row, "project_root"),
+            text_at(row, "phase"),
+            text_at(row, "agent_handle") or text_at(row, "agent_name"),
+            text_at(row, "agent"),
         )
         for row in rows
     ]
@@ -147,7 +148,7 @@ def type_line(daemon: Daemon, row: str, line: str, origin: str) -> str | NotDone
     said = _asked(daemon._replace(seconds=max(daemon.seconds, INPUT_SECS)), "pty.input", request)
     if isinstance(said, NotDone):
         return said
-    return _text(said, "enter") if said.get("ok") is True else NotDone(_odd(said), unknown=True)
+    return text_at(said, "enter") if said.get("ok") is True else NotDone(wire.neither(said), unknown=True)
 
 
 def _changed(daemon: Daemon, op: str, request: Mapping[str, Any]) -> str | NotDone:
@@ -155,7 +156,7 @@ def _changed(daemon: Daemon, op: str, request: Mapping[str, Any]) -> str | NotDo
     said = _asked(daemon, op, request)
     if isinstance(said, NotDone):
         return said
-    return _text(said, "workspace_id") or NotDone(_odd(said), unknown=True)
+    return text_at(said, "workspace_id") or NotDone(wire.neither(said), unknown=True)
 
 
 def _asked(daemon: Daemon, op: str, request: Mapping[str, Any]) -> dict[str, Any] | NotDone:
@@ -163,12 +164,3 @@ def _asked(daemon: Daemon, op: str, request: Mapping[str, Any]) -> dict[str, Any
     if isinstance(answer, wire.NoAnswer):
         return NotDone(answer.why, unknown=not answer.unsent)
     return NotDone(answer.error) if answer.error else answer.payload
-
-
-def _odd(said: dict[str, Any]) -> str:
-    return f"the daemon answered neither ok nor a refusal: {wire.shown(said)}"
-
-
-def _text(said: Mapping[str, Any], key: str) -> str:
-    value = said.get(key)
-    return value if isinstance(value, str) else ""

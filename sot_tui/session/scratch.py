@@ -10,6 +10,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
+from sot_tui.base.disk import read_head
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -45,22 +46,14 @@ def asking(tool_use_id: str) -> str:
 def read(home: Home, name: str) -> str:
     """Return what a scratch file holds, nothing when there is none or it cannot be read."""
     try:
-        descriptor = home.disk.open(f"{home.scratch}/{name}", os.O_RDONLY)
-        try:
-            return home.disk.read_at(descriptor, _READ_LIMIT, 0).decode("utf-8", "replace")
-        finally:
-            home.disk.close(descriptor)
+        return read_head(home.disk, f"{home.scratch}/{name}", _READ_LIMIT).decode("utf-8", "replace")
     except OSError:
         return ""
 
 
 def exists(home: Home, name: str) -> bool:
     """Tell whether there is a scratch file of this name."""
-    try:
-        home.disk.stat(f"{home.scratch}/{name}")
-    except OSError:
-        return False
-    return True
+    return age_s(home, name) is not None
 
 
 def age_s(home: Home, name: str) -> float | None:

@@ -107,7 +107,8 @@ def despawn(home: Home, environ: Mapping[str, str], here: Context, target: str, 
         assert isinstance(ended, NotDone)  # noqa: S101  (for the type checker)
         return _not_despawned(ended, daemon.notes)
     whose = f"@{row.handle} (row {row.id})" if row.handle else f"row {row.id}"
-    written = registry.replace(home, lambda book: _forget(book, row), Wait.RULED)
+    # What the daemon's own pruning may have left.
+    written = registry.replace(home, lambda book: registry.forget_row(book, row.id, row.handle, None), Wait.RULED)
     if isinstance(written, registry.NotWritten):
         return Failed(f"{whose} has ended, but its entry stays. {written.sentence}", daemon.notes)
     return Done(f"Despawned {whose}.", daemon.notes)
@@ -200,9 +201,7 @@ def _request(plan: Plan, wish: Wish) -> dict[str, Any]:
 def free_handle(book: Registry, project: Project, raw: str) -> str:
     """Return the derived handle, past those that another project's root holds."""
     tiers = [names.derived(project.folder, raw, tier) for tier in names.TIERS]
-    of_another = (tier for tier in tiers if identity.root_of(book, tier) not in {"", project.root})
-    held = set(of_another)
-    return next((tier for tier in tiers if tier not in held), tiers[-1])
+    return next((tier for tier in tiers if identity.root_of(book, tier) in {"", project.root}), tiers[-1])
 
 
 def _second_row(project: Project, row: Row) -> str:
@@ -262,19 +261,6 @@ def _named(present: list[Row], target: str) -> Row | NotDone:
         return NotDone(f"more than one row is meant by '{target}': {', '.join(row.id for row in found)}")
     orphan = f" (comm-leave.sh --name {handle} removes an orphan's entry)" if target.startswith("@") else ""
     return NotDone(f"no row of this daemon is {target}{orphan}")
-
-
-def _forget(book: Registry, row: Row) -> bool:
-    """Remove what the daemon's own pruning may have left of a row that is gone."""
-    gone = [
-        name
-        for name, entry in book.agents.items()
-        if isinstance(entry, dict)
-        and (entry.get("workspace_id") == row.id or (name == row.handle and not entry.get("workspace_id")))
-    ]
-    for name in gone:
-        del book.agents[name]
-    return bool(gone)
 
 
 def _not_despawned(why: NotDone, notes: tuple[str, ...] = ()) -> Failed:

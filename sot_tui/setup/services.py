@@ -16,6 +16,7 @@ from sot_tui.base import paths
 from sot_tui.base.disk import FILE_MODE
 from sot_tui.base.errors import Refused, Unreadable
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.program import shell_word
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -216,7 +217,7 @@ def uninstall(home: Home, one: Service) -> bool:
 def start_command(one: Service) -> str:
     """Return the command that has the manager take the file up, and start the daemon now and at each login."""
     if one.manager is Manager.LAUNCHD:
-        return f"launchctl bootstrap gui/{os.getuid()} {_word(one.path)}"
+        return f"launchctl bootstrap gui/{os.getuid()} {shell_word(one.path)}"
     return f"systemctl --user daemon-reload && systemctl --user enable --now {NAME}.service"
 
 
@@ -414,9 +415,3 @@ def _digest(body: str) -> str:
     from hashlib import sha256  # noqa: PLC0415  (only this verb needs it)
 
     return sha256(body.encode("utf-8", "surrogateescape")).hexdigest()
-
-
-def _word(text: str) -> str:
-    from shlex import quote  # noqa: PLC0415  (as above)
-
-    return quote(text)

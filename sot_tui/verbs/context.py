@@ -6,7 +6,7 @@ import shlex
 
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
-from sot_tui.verbs.shared.console import ask, misused, say, say_json, tell, who_am_i
+from sot_tui.verbs.shared.console import failed, misused, say, say_json, who_am_i
 
 USAGE = """\
 Examples:
@@ -21,16 +21,13 @@ Usage: sot-tui context [--rebind] [--json]
 
 def main(argv: list[str]) -> int:
     """Print the identity; the exit code is 0, or 1 for a process that has none and may not have one."""
-    if ask(argv, USAGE):
-        return Exit.OK
     unknown = [word for word in argv if word not in {"--json", "--rebind"}]
     if unknown:
         return misused(USAGE, f"comm-context.sh: unknown argument {unknown[0]}")
     home = home_here()
     here = who_am_i(home, rebind="--rebind" in argv)
     if here.refusal:
-        tell(f"comm-context: {here.refusal}")
-        return Exit.FAILED
+        return failed(f"comm-context: {here.refusal}")
     lines = {
         "HOST": here.host,
         "HANDLE_HOST": here.handle_host,

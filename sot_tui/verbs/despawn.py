@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.session import spawning
-from sot_tui.verbs.shared.console import ask, misused, named, who_am_i
+from sot_tui.verbs.shared.console import misused, named, who_am_i
 from sot_tui.verbs.spawn import told
 
 USAGE = """\
@@ -23,8 +22,6 @@ The inbox stays, and so does the project. The entry of a session that has no row
 
 def main(argv: list[str]) -> int:
     """Despawn; the exit code is 0, 1 (failed) or 2 (usage)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     values, words, wrong = named(argv, ("--endpoint",))
     if wrong or len(words) != 1 or words[0] in {"", "@"}:
         return misused(USAGE, f"comm-despawn.sh: {wrong or 'one handle or row'}")

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import stat
 import sys
+from contextlib import suppress
 
 from sot_tui.agents.catalog import HOOKED
 from sot_tui.base import config, paths, program
@@ -29,7 +30,7 @@ from sot_tui.setup.checks.box_checks import Hooks, Seen
 from sot_tui.setup.checks.finding import Finding, Level
 from sot_tui.setup.checks.terminal_checks import Terminal
 from sot_tui.verbs.shared import setup_look
-from sot_tui.verbs.shared.console import ask, misused, say, say_json
+from sot_tui.verbs.shared.console import misused, say, say_json
 from sot_tui.wire import daemon_lock, endpoints, topology
 
 if TYPE_CHECKING:
@@ -55,8 +56,6 @@ _TMUX_SECS = 2.0
 
 def main(argv: list[str]) -> int:
     """Print every finding; the exit code is 0, 1 (something is a fault) or 2 (usage)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     unknown = [word for word in argv if word != "--json"]
     if unknown:
         return misused(USAGE, f"sot-tui doctor: unknown argument {unknown[0]}")
@@ -227,9 +226,7 @@ def _room(home: Home, path: str) -> finding.Room | finding.Fault:
 def _unread(home: Home, book: Registry) -> list[tuple[str, finding.Fault]]:
     """Return the joined handles whose inboxes cannot be opened, and why; a handle without any mail has none."""
     found = []
-    for handle in book.agents:
-        if not names.is_file_safe(handle):
-            continue  # nobody files for it
+    for handle in filter(names.is_file_safe, book.agents):  # nobody files for another
         try:
             home.disk.close(home.disk.open(home.inbox(handle), os.O_RDONLY))
         except FileNotFoundError:
@@ -270,10 +267,8 @@ def _stamps(home: Home, book: Registry | registry.Unread) -> list[Seen]:
             if at is not None:
                 host = entry.get("host")
                 found.append(Seen(f"@{handle} on {host if isinstance(host, str) and host else 'an unknown box'}", at))
-    try:
+    with suppress(OSError):  # the registry's own finding says so
         found.append(Seen("the file server on registry.json", home.disk.stat(home.registry).st_mtime))
-    except OSError:
-        return found  # the registry's own finding says so
     return found
 
 
@@ -342,10 +337,8 @@ def _terminal() -> Terminal:
     term = os.environ.get("TERM", "")
     size: tuple[int, int] | None = None
     if open_on:
-        try:
+        with suppress(OSError):
             size = (*os.get_terminal_size(open_on[0]),)
-        except OSError:
-            size = None
     return Terminal(
         bool(open_on),
         term,

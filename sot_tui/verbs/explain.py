@@ -9,7 +9,7 @@ from sot_tui.base.text import visible
 from sot_tui.comm.home import home_here
 from sot_tui.fleet import as_json, explanation, state as rules
 from sot_tui.verbs.shared import fleet_look
-from sot_tui.verbs.shared.console import ask, misused, say, say_json, tell
+from sot_tui.verbs.shared.console import failed, misused, say, say_json
 
 if TYPE_CHECKING:
     from sot_tui.fleet.values import Agent, Fleet
@@ -26,8 +26,6 @@ Usage: sot-tui explain @HANDLE [--json]
 
 def main(argv: list[str]) -> int:
     """Print the reasons; the exit code is 0, 1 (no such handle, or an unreadable registry) or 2 (usage)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     words = [word for word in argv if word != "--json"]
     wrong = next((word for word in words if word.startswith("-")), "")
     if wrong or len(words) != 1:
@@ -39,8 +37,7 @@ def main(argv: list[str]) -> int:
     handle = words[0].removeprefix("@")
     one = fleet.agents.get(handle) or _unjoined(fleet, handle)
     if one is None:
-        tell(f"FAILED: the registry lists no @{handle}{_meant(fleet, handle)}; nothing was explained")
-        return Exit.FAILED
+        return failed(f"FAILED: the registry lists no @{handle}{_meant(fleet, handle)}; nothing was explained")
     now = home.clock.now()
     if words != argv:
         say_json({**as_json.agent_object(fleet, one, now), "reasons": _reasons(fleet, one, now)})

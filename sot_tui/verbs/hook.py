@@ -12,12 +12,13 @@ import os
 from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.base.errors import Exit, SotError, Unheard
+from sot_tui.base.jsonline import compact
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.home import home_here
 from sot_tui.hooks import hook_input
 from sot_tui.hooks.hook_input import Unfit
 from sot_tui.session import scratch
-from sot_tui.verbs.shared.console import ask, named, say, tell
+from sot_tui.verbs.shared.console import failed, named, say, tell
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -73,18 +74,14 @@ class _Call(NamedTuple):
 
 def main(argv: list[str]) -> int:
     """Act on an event; the exit code is 0, or 1 for words that name no event (2 would hold the agent up)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     if os.environ.get("SOT_COMM_HOOKS") == "off" and _NOTIFY not in argv:
         return Exit.OK
     values, words, wrong = named([word for word in argv if word != _NOTIFY], ("--agent",))
     agent = values.get("--agent", catalog.DEFAULT.key)
     if wrong or len(words) != 1 or words[0] not in _TOLD_AS or agent not in catalog.HOOKED:
-        tell(f"sot-tui hook: {wrong or 'no such event'}; sot-tui hook --help lists them")
-        return Exit.FAILED
+        return failed(f"sot-tui hook: {wrong or 'no such event'}; sot-tui hook --help lists them")
     if _NOTIFY in argv and not (words[0] in _STOPS and catalog.HOOKED[agent].push_hooks):
-        tell("sot-tui hook: only Claude Code's stop is notified of; sot-tui hook --help says more")
-        return Exit.FAILED
+        return failed("sot-tui hook: only Claude Code's stop is notified of; sot-tui hook --help says more")
     _guarded(words[0], lambda: _act(words[0], agent, notify=_NOTIFY in argv))
     return Exit.OK
 
@@ -276,6 +273,4 @@ def _greet(home: Home, here: Context, call: _Call) -> None:
 
 def _say_json(value: dict[str, object]) -> None:
     """Write one JSON object on a line, as the agents read it."""
-    import json  # noqa: PLC0415  (most calls say nothing)
-
-    say(json.dumps(value, ensure_ascii=False, separators=(",", ":")) + "\n")
+    say(compact(value) + "\n")

@@ -18,7 +18,7 @@ from sot_tui.hooks import hook_entries, settings as hook_settings, skills
 from sot_tui.hooks.settings import Changed
 from sot_tui.hooks.skills import Skill
 from sot_tui.notify import settings
-from sot_tui.verbs.shared.console import answer, ask, misused, named, say, say_json, tell
+from sot_tui.verbs.shared.console import answer, failed, misused, named, say, say_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -48,8 +48,6 @@ of an earlier release.
 
 def main(argv: list[str]) -> int:
     """Do one of the four; the exit code is 0, 1 (something failed, or is missing) or 2 (usage)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     as_json, notify = "--json" in argv, "--notify" in argv
     values, words, wrong = named([word for word in argv if word not in {"--json", "--notify"}], ("--agent",))
     agents = [values["--agent"]] if "--agent" in values else list(HOOKED)
@@ -64,8 +62,7 @@ def main(argv: list[str]) -> int:
     if as_json:
         return _status_as_json(home, agents, notify=notify)
     if not agents:
-        tell(f"sot-tui hooks: no agent is here: there is no {' and no '.join(map(_folder, HOOKED))}")
-        return Exit.FAILED
+        return failed(f"sot-tui hooks: no agent is here: there is no {' and no '.join(map(_folder, HOOKED))}")
     return max(_each(home, agent, _DO[words[0]], notify=notify) for agent in agents)
 
 
@@ -74,8 +71,7 @@ def _each(home: Home, agent: str, do: Callable[[Home, str, bool], Exit], *, noti
     try:
         return do(home, agent, notify)
     except SotError as error:
-        tell(f"{agent}: {error.sentence}")
-        return Exit.FAILED
+        return failed(f"{agent}: {error.sentence}")
 
 
 def _install(home: Home, agent: str, notify: bool) -> Exit:

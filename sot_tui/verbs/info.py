@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import sys
 
-from sot_tui.base import config, paths
+from sot_tui.base import about, config, paths
 from sot_tui.base.clock import age_text, seconds_said
 from sot_tui.base.config import Source
 from sot_tui.base.errors import Exit
@@ -21,7 +21,7 @@ from sot_tui.fleet import look
 from sot_tui.setup import scripts
 from sot_tui.setup.checks import daemon_checks
 from sot_tui.verbs.shared import setup_look
-from sot_tui.verbs.shared.console import ask, misused, say, say_json, tell
+from sot_tui.verbs.shared.console import misused, say, say_json, tell
 from sot_tui.wire import endpoints, topology
 
 if TYPE_CHECKING:
@@ -43,8 +43,6 @@ It looks and changes nothing; `sot-tui doctor` says whether what it finds is wel
 
 def main(argv: list[str]) -> int:
     """Print it all; the exit code is 0, or 2 (usage)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     unknown = [word for word in argv if word != "--json"]
     if unknown:
         return misused(USAGE, f"sot-tui info: unknown argument {unknown[0]}")
@@ -83,14 +81,7 @@ def _facts(home: Home, settings: Config) -> dict[str, Any]:
 
 
 def _versions() -> dict[str, Any]:
-    from importlib.metadata import PackageNotFoundError, version  # noqa: PLC0415  (it brings much, for two numbers)
-
-    found: dict[str, Any] = {}
-    for name in ("sot-tui", "textual"):
-        try:
-            found[name] = version(name)
-        except PackageNotFoundError:
-            found[name] = None
+    found: dict[str, Any] = {name: about.version(name, "") or None for name in ("sot-tui", "textual")}
     found["python"] = ".".join(map(str, sys.version_info[:3]))
     found["protocol"] = PROTOCOL_VERSION
     return found

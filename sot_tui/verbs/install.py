@@ -12,7 +12,7 @@ from sot_tui.base.errors import Exit, SotError
 from sot_tui.comm.home import home_here
 from sot_tui.setup import scripts
 from sot_tui.verbs.shared import setup_look
-from sot_tui.verbs.shared.console import answer, ask, misused, tell
+from sot_tui.verbs.shared.console import answer, failed, misused, tell
 
 USAGE = """\
 Examples:
@@ -32,8 +32,6 @@ _OPTIONS = ("--force", "--steward", "--no-steward")
 
 def main(argv: list[str]) -> int:
     """Install, and say what was written; the exit code is 0, 1 (another install stands there, or a fault) or 2."""
-    if ask(argv, USAGE):
-        return Exit.OK
     unknown = [word for word in argv if word not in _OPTIONS]
     if unknown:
         return misused(USAGE, f"sot-tui install: unknown argument {unknown[0]}")
@@ -47,8 +45,7 @@ def main(argv: list[str]) -> int:
     try:
         done = scripts.install(home, setup_look.release(), force="--force" in argv, steward=steward)
     except SotError as error:
-        tell(f"sot-tui install: {error.sentence}")
-        return Exit.FAILED
+        return failed(f"sot-tui install: {error.sentence}")
     if done.written:
         answer(f"{len(done.written)} of {done.total} scripts were written into {done.folder}")
     else:

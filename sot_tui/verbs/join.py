@@ -7,7 +7,7 @@ import os
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.session import identity, joining
-from sot_tui.verbs.shared.console import answer, ask, misused, named, tell
+from sot_tui.verbs.shared.console import answer, misused, named, tell
 
 USAGE = """\
 Examples:
@@ -25,8 +25,6 @@ Usage: sot-tui join [--name HANDLE | HANDLE] [--expertise 'A, B'] [--repin]
 
 def main(argv: list[str]) -> int:
     """Join, and say as whom; the exit code is 0, 1 (failed), 2 (usage) or 3 (the slot is another project's)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     repin = "--repin" in argv
     values, words, wrong = named([word for word in argv if word != "--repin"], ("--name", "--expertise"))
     if wrong or len(words) > 1:

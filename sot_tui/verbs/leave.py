@@ -5,7 +5,7 @@ from __future__ import annotations
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.session import joining
-from sot_tui.verbs.shared.console import answer, ask, misused, named, tell, who_am_i
+from sot_tui.verbs.shared.console import answer, failed, misused, named, tell, who_am_i
 
 USAGE = """\
 Examples:
@@ -18,20 +18,16 @@ Usage: sot-tui leave [--name HANDLE]
 
 def main(argv: list[str]) -> int:
     """Leave; the exit code is 0, 1 (nothing was removed) or 2 (usage)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     values, words, wrong = named(argv, ("--name",))
     if wrong or words or values.get("--name") == "":
         return misused(USAGE, f"comm-leave.sh: {wrong or 'a handle is given with --name'}")
     home = home_here()
     here = who_am_i(home)
     if here.refusal:
-        tell(f"comm-leave.sh: {here.refusal}")
-        return Exit.FAILED
+        return failed(f"comm-leave.sh: {here.refusal}")
     outcome = joining.leave(home, here) if not values else joining.remove(home, here, values["--name"])
     tell(*outcome.notes)
     if isinstance(outcome, joining.NotLeft):
-        tell(outcome.sentence)
-        return Exit.FAILED
+        return failed(outcome.sentence)
     answer(outcome.sentence)
     return Exit.OK

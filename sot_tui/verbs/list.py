@@ -5,8 +5,9 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import config
-from sot_tui.base.clock import seconds_of
+from sot_tui.base.clock import age_text, seconds_of
 from sot_tui.base.errors import Exit
+from sot_tui.base.jsonline import text_at
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.base.text import printable_line, visible
 from sot_tui.comm import registry
@@ -16,7 +17,7 @@ from sot_tui.fleet import look, state as rules
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.values import State
 from sot_tui.session import identity
-from sot_tui.verbs.shared.console import ask, misused, say, say_json, tell
+from sot_tui.verbs.shared.console import failed, misused, say, say_json, tell
 
 if TYPE_CHECKING:
     from typing import Any
@@ -35,8 +36,6 @@ Usage: sot-tui list [--json]
 
 def main(argv: list[str]) -> int:
     """Print the address book; the exit code is 0, or 1 when the registry could not be read."""
-    if ask(argv, USAGE):
-        return Exit.OK
     unknown = [word for word in argv if word != "--json"]
     if unknown:
         return misused(USAGE, f"comm-list.sh: unknown argument {unknown[0]}")
@@ -45,8 +44,7 @@ def main(argv: list[str]) -> int:
     here = identity.who_am_i(home, os.environ, identity.working_folder())
     book = registry.read(home) if isinstance(here.book, Unread) else here.book
     if isinstance(book, Unread):
-        tell("FAILED: the registry could not be read; nothing was listed")
-        return Exit.FAILED
+        return failed("FAILED: the registry could not be read; nothing was listed")
     if argv:
         return _as_json(home, here.name)
     say(_listing(home, book, here.name))
@@ -86,7 +84,9 @@ def _listing(home: Home, book: Registry, me: str) -> str:
 def _entry_line(handle: str, entry: dict[str, Any], now: float) -> str:
     expertise = entry.get("expertise")
     known = "/".join(str(item) for item in expertise) if isinstance(expertise, list) else ""
-    return f"  @{handle:<18} {_text(entry, 'host'):<12} {_text(entry, 'repo'):<14} {_live(entry, now):<12} [{known}]"
+    return (
+        f"  @{handle:<18} {text_at(entry, 'host'):<12} {text_at(entry, 'repo'):<14} {_live(entry, now):<12} [{known}]"
+    )
 
 
 def _live(entry: dict[str, Any], now: float) -> str:
@@ -109,12 +109,4 @@ def _state_line(fleet: Fleet, one: Agent, now: float) -> str:
 
 
 def _ago(seconds: float) -> str:
-    for unit, size in (("d", 86400), ("h", 3600), ("m", 60)):
-        if seconds >= size:
-            return f"{int(seconds // size)}{unit} ago"
-    return "just now"
-
-
-def _text(entry: dict[str, Any], key: str) -> str:
-    value = entry.get(key)
-    return value if isinstance(value, str) else ""
+    return f"{age_text(seconds)} ago" if seconds >= 60 else "just now"

@@ -8,7 +8,7 @@ from __future__ import annotations
 from sot_tui.base.errors import Exit
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import home_here
-from sot_tui.verbs.shared.console import answer, ask, misused, tell
+from sot_tui.verbs.shared.console import answer, failed, misused
 
 USAGE = """\
 Examples:
@@ -20,13 +20,10 @@ Usage: sot-tui lock-clear
 
 def main(argv: list[str]) -> int:
     """Clear the lock; the exit code is 0 (cleared, or free already) or 1."""
-    if ask(argv, USAGE):
-        return Exit.OK
     if argv:
         return misused(USAGE, f"comm-registry-lock-clear.sh: unknown argument {argv[0]}")
     outcome = registry_lock.clear(home_here())
     if isinstance(outcome, registry_lock.NotCleared):
-        tell(outcome.sentence)
-        return Exit.FAILED
+        return failed(outcome.sentence)
     answer(outcome.sentence)
     return Exit.OK

@@ -14,7 +14,7 @@ from sot_tui.base.errors import Exit
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm.home import Home, home_here
 from sot_tui.notify import event as events, hook, settings
-from sot_tui.verbs.shared.console import ask, misused, say, tell
+from sot_tui.verbs.shared.console import misused, say, tell
 
 if TYPE_CHECKING:
     from sot_tui.notify.frame import Frame
@@ -47,8 +47,8 @@ _NOBODY = f"{_NAME}: no ntfy URL configured, skipping"
 class Options:
     """The words of the command line."""
 
-    def __init__(self) -> None:
-        self.harness = ""
+    def __init__(self, harness: str = "") -> None:
+        self.harness = harness
         self.base = ""
         self.dry_run = False
         self.others: list[str] = []
@@ -56,13 +56,21 @@ class Options:
 
 def main(argv: list[str]) -> int:
     """Deliver what stdin says; the exit code is 0, or 2 for words that were not understood."""
-    if ask(argv, USAGE):
-        return Exit.OK
     if argv == ["test"]:
         return _test(home_here())
     options = options_of(argv)
     if isinstance(options, str):
         return misused(USAGE, f"sot-tui notify: {options}")
+    _notify(options)
+    return Exit.OK
+
+
+def push(data: bytes, harness: str) -> None:
+    """Deliver what a hook says that another verb has read."""
+    _notify(Options(harness), data)
+
+
+def _notify(options: Options, data: bytes | None = None) -> None:
     home = home_here()
     target = None if options.dry_run else settings.target(home, os.environ)
     if target is None and not options.dry_run and not _is_served_row():
@@ -71,21 +79,7 @@ def main(argv: list[str]) -> int:
         tell(f"{_NAME}: does not accept positional arguments")
     else:
         _bound()
-        _run(home, options, target)
-    return Exit.OK
-
-
-def push(data: bytes, harness: str) -> None:
-    """Deliver what a hook says that another verb has read."""
-    home = home_here()
-    target = settings.target(home, os.environ)
-    if target is None and not _is_served_row():
-        tell(_NOBODY)
-        return
-    options = Options()
-    options.harness = harness
-    _bound()
-    _run(home, options, target, data)
+        _run(home, options, target, data)
 
 
 def options_of(argv: list[str], *, takes_harness: bool = True) -> Options | str:
@@ -115,7 +109,7 @@ def options_of(argv: list[str], *, takes_harness: bool = True) -> Options | str:
     return options
 
 
-def _run(home: Home, options: Options, target: Target | None, data: bytes | None = None) -> None:
+def _run(home: Home, options: Options, target: Target | None, data: bytes | None) -> None:
     from sot_tui.notify.frame import Frame  # noqa: PLC0415  (nothing is sent when nobody is configured)
 
     try:

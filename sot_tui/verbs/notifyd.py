@@ -13,7 +13,7 @@ from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm.home import Home, home_here
 from sot_tui.notify import settings
 from sot_tui.verbs.notify import options_of
-from sot_tui.verbs.shared.console import ask, misused, say, tell
+from sot_tui.verbs.shared.console import failed, misused, say, tell
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -38,16 +38,13 @@ one (docs/notify.md).
 
 def main(argv: list[str]) -> int:
     """Serve; the exit code is 0 when told to stop, 1 for what could not be served, 2 for words not understood."""
-    if ask(argv, USAGE):
-        return Exit.OK
     options = options_of(argv, takes_harness=False)
     if isinstance(options, str) or options.others:
         return misused(USAGE, f"sot-tui notifyd: {options if isinstance(options, str) else 'unknown argument'}")
     home = home_here()
     target = None if options.dry_run else settings.target(home, os.environ)
     if target is None and not options.dry_run:
-        tell("steward notifyd: no ntfy URL configured")
-        return Exit.FAILED
+        return failed("steward notifyd: no ntfy URL configured")
     return _serve(home, options.base or settings.state_base(os.environ), target)
 
 
@@ -68,8 +65,7 @@ def _serve(home: Home, base: str, target: Target | None) -> int:
     try:
         listening = server.listen(home, os.environ, settings.socket_path(os.environ))
     except server.CannotListen as error:
-        tell(f"steward notifyd: {error.sentence}")
-        return Exit.FAILED
+        return failed(f"steward notifyd: {error.sentence}")
     records.note_notifyd(home, os.environ, base, target)
     over = Flag()
     if send is not None:
@@ -80,8 +76,7 @@ def _serve(home: Home, base: str, target: Target | None) -> int:
         over.set()
         server.close(home, listening)
     if fault:
-        tell(f"steward notifyd: {fault}")
-        return Exit.FAILED
+        return failed(f"steward notifyd: {fault}")
     return Exit.OK
 
 

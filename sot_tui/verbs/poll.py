@@ -12,7 +12,7 @@ from sot_tui.base.text import printable_entry
 from sot_tui.comm import frames, inbox, registry
 from sot_tui.comm.home import home_here
 from sot_tui.comm.registry import Unread
-from sot_tui.verbs.shared.console import answer, ask, misused, say, tell, who_am_i
+from sot_tui.verbs.shared.console import answer, failed, misused, say, tell, who_am_i
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
@@ -27,28 +27,23 @@ Usage: sot-tui poll
 
 def main(argv: list[str]) -> int:
     """Show new mail; the exit code is 0, 1 (nothing was read) or 75 (the inbox is being written, try again)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     if argv:
         return misused(USAGE, f"comm-poll: unknown argument {argv[0]}")
     home = home_here()
     here = who_am_i(home)
     if here.refusal:
-        tell(f"comm-poll: {here.refusal}")
-        return Exit.FAILED
+        return failed(f"comm-poll: {here.refusal}")
     if not here.name:
         tell("comm-poll: this session is not joined, so it has no inbox; nothing was read. Join first: sot-tui join")
         return Exit.FAILED
     if isinstance(here.book, Unread):
-        tell("FAILED: the registry could not be read; nothing was read")
-        return Exit.FAILED
+        return failed("FAILED: the registry could not be read; nothing was read")
     batch = inbox.read_batch(home, here.name)
     if isinstance(batch, inbox.Busy):
         answer(batch.sentence)
         return Exit.BUSY
     if isinstance(batch, inbox.Failed):
-        tell(inbox.read_failed(here.name, batch))
-        return Exit.FAILED
+        return failed(inbox.read_failed(here.name, batch))
     code = _show(home, here.name, batch)
     registry.touch(home, here.name)
     return code
@@ -67,6 +62,5 @@ def _show(home: Home, handle: str, batch: inbox.Batch) -> Exit:
     say("".join(map(printable_entry, entries)))
     moved = inbox.write_cursor(home, handle, batch)
     if isinstance(moved, inbox.CursorStays):
-        tell(moved.sentence)
-        return Exit.FAILED
+        return failed(moved.sentence)
     return Exit.OK

@@ -7,7 +7,7 @@ import os
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.session import probing
-from sot_tui.verbs.shared.console import ask, misused, named, tell, who_am_i
+from sot_tui.verbs.shared.console import misused, named, tell, who_am_i
 from sot_tui.verbs.spawn import told
 
 USAGE = """\
@@ -24,8 +24,6 @@ The same NAME is the same row again, and Enter on its line in the dashboard show
 
 def main(argv: list[str]) -> int:
     """Probe, and say which row it is; the exit code is 0, 1 (failed) or 2 (usage)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     values, words, wrong = named(argv, ("--endpoint",))
     if wrong or not words or not words[0]:
         return misused(USAGE, f"comm-probe.sh: {wrong or 'a probe has a name'}")

@@ -14,7 +14,7 @@ from sot_tui.comm import names
 from sot_tui.comm.home import home_here
 from sot_tui.session import routes
 from sot_tui.verbs.send import deliver
-from sot_tui.verbs.shared.console import answer, ask, tell, who_am_i
+from sot_tui.verbs.shared.console import answer, failed, tell, who_am_i
 from sot_tui.wire import client as wire, endpoints
 
 if TYPE_CHECKING:
@@ -32,17 +32,13 @@ _SHORT = 'usage: comm-relay.sh send @to "msg" | --all "msg"'
 
 def main(argv: list[str]) -> int:
     """Send by way of the hub; the exit code is 0 or 1."""
-    if ask(argv, USAGE):
-        return Exit.OK
     target, words = (argv[1] if len(argv) > 1 else ""), argv[2:]
     if argv[:1] != ["send"] or target == "--all":
         return _with_daemon(argv[:1] == ["send"], " ".join(words))
     if not target.startswith("@"):
-        tell(f"{_SHORT}  (no recipient)")
-        return Exit.FAILED
+        return failed(f"{_SHORT}  (no recipient)")
     if not any(words):
-        tell(f"{_SHORT}  (empty message)")
-        return Exit.FAILED
+        return failed(f"{_SHORT}  (empty message)")
     return deliver(target, " ".join(words))
 
 
@@ -53,28 +49,22 @@ def _with_daemon(known: bool, text: str) -> Exit:
     found = endpoints.of_the_hub(home, os.environ, host)
     tell(*found.notes)
     if not found.endpoint:
-        tell(f"ERROR: {routes.NO_DAEMON}")
-        return Exit.FAILED
+        return failed(f"ERROR: {routes.NO_DAEMON}")
     if not (known and text):
-        tell(f"{_SHORT}  (empty message)" if known else _SHORT)
-        return Exit.FAILED
+        return failed(f"{_SHORT}  (empty message)" if known else _SHORT)
     return _publish(home, host, found.endpoint, text)
 
 
 def _publish(home: Home, host: str, endpoint: str, text: str) -> Exit:
     here = who_am_i(home)
     if here.refusal:
-        tell(f"ERROR: {here.refusal}")
-        return Exit.FAILED
+        return failed(f"ERROR: {here.refusal}")
     request = {"from": here.name, "to": "", "text": text}
     asker = wire.caller(os.environ, host, here.name, home.path)
     said = wire.ask(home.clock, endpoint, asker, "agent.send", request, wire.window(os.environ))
-    why = said.why if isinstance(said, wire.NoAnswer) else said.error
-    if isinstance(said, wire.Answer) and not why and said.payload.get("ok") is not True:
-        why = f"the daemon answered neither ok nor a refusal: {wire.shown(said.payload)}"
+    why = wire.why_not_ok(said)
     if isinstance(said, wire.NoAnswer) or why:
-        tell(f"ERROR: {why}")
-        return Exit.FAILED
+        return failed(f"ERROR: {why}")
     receivers = said.payload.get("receivers")
     seen = [str(name) for name in receivers] if isinstance(receivers, list) else []
     answer(f"sent -> {', '.join(seen) or 'nobody is connected'}")

@@ -6,7 +6,7 @@ from sot_tui.base.errors import Exit
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm.home import home_here
 from sot_tui.session.slots import Finding, audit
-from sot_tui.verbs.shared.console import ask, say, say_json, tell
+from sot_tui.verbs.shared.console import failed, say, say_json, tell
 
 if TYPE_CHECKING:
     from sot_tui.session.slots import Slot
@@ -28,8 +28,6 @@ _HINT = (
 
 def main(argv: list[str]) -> int:
     """Print what differs and the counts; the exit code is 0, 1 (a slot differs) or 2 (usage)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     unknown = [word for word in argv if word not in {"-v", "--verbose", "--json"}]
     if unknown:
         tell(f"comm-self-audit.sh: unknown argument '{unknown[0]}' (see --help)")
@@ -61,8 +59,7 @@ def main(argv: list[str]) -> int:
     say("\n".join(shown) + "\n")
     if not count[Finding.DIFFERS]:
         return Exit.OK
-    tell(_HINT)
-    return Exit.FAILED
+    return failed(_HINT)
 
 
 def _line(slot: Slot) -> str:

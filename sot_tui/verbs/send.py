@@ -8,7 +8,7 @@ from sot_tui.comm import names, registry
 from sot_tui.comm.home import home_here
 from sot_tui.comm.registry import Registry, Unread
 from sot_tui.session import identity, routes
-from sot_tui.verbs.shared.console import answer, ask, misused, tell, who_am_i
+from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
@@ -33,11 +33,8 @@ BODY_LIMIT = 64 << 20
 
 def main(argv: list[str]) -> int:
     """Send, and say `filed -> @h` or `FAILED -> @h: <reason>`; the exit code is 0, 1 (failed) or 2 (usage)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     if not argv or (argv[0] != ALL and not argv[0].startswith("@")):
-        tell("no target; use @name or --broadcast")
-        return Exit.FAILED
+        return failed("no target; use @name or --broadcast")
     target, words = argv[0], argv[1:]
     if words[:1] == [ALL] or (target == ALL and words[:1] == ["--file"]):
         return misused(USAGE, "comm-send: one target, and a file for a handle only")
@@ -54,31 +51,24 @@ def deliver(target: str, body: str) -> int:
     here = who_am_i(home)
     fault = here.refusal or identity.sender_fault(here)
     if fault or isinstance(here.book, Unread):
-        tell(f"FAILED -> {target}: {fault}")
-        return Exit.FAILED
+        return failed(f"FAILED -> {target}: {fault}")
     if not body:
-        tell(f"FAILED -> {target}: the message is empty")
-        return Exit.FAILED
-    code = _broadcast(home, here, here.book, body) if target == ALL else _directed(home, here, target, body)
-    if code == Exit.OK or target == ALL:
+        return failed(f"FAILED -> {target}: the message is empty")
+    sent = _broadcast(home, here, here.book, body) if target == ALL else _file(home, here, target[1:], body)
+    if sent or target == ALL:
         registry.touch(home, here.name)
-    return code
+    return Exit.OK if sent else Exit.FAILED
 
 
-def _directed(home: Home, here: Context, target: str, body: str) -> Exit:
-    handle = target.removeprefix("@")
-    return Exit.OK if _file(home, here, handle, body, broadcast=False) else Exit.FAILED
-
-
-def _broadcast(home: Home, here: Context, book: Registry, body: str) -> Exit:
+def _broadcast(home: Home, here: Context, book: Registry, body: str) -> bool:
     others = sorted(handle for handle in book.agents if handle != here.name)
     filed = sum(_file(home, here, handle, body, broadcast=True) for handle in others)
     whole = filed == len(others)
     answer(f"Broadcast to {filed} agent(s)." if whole else f"Broadcast to {filed} of {len(others)} agent(s).")
-    return Exit.OK if whole else Exit.FAILED
+    return whole
 
 
-def _file(home: Home, here: Context, handle: str, body: str, *, broadcast: bool) -> bool:
+def _file(home: Home, here: Context, handle: str, body: str, *, broadcast: bool = False) -> bool:
     if not names.is_file_safe(handle):
         tell(f"FAILED -> @{handle}: {names.not_a_handle(handle)}")
         return False
@@ -100,9 +90,7 @@ def _send_file(target: str, path: str) -> int:
         with open(descriptor, "rb", closefd=path != "-") as file:
             body = file.read(BODY_LIMIT + 1)
     except OSError as error:
-        tell(f"FAILED -> {target}: {path} could not be read: {error.strerror}; nothing was sent")
-        return Exit.FAILED
+        return failed(f"FAILED -> {target}: {path} could not be read: {error.strerror}; nothing was sent")
     if len(body) > BODY_LIMIT:
-        tell(f"FAILED -> {target}: {path} holds more than {BODY_LIMIT >> 20} MiB; nothing was sent")
-        return Exit.FAILED
+        return failed(f"FAILED -> {target}: {path} holds more than {BODY_LIMIT >> 20} MiB; nothing was sent")
     return deliver(target, body.decode("utf-8", "surrogateescape"))

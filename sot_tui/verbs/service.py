@@ -12,7 +12,7 @@ from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm.home import home_here
 from sot_tui.setup import services
 from sot_tui.setup.services import Manager, Stand
-from sot_tui.verbs.shared.console import answer, ask, misused, tell
+from sot_tui.verbs.shared.console import answer, failed, misused
 from sot_tui.wire import daemon_lock
 
 if TYPE_CHECKING:
@@ -38,24 +38,20 @@ The exit code of status is 1 when an install would write something.
 
 def main(argv: list[str]) -> int:
     """Do one of the three; the exit code is 0, 1 (refused, a fault, or not installed) or 2 (usage)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     words = [word for word in argv if word != "--force"]
     force = len(words) < len(argv)
     if len(words) != 1 or words[0] not in {"install", "uninstall", "status"} or (force and words[0] != "install"):
         return misused(USAGE, "sot-tui service: say install, uninstall or status")
     home, command = home_here(), services.daemon_command()
     if not command:
-        tell("sot-tui service: there is no `sotd` beside this program or on the search path")
-        return Exit.FAILED
+        return failed("sot-tui service: there is no `sotd` beside this program or on the search path")
     try:
         one = services.service(os.environ, command)
         if words[0] == "install":
             return _install(home, one, force=force)
         return _uninstall(home, one) if words[0] == "uninstall" else _status(home, one)
     except SotError as error:
-        tell(f"sot-tui service: {error.sentence}")
-        return Exit.FAILED
+        return failed(f"sot-tui service: {error.sentence}")
 
 
 def _install(home: Home, one: Service, *, force: bool) -> Exit:

@@ -6,13 +6,13 @@ stdin, and what cannot be read safely is told as unavailable, never as missing.
 
 from __future__ import annotations
 
-import json
 import os
 
 from sot_tui.base.errors import Exit
+from sot_tui.base.jsonline import compact
 from sot_tui.comm.home import home_here
 from sot_tui.notify import event as events, hook, labels, settings
-from sot_tui.verbs.shared.console import ask, say
+from sot_tui.verbs.shared.console import say
 
 USAGE = """\
 Examples:
@@ -30,8 +30,6 @@ _OPTIONS = ("--harness", "--session-id", "--state-base")
 
 def main(argv: list[str]) -> int:
     """Print the line; the exit code is 0, 1 (it could not be printed) or 2 (the request is none)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     asked = _asked(argv)
     if asked is None:
         _print({"version": _VERSION, "status": "invalid_request"})
@@ -74,4 +72,4 @@ def _asked(argv: list[str]) -> tuple[str, str, str] | None:
 
 
 def _print(fields: dict[str, object]) -> None:
-    say(json.dumps(fields, ensure_ascii=False, separators=(",", ":")) + "\n")
+    say(compact(fields) + "\n")

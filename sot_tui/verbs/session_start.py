@@ -7,7 +7,7 @@ import os
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.session import identity, joining, start as session_start
-from sot_tui.verbs.shared.console import answer, ask, tell
+from sot_tui.verbs.shared.console import answer, tell
 
 USAGE = """\
 Examples:
@@ -23,8 +23,6 @@ own, and a line above says how to take it back. FAIL: nothing was joined, and a 
 
 def main(argv: list[str]) -> int:
     """Start; the exit code is 0 whatever came of it, as nothing must keep a session from starting, or 2 (usage)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     if argv:
         tell("usage: comm-session-start.sh")
         return Exit.USAGE

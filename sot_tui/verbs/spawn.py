@@ -9,7 +9,7 @@ from sot_tui.base.errors import Exit
 from sot_tui.comm import names
 from sot_tui.comm.home import home_here
 from sot_tui.session import spawning
-from sot_tui.verbs.shared.console import answer, ask, misused, named, tell, who_am_i
+from sot_tui.verbs.shared.console import answer, failed, misused, named, tell, who_am_i
 
 USAGE = """\
 Examples:
@@ -29,8 +29,6 @@ _OPTIONS = ("--agent", "--task", "--label", "--name", "--account", "--endpoint")
 
 def main(argv: list[str]) -> int:
     """Spawn, and say which row came of it; the exit code is 0, 1 (failed) or 2 (usage)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     values, words, wrong = named(argv, _OPTIONS)
     said = {option.removeprefix("--"): value for option, value in values.items()}
     if wrong or len(words) > 1:
@@ -49,7 +47,6 @@ def told(outcome: spawning.Done | spawning.Failed) -> Exit:
     """Say what came of it; what went wrong is narration, what was done is the answer."""
     tell(*outcome.notes)
     if isinstance(outcome, spawning.Failed):
-        tell(outcome.sentence)
-        return Exit.FAILED
+        return failed(outcome.sentence)
     answer(outcome.sentence)
     return Exit.OK

@@ -18,7 +18,7 @@ from sot_tui.comm.registry import NotWritten, Unread
 from sot_tui.comm.registry_lock import Wait
 from sot_tui.session import ancestry, identity, scratch, stamping, turns
 from sot_tui.session.stamping import Discarded, Said
-from sot_tui.verbs.shared.console import ask, tell
+from sot_tui.verbs.shared.console import failed, tell
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
@@ -46,8 +46,6 @@ _VERBS = "|".join(verb.value for verb in Verb)
 
 def main(argv: list[str]) -> int:
     """Write the facts of a verb; the exit code is 0, 1 (stamp discarded) or 2 (usage)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     if not argv:
         tell(f'usage: comm-status.sh <{_VERBS}> ["text"]')
         return Exit.USAGE
@@ -73,8 +71,7 @@ def _for_session(home: Home, verb: Verb, text: str | None) -> Exit:
     if not here.name:
         return _discarded(verb, "no registry row for this session; stamp discarded")
     if isinstance(here.book, Unread):
-        tell("FAILED: the registry could not be read; stamp discarded")
-        return Exit.FAILED
+        return failed("FAILED: the registry could not be read; stamp discarded")
     asked_by = os.environ.get(ASKED_BY, "")
     links.note(home, os.environ, here.name, asked=(asked_by and text) or "" if verb is Verb.BLOCKED else None)
     if verb is Verb.BLOCKED and asked_by:
@@ -110,13 +107,11 @@ def _write(home: Home, handle: str, row: str | None, verb: Verb, text: str | Non
     origin = os.environ.get("COMM_STATUS_ORIGIN", "")
     stamped = stamping.say(home, handle, row, [Said(verb, text, origin)], Wait.RULED)
     if isinstance(stamped, NotWritten):
-        tell(stamped.sentence)
-        return Exit.FAILED
+        return failed(stamped.sentence)
     return _discarded(verb, stamped.why) if isinstance(stamped, Discarded) else Exit.OK
 
 
 def _discarded(verb: Verb, why: str) -> Exit:
     if verb in EVENTS:
         return Exit.OK
-    tell(f"comm-status.sh: {why}")
-    return Exit.FAILED
+    return failed(f"comm-status.sh: {why}")

@@ -14,7 +14,7 @@ from sot_tui.comm import registry
 from sot_tui.comm.home import home_here
 from sot_tui.comm.registry import Unread
 from sot_tui.session import identity
-from sot_tui.verbs.shared.console import answer, ask, misused, tell, who_am_i
+from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
 from sot_tui.work import git, worktrees
 
 if TYPE_CHECKING:
@@ -40,8 +40,6 @@ _OPTIONS = ("--dry-run", "--ignored")
 
 def main(argv: list[str]) -> int:
     """Remove them, and say why others stay; the exit code is 0, 1 (one that was named stays, or a fault) or 2."""
-    if ask(argv, USAGE):
-        return Exit.OK
     wanted = [word for word in argv if word not in _OPTIONS]
     odd = next((word for word in wanted if not worktrees.is_shortname(word)), "")
     if odd:
@@ -49,18 +47,15 @@ def main(argv: list[str]) -> int:
     home = home_here()
     here = who_am_i(home)
     if here.refusal:
-        tell(f"{_SAYS} {here.refusal}")
-        return Exit.FAILED
+        return failed(f"{_SAYS} {here.refusal}")
     book = registry.read(home)
     if isinstance(book, Unread):
-        tell("FAILED: the registry could not be read; nothing was removed")
-        return Exit.FAILED
+        return failed("FAILED: the registry could not be read; nothing was removed")
     cwd = identity.working_folder()
     try:
         repo = git.repository(cwd)
     except SotError as error:
-        tell(f"{_SAYS} {error.sentence}")
-        return Exit.FAILED
+        return failed(f"{_SAYS} {error.sentence}")
     states = [git.state_of(repo, tree, book, home.clock.now()) for tree in repo.linked]
     code = Exit.OK
     for missing in sorted(set(wanted) - {state.shortname for state in states}):

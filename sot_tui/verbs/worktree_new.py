@@ -9,12 +9,12 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import catalog
-from sot_tui.base.errors import Exit, SotError
+from sot_tui.base.errors import Exit, Refused, SotError
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm import names
 from sot_tui.comm.home import home_here
 from sot_tui.session import identity, spawning
-from sot_tui.verbs.shared.console import answer, ask, misused, named, tell, who_am_i
+from sot_tui.verbs.shared.console import answer, failed, misused, named, tell, who_am_i
 from sot_tui.verbs.spawn import told
 from sot_tui.wire import endpoints
 from sot_tui.work import git, worktrees
@@ -42,8 +42,6 @@ _NO_ROW = "--no-row"
 
 def main(argv: list[str]) -> int:
     """Make the worktree, and say where it lies; the exit code is 0, 1 (nothing was made) or 2 (usage)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     values, words, wrong = named([word for word in argv if word != _NO_ROW], ("--base", "--agent", "--task"))
     if wrong or len(words) != 1:
         return misused(USAGE, f"{_SAYS} {wrong or 'say one short name'}")
@@ -54,15 +52,11 @@ def main(argv: list[str]) -> int:
     home = home_here()
     here = who_am_i(home)
     if here.refusal:
-        tell(f"{_SAYS} {here.refusal}")
-        return Exit.FAILED
+        return failed(f"{_SAYS} {here.refusal}")
     try:
         path = _made(words[0], values.get("--base", ""))
     except SotError as error:
-        tell(f"{_SAYS} {error.sentence}")
-        return Exit.FAILED
-    if not path:
-        return Exit.FAILED
+        return failed(f"{_SAYS} {error.sentence}")
     if _NO_ROW not in argv and here.name and endpoints.of_this_box(home, os.environ).endpoint:
         return _row(home, here, path, values)
     handle = names.derived(os.path.realpath(path), here.handle_host, 1)
@@ -80,27 +74,23 @@ def _row(home: Home, here: Context, path: str, values: dict[str, str]) -> Exit:
 
 
 def _made(shortname: str, said: str) -> str:
-    """Make the worktree, and return where it lies; empty when nothing was made, which has been said."""
+    """Make the worktree, and return where it lies; raises Refused when nothing was made."""
     repo = git.repository(identity.working_folder())
     path, branch = worktrees.place(repo.main.path, shortname), worktrees.branch(shortname)
     base = said or repo.main.branch or repo.main.head
     start = git.run(repo.main.path, "rev-parse", "--verify", "--quiet", f"{git.as_ref(base)}^{{commit}}")
     if not start.ok:
-        tell(f"{_SAYS} there is no branch {base} to start from; nothing was made")
-        return ""
+        raise Refused(f"there is no branch {base} to start from; nothing was made")
     commit = start.out.decode("ascii").strip()
     if os.path.lexists(path):
-        tell(f"{_SAYS} {path} is there already; nothing was made")
-        return ""
+        raise Refused(f"{path} is there already; nothing was made")
     if git.run(repo.main.path, "rev-parse", "--verify", "--quiet", f"refs/heads/{branch}").ok:
-        tell(f"{_SAYS} there is a branch {branch} already, which may hold work; nothing was made")
-        return ""
+        raise Refused(f"there is a branch {branch} already, which may hold work; nothing was made")
     made = git.run(
         repo.main.path, "worktree", "add", "--quiet", "--no-track", "-b", branch, path, commit, bound=git.WRITE_S
     )
     if not made.ok:
-        tell(f"{_SAYS} {made.why}")
-        return ""
+        raise Refused(made.why)
     if not _marked(path, Mark("" if base == commit else base, commit)):
         tell(f"{_SAYS} the worktree could not be marked as ours, so worktree-clean will leave it to you")
     answer(f"made {path} on {branch}, from {base}")

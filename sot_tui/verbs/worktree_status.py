@@ -11,7 +11,7 @@ from sot_tui.comm import registry
 from sot_tui.comm.home import home_here
 from sot_tui.comm.registry import Unread
 from sot_tui.session import identity
-from sot_tui.verbs.shared.console import ask, misused, say, say_json, tell
+from sot_tui.verbs.shared.console import failed, misused, say, say_json
 from sot_tui.work import git, worktrees
 
 if TYPE_CHECKING:
@@ -31,8 +31,6 @@ _SAYS = "comm-worktree-status.sh:"
 
 def main(argv: list[str]) -> int:
     """Print the worktrees; the exit code is 0, or 1 when there is no repository or something could not be read."""
-    if ask(argv, USAGE):
-        return Exit.OK
     unknown = [word for word in argv if word != "--json"]
     if unknown:
         return misused(USAGE, f"{_SAYS} unknown argument {unknown[0]}")
@@ -40,8 +38,7 @@ def main(argv: list[str]) -> int:
     try:
         repo = git.repository(cwd)
     except SotError as error:
-        tell(f"{_SAYS} {error.sentence}")
-        return Exit.FAILED
+        return failed(f"{_SAYS} {error.sentence}")
     home = home_here()
     book = registry.read(home)
     known = None if isinstance(book, Unread) else book

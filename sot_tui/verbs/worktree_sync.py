@@ -15,7 +15,7 @@ from sot_tui.comm import registry
 from sot_tui.comm.home import home_here
 from sot_tui.comm.registry import Unread
 from sot_tui.session import identity, routes
-from sot_tui.verbs.shared.console import answer, ask, misused, tell, who_am_i
+from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
 from sot_tui.work import git
 
 if TYPE_CHECKING:
@@ -38,31 +38,25 @@ _UNREAD = "FAILED: the registry could not be read; nobody was reminded"
 
 def main(argv: list[str]) -> int:
     """Remind, or merge; the exit code is 0, 1 (not all of it was done) or 2 (usage)."""
-    if ask(argv, USAGE):
-        return Exit.OK
     if argv not in ([], ["--merge"]):
         return misused(USAGE, f"{_SAYS} unknown argument {argv[0] if argv[0] != '--merge' else argv[1]}")
     home = home_here()
     here = who_am_i(home)
     if here.refusal:
-        tell(f"{_SAYS} {here.refusal}")
-        return Exit.FAILED
+        return failed(f"{_SAYS} {here.refusal}")
     try:
         return _merge(home, here) if argv else _remind(home, here)
     except SotError as error:
-        tell(f"{_SAYS} {error.sentence}")
-        return Exit.FAILED
+        return failed(f"{_SAYS} {error.sentence}")
 
 
 def _remind(home: Home, here: Context) -> Exit:
     book = registry.read(home)
     if isinstance(book, Unread):
-        tell(_UNREAD)
-        return Exit.FAILED
+        return failed(_UNREAD)
     fault = identity.sender_fault(here)
     if fault:
-        tell(f"FAILED: {fault}; nobody was reminded")
-        return Exit.FAILED
+        return failed(f"FAILED: {fault}; nobody was reminded")
     repo = git.repository(identity.working_folder())
     code, reminded = Exit.OK, 0
     for tree in repo.linked:
@@ -102,21 +96,18 @@ def _merge(home: Home, here: Context) -> Exit:
     folder = os.path.realpath(here.project.folder)
     tree = next((each for each in repo.linked if os.path.realpath(each.path) == folder), None)
     if tree is None:
-        tell(f"{_SAYS} this is no worktree; nothing was merged")
-        return Exit.FAILED
+        return failed(f"{_SAYS} this is no worktree; nothing was merged")
     book = registry.read(home)
     state = git.state_of(repo, tree, None if isinstance(book, Unread) else book, home.clock.now())
     why = _unmergeable(state)
     if why:
-        tell(f"{_SAYS} {why}; nothing was merged")
-        return Exit.FAILED
+        return failed(f"{_SAYS} {why}; nothing was merged")
     if not state.behind:
         answer(f"{tree.branch} has all of {state.base} already")
         return Exit.OK
     covered = git.covered(tree.path, state.base)
     if covered:
-        tell(f"{_SAYS} {state.base} brings {covered}, and what lies there is in no commit; nothing was merged")
-        return Exit.FAILED
+        return failed(f"{_SAYS} {state.base} brings {covered}, and what lies there is in no commit; nothing was merged")
     merged = git.run(
         tree.path, "-c", "merge.autoStash=false", "merge", "--no-edit", "--quiet", git.as_ref(state.base),
         bound=git.WRITE_S,
@@ -129,10 +120,8 @@ def _merge(home: Home, here: Context) -> Exit:
         if not back.ok:
             tell(f"{_SAYS} the merge conflicts and could not be taken back: {back.why}; it is open in {tree.path}")
             return Exit.FAILED
-        tell(f"{_SAYS} {state.base} conflicts with {tree.branch}, so it stands as before; merge it by hand")
-        return Exit.FAILED
-    tell(f"{_SAYS} {merged.why}")
-    return Exit.FAILED
+        return failed(f"{_SAYS} {state.base} conflicts with {tree.branch}, so it stands as before; merge it by hand")
+    return failed(f"{_SAYS} {merged.why}")
 
 
 def _unmergeable(state: State) -> str:

@@ -8,7 +8,6 @@ known to be our own. Nothing is asked twice here, and nobody is waited for past 
 
 from __future__ import annotations
 
-import json
 import os
 from contextlib import suppress
 
@@ -84,8 +83,7 @@ class Answer(NamedTuple):
     @property
     def code(self) -> str:
         """The code of a refusal, when it has one."""
-        said = self.payload.get("code")
-        return said if isinstance(said, str) else ""
+        return jsonline.text_at(self.payload, "code")
 
 
 class NoAnswer(NamedTuple):
@@ -129,7 +127,7 @@ class _Transport(Protocol):
 def encode(number: int, kind: str, op: str, payload: Mapping[str, Any], rev: int | None = None) -> bytes:
     """Return one frame with its newline; what is no text becomes U+FFFD, as in an inbox line."""
     revision = {} if rev is None else {"rev": rev}
-    text = _compact({"v": 1, "id": number, "kind": kind, "op": op, **revision, "payload": payload})
+    text = jsonline.compact({"v": 1, "id": number, "kind": kind, "op": op, **revision, "payload": payload})
     return frames.utf8(text) + b"\n"
 
 
@@ -264,14 +262,22 @@ def _frames(clock: Clock, opened: _Transport, deadline: float) -> Iterator[Frame
                 yield frame
 
 
+def why_not_ok(answer: Answer | NoAnswer) -> str:
+    """Return why a request is not known to be done; empty only for the daemon's own ok."""
+    if isinstance(answer, NoAnswer):
+        return answer.why
+    return answer.error or ("" if answer.payload.get("ok") is True else neither(answer.payload))
+
+
+def neither(payload: object) -> str:
+    """Return the sentence about an answer that says neither yes nor no."""
+    return f"the daemon answered neither ok nor a refusal: {shown(payload)}"
+
+
 def shown(payload: object) -> str:
     """Return a payload as a sentence quotes it: compact, one line, and not without end."""
-    text = _compact(payload)
+    text = jsonline.compact(payload)
     return text if len(text) <= _QUOTED_LIMIT else text[:_QUOTED_LIMIT] + "…"
-
-
-def _compact(value: object) -> str:
-    return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
 
 
 def _said(error: OSError) -> str:

@@ -70,6 +70,12 @@ def ask(argv: list[str], usage: str) -> bool:
     return False
 
 
+def failed(why: str) -> Exit:
+    """Say why it was not done."""
+    tell(why)
+    return Exit.FAILED
+
+
 def misused(usage: str, why: str) -> Exit:
     """Say what is wrong with the words, and which words would do."""
     tell(why, *usage.rstrip("\n").split("\n"))

@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import stat
 
+from sot_tui.base import about
 from sot_tui.base.clock import seconds_said
 from sot_tui.base.errors import SotError
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
@@ -66,12 +67,7 @@ def fault_of(variable: Variable) -> str:
 
 def release() -> str:
     """Return the release of this program, as an install stamps it."""
-    from importlib.metadata import PackageNotFoundError, version  # noqa: PLC0415  (dear, and few commands need it)
-
-    try:
-        return version("sot-tui")
-    except PackageNotFoundError:
-        return "unreleased"
+    return about.version(otherwise="unreleased")
 
 
 def host_of(home: Home) -> tuple[str, str]:
