@@ -126,7 +126,7 @@ def need_object(fleet: Fleet, wanted: Need) -> dict[str, Any]:
 def _mail_object(mail: Mail) -> dict[str, Any]:
     return {
         "counted": mail.trust is MailCount.COUNTED,
-        "unread": _number(mail),
+        "unread": mail.unread if mail.trust is MailCount.COUNTED else None,
         "waiting": mail.waiting,
         "oldest": mail.oldest or None,
         "words": mail.words or (None if mail.trust is MailCount.COUNTED else mail.trust.value),
@@ -144,10 +144,6 @@ def _lock_object(lock: LockState, now: float) -> dict[str, Any]:
         "verdict": lock.verdict or None,
         "recovery": lock.recovery or None,
     }
-
-
-def _number(mail: Mail) -> int | None:
-    return mail.unread if mail.trust is MailCount.COUNTED else None
 
 
 def _moment(at: float | None) -> str | None:

@@ -326,13 +326,9 @@ def _stale(fleet: Fleet, one: Agent, now: float) -> Shown:
     unread = fleet.mail_of(one.handle).unread
     if unread:
         words.insert(0, f"{unread} unread, x removes it")
-    if one.state not in {None, State.IDLE}:
-        words.append(f"was {_state_word(one)}{': ' + one.summary if one.summary else ''}")
+    if one.state is not None and one.state is not State.IDLE:
+        words.append(f"was {one.state.value}{': ' + one.summary if one.summary else ''}")
     return Shown(State.STALE, State.STALE.value, " · ".join(words), seen, doubtful=True)
-
-
-def _state_word(one: Agent) -> str:
-    return one.state.value if one.state else State.SILENT.value
 
 
 def need(fleet: Fleet, one: Agent, now: float) -> Need | None:

@@ -16,14 +16,12 @@ import subprocess
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.base import jsonline
-from sot_tui.notify import event as events, generated_text, text
+from sot_tui.notify import event as events, frame as frames, generated_text, text
 from sot_tui.notify.labels import Plan, Unavailable
 from sot_tui.notify.wording import BAD_CONFIGURATION, NO_HELPER, Words
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
-    from typing import Any
 
     from sot_tui.base.clock import Clock
     from sot_tui.notify.event import Event
@@ -111,7 +109,7 @@ def answer(data: bytes, status: int, label: str = "", *, refresh: bool = False) 
 
     A name must not come unasked; asked for, it may stay away when there is one already, which then goes on.
     """
-    said = _object(data)
+    said = frames.object_of(data, len(data))
     if said is None or type(said.get("version")) is not int or said["version"] != 1:
         return Composed(error=NO_PROTOCOL)
     if said.get("ok") is False and said.keys() == {"version", "ok", "error"} and status != 0:
@@ -255,12 +253,3 @@ def _written(descriptor: int, data: bytes) -> bytes:
         return b""
     except BlockingIOError:
         return data
-
-
-def _object(data: bytes) -> dict[str, Any] | None:
-    if data.find(b"\n") != len(data) - 1:
-        return None
-    try:
-        return jsonline.decode_object(data, unique_keys=True)
-    except jsonline.NotStrict:
-        return None

@@ -124,7 +124,7 @@ def with_mail(book: Book, handle: str, new: Sequence[Found], marks: Sequence[Mar
     to_tell = [one for one in new if not one.read and frames.counts(one.line, handle)]
     known = {push.key for push in book.waiting}
     pushes = [push for push in _mail_pushes(handle, to_tell, host, now) if push.key not in known]
-    return book._replace(mail=mail, waiting=_bounded((*book.waiting, *pushes)))
+    return book._replace(mail=mail, waiting=(*book.waiting, *pushes)[-WAITING:])
 
 
 def with_lock(book: Book, lock: LockState, host: str, now: float, wedged_s: float = WEDGED_SECS) -> Book:
@@ -140,14 +140,14 @@ def with_lock(book: Book, lock: LockState, host: str, now: float, wedged_s: floa
     push = Push(
         f"{LOCK}:{key}", LOCK, f"registry lock wedged · {host}", text.head(text.plain(body), text.COMPOSED_BYTES), now
     )
-    return book._replace(lock=key, waiting=_bounded((*book.waiting, push)))
+    return book._replace(lock=key, waiting=(*book.waiting, push)[-WAITING:])
 
 
 def with_needs(book: Book, pushes: Iterable[Push], over: set[str]) -> Book:
     """Return the book with those of these pushes that it does not know; the needs that are `over` are forgotten."""
     new = [push for push in pushes if push.key not in book.needs]
     needs = (*(key for key in book.needs if key not in over), *(push.key for push in new))[-NEEDS:]
-    return book._replace(needs=needs, waiting=_bounded((*book.waiting, *new)))
+    return book._replace(needs=needs, waiting=(*book.waiting, *new)[-WAITING:])
 
 
 def due(book: Book, now: float) -> Push | None:
@@ -246,7 +246,3 @@ def _sender(one: Found) -> str:
 def _changed(book: Book, key: str, to: Push | None) -> Book:
     kept = (to if push.key == key else push for push in book.waiting)
     return book._replace(waiting=tuple(push for push in kept if push is not None))
-
-
-def _bounded(waiting: tuple[Push, ...]) -> tuple[Push, ...]:
-    return waiting[-WAITING:]

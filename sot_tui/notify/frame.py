@@ -59,7 +59,7 @@ class Frame(NamedTuple):
 
 def decode(line: bytes) -> Frame:
     """Return the request that a whole line is, its newline included; raise InvalidFrame for anything else."""
-    fields = _object(line, LINE_BYTES)
+    fields = object_of(line, LINE_BYTES)
     if fields is None or not (_KEYS <= fields.keys() <= _KEYS | {_DRY_RUN}):
         raise InvalidFrame
     said = fields["event"]
@@ -87,7 +87,7 @@ def encode_ack(status: str) -> bytes:
 
 def decode_ack(line: bytes) -> str:
     """Return the status that a whole line says, its newline included; raise InvalidAck for anything else."""
-    fields = _object(line, ACK_BYTES)
+    fields = object_of(line, ACK_BYTES)
     if fields is None or fields.keys() != {"version", "status"}:
         raise InvalidAck
     version, status = fields["version"], fields["status"]
@@ -96,7 +96,8 @@ def decode_ack(line: bytes) -> str:
     return str(status)
 
 
-def _object(line: bytes, limit: int) -> dict[str, Any] | None:
+def object_of(line: bytes, limit: int) -> dict[str, Any] | None:
+    """Return the object that one whole line of at most `limit` bytes is; None for anything else."""
     if len(line) > limit or line.find(b"\n") != len(line) - 1:
         return None
     try:

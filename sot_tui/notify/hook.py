@@ -1,8 +1,8 @@
 """What stands on a hook's stdin, in either of its two dialects, as one prepared event.
 
 A payload becomes an event only once (NFR-14). The first JSON value counts and whatever follows does not; unknown keys
-are passed over. A refusal says which rule was broken in fixed words and never holds anything of the payload. Which
-adapter prepares the event is decided by the harness that speaks, not by the dialect.
+are passed over. A refusal says which rule was broken in fixed words and never holds anything of the payload. How
+the event is prepared is decided by the harness that speaks, not by the dialect.
 """
 
 from __future__ import annotations
@@ -93,15 +93,41 @@ def parse(data: bytes, harness: str = "") -> Payload:
 
 
 def prepare(home: Home, payload: Payload) -> Event:
-    """Return the event of a payload, its transcript scanned once; raise events.InvalidEvent when it makes none."""
-    # Each adapter is loaded only when its harness speaks.
-    if payload.harness == events.PI:
-        from sot_tui.notify import pi  # noqa: PLC0415
+    """Return the event of a payload, its transcript scanned once; raise events.InvalidEvent when it makes none.
 
-        return events.check(pi.prepare(payload))
-    from sot_tui.notify import claude  # noqa: PLC0415
+    Pi names its completions itself and sends the texts along; a path of a transcript, should one be there, is never
+    opened. Claude Code's are named by the transcript alone (NFR-15): what its hook says of identity may be of another
+    answer. Where the transcript is not reliable the hook's own texts stand in, and the completion has no name.
+    """
+    kind = events.kind_of(payload.harness, payload.hook_event_name, payload.notification_type)
+    completion_id, said, goal_active = "", ("", ""), False
+    if kind == events.COMPLETION:
+        completion_id, said = payload.completion_id, (payload.message, payload.last_assistant_message)
+        if payload.harness == events.CLAUDE:
+            from sot_tui.notify import transcript  # noqa: PLC0415  (only a Stop reads one)
 
-    return events.check(claude.prepare(home, payload))
+            found = transcript.scan(home, payload.transcript_path)
+            completion_id, goal_active = found.completion_id, found.goal_active
+            said = (found.user, found.assistant) if found.is_reliable else said
+    user, assistant = text.shared(*said)
+    is_bare = kind in {events.COMPLETION, events.CLEANUP}
+    event = events.Event(
+        version=events.VERSION,
+        harness=payload.harness,
+        session_id=payload.session_id,
+        kind=kind,
+        source_event=payload.hook_event_name,
+        cwd=payload.cwd,
+        completion_id=completion_id,
+        user=user,
+        assistant=assistant,
+        notification_type="" if is_bare else payload.notification_type,
+        message="" if is_bare else text.message(payload.message),
+        agent_id=payload.agent_id,
+        agent_type=payload.agent_type,
+        goal_active=goal_active,
+    )
+    return events.check(event)
 
 
 def _background(said: dict[str, Any]) -> tuple[tuple[str, str], ...]:

@@ -62,9 +62,7 @@ class Gate:
     def keep(self, notice: Notice) -> bool:
         """Keep a push back if it comes within the quiet hours, and tell whether it was."""
         hours = self.hours()
-        if hours is None:
-            return False
-        if not quiet.holds(hours, notice.urgency, quiet.minute_of(self._home.clock.now())):
+        if hours is None or not quiet.holds(hours, notice.urgency, quiet.minute_of(self._home.clock.now())):
             return False
         line = json.dumps(notice._asdict(), ensure_ascii=False, separators=(",", ":")).encode("utf-8", "replace")
         try:
