@@ -7,7 +7,7 @@ goes with the log; on any other line it stays where the person reads.
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING
 
 from textual import on, work
 from textual.content import Content
@@ -15,7 +15,7 @@ from textual.content import Content
 from sot_tui.engine.client import Outcome
 from sot_tui.fleet import filters
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where, bindings
+from sot_tui.screens.actions import Where
 from sot_tui.screens.event_reader import EventLog
 from sot_tui.screens.place import MEDIUM_FROM, Place
 from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
@@ -24,7 +24,6 @@ from sot_tui.screens.widgets.lines import Lines, Piece
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
-    from textual.binding import BindingType
 
     from sot_tui.engine.client import Happening
     from sot_tui.screens.desk import Desk
@@ -40,7 +39,6 @@ class EventsScreen(Place[None]):
     WHERE = Where.EVENTS
     OFFERS = True
     AUTO_FOCUS = "#events"
-    BINDINGS: ClassVar[list[BindingType]] = [*bindings(Where.EVENTS)]
 
     def __init__(self, desk: Desk) -> None:
         super().__init__(desk)
@@ -90,6 +88,7 @@ class EventsScreen(Place[None]):
             del self._all[key]
         self._show()
 
+    @on(FilterLine.Changed)
     def _show(self) -> None:
         lines, at_end = self.piece("events", Lines), self._is_at_end()
         wanted = filters.terms(self._filter.text, _FIELDS)
@@ -104,17 +103,18 @@ class EventsScreen(Place[None]):
         where = f"also in {self._file}" if self._file else "kept in memory only: this dashboard writes nothing"
         told = f"{len(self._all)} line{'' if len(self._all) == 1 else 's'} · {where}"
         title = show.ours(" [b]events[/]  [$foreground 60%]$told[/]", told=told)
-        self.piece("events-title", show.Words).say(title)
+        self.put("events-title", title)
         self._show_detail()
 
+    @on(Lines.Moved, "#events")
     def _show_detail(self) -> None:
         line = self._line()
         nothing = "the filter fits no line; its words: kind:mail, any text, !word; esc shows all"
         if line is None and self._all and self._filter.text:
-            self.piece("events-detail", show.Words).say(show.hang("  ", nothing, self.size.width - 1, 2, _DETAIL_LINES))
+            self.put("events-detail", show.hang("  ", nothing, self.size.width - 1, 2, _DETAIL_LINES))
             return
         said = Content("") if line is None else show.hang("  ", line.text, self.size.width - 1, 2, _DETAIL_LINES)
-        self.piece("events-detail", show.Words).say(said)
+        self.put("events-detail", said)
 
     def _line(self) -> Happening | None:
         selected = self.piece("events", Lines).selected
@@ -154,19 +154,9 @@ class EventsScreen(Place[None]):
     def _filter(self) -> FilterLine:
         return self.piece("filter", FilterLine)
 
-    @on(Lines.Moved, "#events")
-    def _selection_moved(self) -> None:
-        self._show_detail()
-
-    @on(FilterLine.Changed)
-    def _filter_changed(self) -> None:
-        self._show()
-
     def why_not(self, name: str) -> str:
         """Return why an action can do nothing now."""
         nothing = name == "copy" and self._line() is None
-        if name == "recover":
-            return self.why_no_recover()
         return super().why_not(name) or ("no line is selected" if nothing else "")
 
     def action_filter(self) -> None:

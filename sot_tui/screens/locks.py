@@ -7,7 +7,7 @@ an inbox lock ends with its holder, by the kernel.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from textual import on, work
 from textual.containers import Vertical
@@ -18,14 +18,13 @@ from sot_tui.engine.client import LookAtLocks
 from sot_tui.fleet import proc_locks
 from sot_tui.fleet.values import LockPhase
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where, bindings
+from sot_tui.screens.actions import Where
 from sot_tui.screens.place import MEDIUM_FROM, WIDE_FROM, Place
 from sot_tui.screens.widgets.bars import KeyLine, MessageLine
 from sot_tui.screens.widgets.lines import Lines, Piece
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
-    from textual.binding import BindingType
 
     from sot_tui.comm.registry_lock import Marker
     from sot_tui.engine.client import Locks
@@ -59,7 +58,6 @@ class LocksScreen(Place[None]):
     WHERE = Where.LOCKS
     OFFERS = True
     AUTO_FOCUS = "#locks"
-    BINDINGS: ClassVar[list[BindingType]] = [*bindings(Where.LOCKS)]
 
     def __init__(self, desk: Desk) -> None:
         super().__init__(desk)
@@ -115,8 +113,8 @@ class LocksScreen(Place[None]):
     def _show(self) -> None:
         fleet = self.desk.fleet
         title = show.ours(" [b]locks[/]  [$foreground 60%]$home[/]", home=fleet.home)
-        self.piece("locks-title", show.Words).say(title)
-        self.piece("locks-columns", show.Words).say(Content.styled(self._heads(), "$foreground 50%"))
+        self.put("locks-title", title)
+        self.put("locks-columns", Content.styled(self._heads(), "$foreground 50%"))
         locks = self._locks
         note = self.piece("locks-note", show.Words)
         if locks is None:
@@ -130,18 +128,16 @@ class LocksScreen(Place[None]):
         self._show_detail()
         self.show_keys()
 
+    @on(Lines.Moved, "#locks")
     def _show_detail(self) -> None:
         selected = self.piece("locks", Lines).selected
         row = self._rows.get(selected) if selected is not None else None
         if row is None:
             return
-        name = show.plain(row.name)
-        rule = "─" * max(0, self.size.width - show.width(name) - 4)
-        title = Content.assemble(("── ", "$foreground 30%"), (name, "b"), (f" {rule}", "$foreground 30%"))
-        self.piece("locks-detail-title", show.Words).say(title)
+        self.put("locks-detail-title", show.ruled(show.plain(row.name), self.size.width))
         room = self.size.width - 1
         told = [show.hang(f"  {label}", text, room, _LABEL_CELLS + 2, _MOST_LINES) for label, text in row.detail]
-        self.piece("locks-detail-body", show.Words).say(Content("\n").join(told))
+        self.put("locks-detail-body", Content("\n").join(told))
 
     def _cells(self) -> tuple[int, int, int]:
         """Return the cells of the name, the holder and the waiters; 0 leaves a column out."""
@@ -179,10 +175,6 @@ class LocksScreen(Place[None]):
 
     # -- what a person does --------------------------------------------------------------------------------------------
 
-    @on(Lines.Moved, "#locks")
-    def _selection_moved(self) -> None:
-        self._show_detail()
-
     @on(Lines.Opened, "#locks")
     def _opened(self) -> None:
         if self.may("recover"):
@@ -190,13 +182,9 @@ class LocksScreen(Place[None]):
 
     def why_not(self, name: str) -> str:
         """Return why an action can do nothing now: only the registry lock is ever recovered."""
-        why = super().why_not(name)
-        if why or name != "recover":
-            return why
-        selected = self.piece("locks", Lines).selected or _REGISTRY
-        if selected.startswith(_INBOX):
+        if name == "recover" and (self.piece("locks", Lines).selected or _REGISTRY).startswith(_INBOX):
             return "an inbox lock is never cleared: the kernel lets it go when its holder ends"
-        return self.why_no_recover()
+        return super().why_not(name)
 
     def offers(self, name: str) -> bool:
         """Offer to recover only what this box proves dead; for any other lock the dialog says who can."""
@@ -210,10 +198,6 @@ class LocksScreen(Place[None]):
             ("◆", "the registry lock has been held for too long"),
             ("└", "the marker of who reclaims a dead holder's lock"),
         )
-
-    def action_back(self) -> None:
-        """Go back."""
-        self.dismiss()
 
 
 def _rows(locks: Locks, now: float) -> dict[str, Row]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import sys
 from inspect import isawaitable
-from typing import TYPE_CHECKING, ClassVar, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
 from textual import on
 from textual.screen import ModalScreen, Screen
@@ -17,13 +17,16 @@ from textual.widgets import Input
 from textual.worker import Worker, WorkerState
 
 from sot_tui.fleet.values import LockPhase, Stance
-from sot_tui.screens import actions, places
+from sot_tui.screens import actions, places, show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
 from sot_tui.screens.widgets.filter import FILTER_WORDS, FilterLine
 from sot_tui.screens.widgets.lines import Lines
 
 if TYPE_CHECKING:
+    from textual.content import Content
+    from textual.widget import AwaitMount
+
     from sot_tui.screens.desk import Desk
 
 T = TypeVar("T")
@@ -48,6 +51,12 @@ class Place(Screen[T]):
     HORIZONTAL_BREAKPOINTS = _LAYOUTS
     VERTICAL_BREAKPOINTS = _HEIGHTS
 
+    def __init_subclass__(cls) -> None:
+        """Bind the keys that the table has for its `WHERE`, before Textual collects them."""
+        if "WHERE" in vars(cls):
+            cls.BINDINGS = [*actions.bindings(cls.WHERE)]
+        super().__init_subclass__()
+
     def __init__(self, desk: Desk) -> None:
         super().__init__()
         self.desk = desk
@@ -61,6 +70,18 @@ class Place(Screen[T]):
         if not isinstance(found, kind):
             raise TypeError(f"{name} is no {kind.__name__}")
         return found
+
+    def put(self, name: str, content: Content) -> None:
+        """Show content in the words with an id."""
+        self.piece(name, show.Words).say(content)
+
+    def visit(self, name: str, *given: object, **named: object) -> AwaitMount:
+        """Open another place over this one."""
+        return self.app.push_screen(places.make(name, self.desk, *given, **named))
+
+    async def ask(self, name: str, *given: object, **named: object) -> Any:
+        """Open another place, from a worker, and return what it is dismissed with."""
+        return await self.app.push_screen_wait(places.make(name, self.desk, *given, **named))
 
     @property
     def is_open(self) -> bool:
@@ -111,16 +132,33 @@ class Place(Screen[T]):
         fleet = self.desk.fleet
         if actions.named(self.WHERE, name).writes and fleet.stance is not Stance.HOST:
             return fleet.stance_why
+        if (
+            name == "recover"
+            and self.WHERE is not Where.RECOVER
+            and fleet.lock.phase in {LockPhase.FREE, LockPhase.UNKNOWN}
+        ):
+            return "the registry lock is free: there is nothing to recover"
         return ""
-
-    def why_no_recover(self) -> str:
-        """Return why there is no lock to recover; empty when there is one to look at."""
-        free = self.desk.fleet.lock.phase in {LockPhase.FREE, LockPhase.UNKNOWN}
-        return "the registry lock is free: there is nothing to recover" if free else ""
 
     def action_recover(self) -> None:
         """Look at the registry lock, to recover it."""
-        self.app.push_screen(places.make("recover", self.desk, self.desk.fleet.lock))
+        self.visit("recover", self.desk.fleet.lock)
+
+    def action_compose(self) -> AwaitMount:
+        """Write to anybody."""
+        return self.visit("write")
+
+    def action_broadcast(self) -> AwaitMount:
+        """Write to everybody."""
+        return self.visit("write to all")
+
+    def action_unsent(self) -> None:
+        """Show what is not sent."""
+        self.visit("unsent")
+
+    def action_back(self) -> None:
+        """Go back."""
+        self.dismiss()
 
     @on(Lines.Missed)
     def _clicked_what_moved(self) -> None:
@@ -212,6 +250,11 @@ def fault_words(worker: Worker[object]) -> str:
 
 class Dialog(Place[T], ModalScreen[T]):
     """A place that lies over another one and takes its keys."""
+
+    def room(self, most: int) -> int:
+        """Return the cells of a line in a frame of at most so many; border and padding take four."""
+        width = self.app.size.width
+        return (width if width < MEDIUM_FROM else min(most, width * 9 // 10)) - 4
 
     async def action_keys(self) -> None:
         """Show the keys that work here, as `?` does where no field takes it."""

@@ -20,7 +20,7 @@ from sot_tui.base.text import visible, visible_lines
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
     from textual.visual import VisualType
 
@@ -150,6 +150,12 @@ def hang(
     return Content("\n").join(told)
 
 
+def ruled(name: str, cells: int) -> Content:
+    """Return a name that is fit to be shown, in a rule of so many cells."""
+    rule = "─" * max(0, cells - width(name) - 4)
+    return Content.assemble(("── ", "$foreground 30%"), (name, "b"), (f" {rule}", "$foreground 30%"))
+
+
 def copied(what: str) -> str:
     """Return how a copy is told: the terminal is asked to keep it, answers nothing, and may be told not to (tmux)."""
     return f"copied {what}, if the terminal lets programs copy (OSC 52)"
@@ -244,3 +250,15 @@ class Words(Static):
         if not isinstance(content, Content):
             raise TypeError("only a Content may be shown")
         super().update(content, layout=layout)
+
+
+class Clickable(Words):
+    """Words on which a click does something."""
+
+    def __init__(self, clicked: Callable[[], None], *, id: str) -> None:  # noqa: A002  (Textual's own name)
+        super().__init__(id=id)
+        self._clicked = clicked
+
+    def on_click(self) -> None:
+        """Do it."""
+        self._clicked()

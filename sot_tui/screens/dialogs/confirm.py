@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING
 
 from textual import on
 from textual.containers import Horizontal, Vertical
@@ -10,18 +10,17 @@ from textual.content import Content
 from textual.widgets import Button
 
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where, bindings
-from sot_tui.screens.place import MEDIUM_FROM, Dialog
+from sot_tui.screens.actions import Where
+from sot_tui.screens.place import Dialog
 from sot_tui.screens.widgets.bars import KeyLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
-    from textual.binding import BindingType
 
     from sot_tui.screens.desk import Desk
 
-_MOST_CELLS, _FRAME_CELLS = 72, 4
-"""Cells of the frame at most, as its style sheet has it, and those that border and padding take of it."""
+_MOST_CELLS = 72
+"""Cells of the frame at most, as its style sheet has it."""
 _MOST_LINES = 4
 """Lines that one thing that will happen may take."""
 
@@ -31,7 +30,6 @@ class Confirm(Dialog[int]):
 
     WHERE = Where.CONFIRM
     AUTO_FOCUS = "#confirm-no"
-    BINDINGS: ClassVar[list[BindingType]] = [*bindings(Where.CONFIRM)]
 
     def __init__(
         self,
@@ -68,11 +66,10 @@ class Confirm(Dialog[int]):
 
     def on_resize(self) -> None:
         """Lay out what will happen for the width."""
-        width = self.app.size.width
-        room = (width if width < MEDIUM_FROM else min(_MOST_CELLS, width * 9 // 10)) - _FRAME_CELLS
+        room = self.room(_MOST_CELLS)
         label_cells = max(show.width(label) for label, _ in self._lines) + 2
         told = [show.hang(label, text, room, label_cells, _MOST_LINES) for label, text in self._lines]
-        self.piece("confirm-lines", show.Words).say(Content("\n").join(told))
+        self.put("confirm-lines", Content("\n").join(told))
 
     @on(Button.Pressed, "#confirm-no")
     def action_back(self) -> None:

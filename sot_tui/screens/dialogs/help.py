@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING
 
 from textual.containers import VerticalScroll
 from textual.content import Content
@@ -10,12 +10,11 @@ from textual.geometry import Spacing
 
 from sot_tui.fleet.values import State
 from sot_tui.screens import actions, show
-from sot_tui.screens.actions import Where, bindings
+from sot_tui.screens.actions import Where
 from sot_tui.screens.place import Dialog
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
-    from textual.binding import BindingType
     from textual.events import Click
 
     from sot_tui.screens.desk import Desk
@@ -46,7 +45,6 @@ class HelpScreen(Dialog[None]):
 
     WHERE = Where.HELP
     AUTO_FOCUS = "#help"
-    BINDINGS: ClassVar[list[BindingType]] = [*bindings(Where.HELP)]
 
     def __init__(
         self, desk: Desk, below: Where, signs: tuple[tuple[str, str], ...] = (), *, states: bool = True
@@ -70,7 +68,7 @@ class HelpScreen(Dialog[None]):
 
     def on_resize(self) -> None:
         """Lay it out for the new width."""
-        self.piece("help-text", show.Words).say(self._text())
+        self.put("help-text", self._text())
 
     def on_click(self, event: Click) -> None:
         """Close at a click beside the text, as on the words in the frame that say how it is closed."""
@@ -102,7 +100,3 @@ class HelpScreen(Dialog[None]):
     def _line(self, label: str, text: str, style: str) -> Content:
         room = min(_MOST_CELLS, self.app.size.width * 9 // 10) - _FRAME_CELLS
         return show.hang(f"  {label}", text, room, _KEY_CELLS + 2, _MOST_LINES, style)
-
-    def action_back(self) -> None:
-        """Close the help."""
-        self.dismiss()

@@ -8,7 +8,7 @@ another one was first.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING
 
 from textual import on, work
 from textual.containers import Horizontal, Vertical
@@ -19,20 +19,18 @@ from sot_tui.base.clock import age_text
 from sot_tui.engine.client import ANOTHER_WRITER, LookAtLock, Outcome, Recover, Recovery, RestWrites
 from sot_tui.fleet.values import LockPhase, LockState, Stance
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where, bindings
-from sot_tui.screens.place import MEDIUM_FROM, Dialog
+from sot_tui.screens.actions import Where
+from sot_tui.screens.place import Dialog
 from sot_tui.screens.widgets.bars import KeyLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
-    from textual.binding import BindingType
 
     from sot_tui.screens.desk import Desk
 
 _LABEL_CELLS = 8
 _FIELD_LINES = 4
 _MOST_CELLS = 92
-_FRAME_CELLS = 4
 
 
 class RecoverDialog(Dialog[None]):
@@ -40,7 +38,6 @@ class RecoverDialog(Dialog[None]):
 
     WHERE = Where.RECOVER
     AUTO_FOCUS = "#recover-cancel"
-    BINDINGS: ClassVar[list[BindingType]] = [*bindings(Where.RECOVER)]
 
     def __init__(self, desk: Desk, lock: LockState) -> None:
         super().__init__(desk)
@@ -63,7 +60,7 @@ class RecoverDialog(Dialog[None]):
     def on_mount(self) -> None:
         """Let our own writes rest, look at the lock once more, and show it."""
         self._show()
-        self._rest(rest=True)
+        self._rest()
         self._look()
 
     def on_unmount(self) -> None:
@@ -71,8 +68,8 @@ class RecoverDialog(Dialog[None]):
         self.app.run_worker(self.desk.client.do(RestWrites(rest=False)), group="rest", exit_on_error=False)
 
     @work(group="rest", exit_on_error=False)
-    async def _rest(self, *, rest: bool) -> None:
-        await self.desk.client.do(RestWrites(rest=rest))
+    async def _rest(self) -> None:
+        await self.desk.client.do(RestWrites(rest=True))
 
     def fleet_changed(self) -> None:
         """Say it when the lock is another one, or free: somebody else was first."""
@@ -110,27 +107,22 @@ class RecoverDialog(Dialog[None]):
         lock = self._lock
         can = self._can()
         title = "Recover the registry lock?" if can else "The registry lock"
-        self.piece("recover-title", show.Words).say(Content.styled(title, "b"))
+        self.put("recover-title", Content.styled(title, "b"))
         told = [
             ("holder", lock.holder or lock.phase.value),
             ("proof", lock.verdict or "nothing is known"),
             ("age", f"{lock.grip} for {age_text(lock.held_s(self.desk.now()))}"),
             ("record", lock.record or "none that could be read"),
         ]
-        room = self._room()
+        room = self.room(_MOST_CELLS)
         lines = [show.hang(label, said, room, _LABEL_CELLS, _FIELD_LINES) for label, said in told]
-        self.piece("recover-record", show.Words).say(Content("\n").join(lines))
-        self.piece("recover-what", show.Words).say(self._what())
+        self.put("recover-record", Content("\n").join(lines))
+        self.put("recover-what", self._what())
         go, cancel = self.piece("recover-go", Button), self.piece("recover-cancel", Button)
         go.display = can
         go.disabled = self._busy
         cancel.label = Content("Cancel" if can else "Close")
         self.piece("keys", KeyLine).leave_out(frozenset() if can else frozenset({"recover"}))
-
-    def _room(self) -> int:
-        """Return the cells of a line in the dialog, as its style sheet has it."""
-        width = self.app.size.width
-        return (width if width < MEDIUM_FROM else min(_MOST_CELLS, width * 9 // 10)) - _FRAME_CELLS
 
     def _what(self) -> Content:
         if self._over:
@@ -156,17 +148,11 @@ class RecoverDialog(Dialog[None]):
     # -- what a person does --------------------------------------------------------------------------------------------
 
     @on(Button.Pressed, "#recover-cancel")
-    def _cancel_pressed(self) -> None:
-        self.action_back()
-
-    @on(Button.Pressed, "#recover-go")
-    def _recover_pressed(self) -> None:
-        self.action_recover()
-
     def action_back(self) -> None:
         """Close; what was asked for goes on, nothing else is changed."""
         self.dismiss()
 
+    @on(Button.Pressed, "#recover-go")
     def action_recover(self) -> None:
         """Have the engine prove it again and clear the lock. Nothing at all when no death is proved."""
         if self._can() and not self._busy:

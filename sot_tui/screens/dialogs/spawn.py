@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 import shlex
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, ClassVar, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from textual import on, work
 from textual.containers import Horizontal, Vertical
@@ -21,7 +21,7 @@ from textual.widgets import Button, Input, TextArea
 from sot_tui.agents import catalog
 from sot_tui.engine.client import CreateRow, Folders, ListFolders, Outcome
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where, bindings
+from sot_tui.screens.actions import Where
 from sot_tui.screens.messages.compose import Writing
 from sot_tui.screens.place import Dialog
 from sot_tui.screens.widgets.bars import KeyLine
@@ -32,7 +32,6 @@ from sot_tui.screens.widgets.pick import Option, Pick
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
-    from textual.binding import BindingType
 
     from sot_tui.screens.desk import Desk
 
@@ -114,7 +113,6 @@ class SpawnScreen(Dialog[str]):
 
     WHERE = Where.SPAWN
     AUTO_FOCUS = ""
-    BINDINGS: ClassVar[list[BindingType]] = [*bindings(Where.SPAWN)]
 
     def __init__(self, desk: Desk) -> None:
         super().__init__(desk)
@@ -377,9 +375,6 @@ class SpawnScreen(Dialog[str]):
         await self.action_act("start")
 
     @on(Button.Pressed, "#spawn-close")
-    def _close_pressed(self) -> None:
-        self.action_back()
-
     def action_back(self) -> None:
         """Close; what was filled in is kept."""
         self.dismiss("")

@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 from asyncio import get_running_loop
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING
 
 from textual.content import Content
 
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where, bindings
+from sot_tui.screens.actions import Where
 from sot_tui.screens.list import nav_words
 from sot_tui.screens.place import Place
 from sot_tui.screens.widgets.bars import KeyLine, MessageLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
-    from textual.binding import BindingType
 
     from sot_tui.engine.client import RowDialog
     from sot_tui.screens.desk import Desk
@@ -27,7 +26,6 @@ class WholeDialog(Place[str]):
     """It is dismissed with the key of the answer, or with nothing."""
 
     WHERE = Where.WHOLE
-    BINDINGS: ClassVar[list[BindingType]] = [*bindings(Where.WHOLE)]
     DEFAULT_CSS = """
     WholeDialog > #whole-head { height: 1; background: $panel; text-wrap: nowrap; text-overflow: ellipsis; }
     WholeDialog > #whole-text { height: 1fr; text-wrap: nowrap; }
@@ -66,10 +64,10 @@ class WholeDialog(Place[str]):
             self._seen, self._seen_at = end, get_running_loop().time()
         place = f"lines {self._top + 1}–{end} of {total}"
         head = show.ours(" [b]$who[/] asks  [$foreground 60%]$place[/]", who=self._who, place=place)
-        self.piece("whole-head", show.Words).say(head)
-        self.piece("whole-text", show.Words).say(Content("\n".join(self._lines[self._top : end])))
+        self.put("whole-head", head)
+        self.put("whole-text", Content("\n".join(self._lines[self._top : end])))
         words = "type the number" if self._seen == total else "shows the next page first"
-        self.piece("whole-keys", show.Words).say(nav_words.answer_keys(self._dialog, words, self.size.width))
+        self.put("whole-keys", nav_words.answer_keys(self._dialog, words, self.size.width))
 
     def action_answer(self, key: str) -> None:
         """Show what was not seen yet, or answer; a key that is held down does neither."""

@@ -65,15 +65,15 @@ def longest(fleet: Fleet) -> int:
 
 
 _COUNTED = (  # who is blocked needs the person, and stands in that number already
-    (State.WORKING, "working"),
-    (State.DONE, "done"),
-    (State.STALE, "stale"),
-    (State.WAITING, "waiting"),
-    (State.IDLE, "idle"),
-    (State.SHELL, "shell"),
-    (State.ELSEWHERE, "elsewhere"),
-    (State.SILENT, "no signal"),
-    (State.ENDED, "ended"),
+    State.WORKING,
+    State.DONE,
+    State.STALE,
+    State.WAITING,
+    State.IDLE,
+    State.SHELL,
+    State.ELSEWHERE,
+    State.SILENT,
+    State.ENDED,
 )
 
 
@@ -82,11 +82,9 @@ def counts_words(found: rules.Counts, room: int) -> Content:
     needs = found.needs
     words = f"{needs} need{'s' if needs == 1 else ''} you" if needs else "nobody needs you"
     first = Content.styled(words, "b $state-blocked" if needs else "$state-done")
-    there = [(state, word) for state, word in _COUNTED if found.by_state[state]]
-    spelled = [_told(found, state, word) for state, word in there]
-    shapes = [
-        Content.styled(f"{show.SHAPES[state]} {found.by_state[state]}", _state_style(state)) for state, _ in there
-    ]
+    there = [state for state in _COUNTED if found.by_state[state]]
+    spelled = [_told(found, state) for state in there]
+    shapes = [Content.styled(f"{show.SHAPES[state]} {found.by_state[state]}", _state_style(state)) for state in there]
     for words_told in range(len(there), -1, -1):
         told = _DOT.join([first, *spelled[:words_told], *shapes[words_told:]])
         if told.cell_length <= room:
@@ -96,11 +94,11 @@ def counts_words(found: rules.Counts, room: int) -> Content:
     return _DOT.join([first, *shapes])
 
 
-def _told(found: rules.Counts, state: State, word: str) -> Content:
+def _told(found: rules.Counts, state: State) -> Content:
     """Return a count in words; those of whom nothing was heard for long are counted apart."""
     count, doubted = found.by_state[state], found.doubted if state is State.WORKING else 0
-    told = [Content.styled(f"{count - doubted} {word}", _state_style(state))] if count > doubted else []
-    told += [Content.styled(f"{doubted} {word}?", "$foreground 60%")] if doubted else []
+    told = [Content.styled(f"{count - doubted} {state.value}", _state_style(state))] if count > doubted else []
+    told += [Content.styled(f"{doubted} {state.value}?", "$foreground 60%")] if doubted else []
     return _DOT.join(told)
 
 

@@ -8,7 +8,7 @@ lines, dimmed and with their age, and is never shown as an empty fleet.
 from __future__ import annotations
 
 from asyncio import get_running_loop
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING
 
 from textual import on, work
 from textual.containers import Horizontal, Vertical
@@ -34,8 +34,8 @@ from sot_tui.engine.client import (
 from sot_tui.fleet import explanation, filters, state as rules
 from sot_tui.fleet.state import UNLISTED
 from sot_tui.fleet.values import Agent, Reading, Stance, State
-from sot_tui.screens import places, show
-from sot_tui.screens.actions import Where, bindings
+from sot_tui.screens import show
+from sot_tui.screens.actions import Where
 from sot_tui.screens.list import handles, nav_words
 from sot_tui.screens.place import MEDIUM_FROM, WIDE_FROM, Place
 from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
@@ -46,7 +46,6 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from textual.app import ComposeResult
-    from textual.binding import BindingType
     from textual.widget import AwaitMount
 
     from sot_tui.engine.client import Letter
@@ -65,7 +64,6 @@ class NavScreen(Place[None]):
     WHERE = Where.NAV
     OFFERS = True
     AUTO_FOCUS = "#fleet"
-    BINDINGS: ClassVar[list[BindingType]] = [*bindings(Where.NAV)]
 
     def __init__(self, desk: Desk) -> None:
         super().__init__(desk)
@@ -93,9 +91,9 @@ class NavScreen(Place[None]):
         with Horizontal(id="header"):
             yield show.Words(id="brand")
             yield show.Words(id="counts")
-            yield Unsent(id="unsent")
-            yield Yours(id="yours")
-            yield LockWord(id="lock")
+            yield show.Clickable(self.action_unsent, id="unsent")
+            yield show.Clickable(self.action_your_mail, id="yours")
+            yield show.Clickable(self.action_locks, id="lock")
         with Vertical(id="banners"):
             yield show.Words(id="stance-banner", classes="banner")
             yield show.Words(id="registry-banner", classes="banner")
@@ -138,6 +136,7 @@ class NavScreen(Place[None]):
         """Show what is so after another screen was open."""
         self.time_passed()
 
+    @on(FilterLine.Changed)
     def time_passed(self) -> None:
         """Show what is so at this moment: ages, doubts, and who has gone stale since."""
         if not self.is_open:
@@ -159,12 +158,12 @@ class NavScreen(Place[None]):
         brand = f" sot  {fleet.host}" if width >= WIDE_FROM else " sot" if width >= MEDIUM_FROM else ""
         yours = Content.styled(f"mail {found.mail}", "b $accent" if found.mail else "$foreground 60%")
         lock = handles.lock_words(fleet, now, short=width < WIDE_FROM)
-        self.piece("brand", show.Words).say(show.ours("[b]$name[/]", name=brand))
-        self.piece("yours", show.Words).say(yours)
-        self.piece("lock", show.Words).say(lock)
+        self.put("brand", show.ours("[b]$name[/]", name=brand))
+        self.put("yours", yours)
+        self.put("lock", lock)
         unsent = self._unsent_words(short=width < MEDIUM_FROM)
         self.piece("unsent", show.Words).display = bool(unsent.cell_length)
-        self.piece("unsent", show.Words).say(unsent)
+        self.put("unsent", unsent)
         taken = yours.cell_length + lock.cell_length + (unsent.cell_length + 2 if unsent.cell_length else 0)
         room = width - show.width(brand) - taken - _HEADER_GAPS
         if fleet.registry.reading is Reading.NOT_YET:
@@ -175,7 +174,7 @@ class NavScreen(Place[None]):
             told = Content.styled("who needs you is not known", "$foreground 60%")
         elif fleet.registry.reading is Reading.UNREADABLE:
             told = Content.styled(told.plain, "$foreground 45%")  # of the last good picture, as all below it
-        self.piece("counts", show.Words).say(told)
+        self.put("counts", told)
 
     def _unsent_words(self, *, short: bool) -> Content:
         """Return how many messages are not sent; nothing when all are."""
@@ -264,26 +263,23 @@ class NavScreen(Place[None]):
         title = self.piece("detail-title", show.Words)
         if one is None:
             title.say(Content(""))
-            self.piece("detail-body", show.Words).say(Content(""))
+            self.put("detail-body", Content(""))
             return
         handle = show.plain(f"row {one.label}" if one.label and one.workspace_id else rules.called(one))
-        rule = "─" * max(0, self.size.width - show.width(handle) - 4)
-        title.say(Content.assemble(("── ", "$foreground 30%"), (handle, "b"), (f" {rule}", "$foreground 30%")))
+        title.say(show.ruled(handle, self.size.width))
         width = self.size.width
         said = rules.derive(fleet, one, now).summary
         reasons = [*([("says", said)] if said else []), *explanation.explain(fleet, one, now)]
         dialog = self._dialog_of(fleet, one)
         if dialog.lines:
             room = int(self.size.height * _ASKING_PART) - 1
-            asked, self._fits = nav_words.asking(reasons, dialog, width, room)
-            self.piece("detail-body", show.Words).say(asked)
-            return
-        if width < MEDIUM_FROM:
-            self.piece("detail-body", show.Words).say(nav_words.narrow(reasons, width))
-            return
-        whose, letters = self._last
-        told = letters if whose == one.handle else ()
-        self.piece("detail-body", show.Words).say(nav_words.detail(reasons, told, now, width))
+            body, self._fits = nav_words.asking(reasons, dialog, width, room)
+        elif width < MEDIUM_FROM:
+            body = nav_words.narrow(reasons, width)
+        else:
+            whose, letters = self._last
+            body = nav_words.detail(reasons, letters if whose == one.handle else (), now, width)
+        self.put("detail-body", body)
 
     def _paint(self, handle: str, width: int, chosen: bool) -> tuple[Piece, ...]:
         del width  # the columns have it
@@ -312,10 +308,6 @@ class NavScreen(Place[None]):
     def _hidden_needs(self, fleet: Fleet, order: tuple[str, ...], now: float) -> int:
         needed = {wanted.handle for wanted in rules.needs_you(fleet, now) if wanted.handle}
         return len(needed - set(order))
-
-    @on(FilterLine.Changed)
-    def _filter_changed(self) -> None:
-        self.time_passed()
 
     def action_filter(self) -> None:
         """Take the words of a filter."""
@@ -371,8 +363,6 @@ class NavScreen(Place[None]):
         if why:
             return why
         fleet, one = self.desk.fleet, self._one(self.desk.fleet)
-        if name == "recover":
-            return self.why_no_recover()
         if name == "next_need":
             return self._why_no_need()
         if name not in _ABOUT_ONE:
@@ -472,7 +462,7 @@ class NavScreen(Place[None]):
         fleet = self.desk.fleet
         one = rules.line_of(fleet, key)
         if one is not None and rules.is_row_elsewhere(fleet, one):
-            self.app.push_screen(places.make("remote row", self.desk, key))
+            self.visit("remote row", key)
             return
         if one is None or rules.row_of(fleet, one) is None:
             self.desk.say(Outcome(good=True, sentence=nav_words.outside(fleet, one) if one else ""))
@@ -480,7 +470,7 @@ class NavScreen(Place[None]):
                 self._open(key)
             return
         self.viewed(key, asked=False)  # who opens it has viewed it
-        self.app.push_screen(places.make("row", self.desk, key, types=types))
+        self.visit("row", key, types=types)
 
     def action_open_mail(self) -> None:
         """Open the mail of the selected handle."""
@@ -494,20 +484,8 @@ class NavScreen(Place[None]):
         """Write to the selected handle."""
         one = self._chosen()
         if self._is_blocked(one) and (asked := rules.verdict(self.desk.fleet, one, self.desk.now()).summary):
-            return self.app.push_screen(places.make("answer", self.desk, one.handle, asked))
-        return self.app.push_screen(places.make("write to", self.desk, one.handle))
-
-    def action_compose(self) -> AwaitMount:
-        """Write to anybody."""
-        return self.app.push_screen(places.make("write", self.desk))
-
-    def action_broadcast(self) -> AwaitMount:
-        """Write to everybody."""
-        return self.app.push_screen(places.make("write to all", self.desk))
-
-    def action_unsent(self) -> None:
-        """Show what is not sent."""
-        self.app.push_screen(places.make("unsent", self.desk))
+            return self.visit("answer", one.handle, asked)
+        return self.visit("write to", one.handle)
 
     def action_your_mail(self) -> None:
         """Open the operator's own mail."""
@@ -536,11 +514,11 @@ class NavScreen(Place[None]):
 
     def action_locks(self) -> None:
         """Look at every lock."""
-        self.app.push_screen(places.make("locks", self.desk))
+        self.visit("locks")
 
     def action_events(self) -> None:
         """Read what the engine did."""
-        self.app.push_screen(places.make("events", self.desk))
+        self.visit("events")
 
     def action_copy(self) -> None:
         """Copy the selected handle."""
@@ -555,7 +533,7 @@ class NavScreen(Place[None]):
     @work(group="new", exit_on_error=False)
     async def _ask_for_row(self) -> None:
 
-        row = await self.app.push_screen_wait(places.make("new row", self.desk))
+        row = await self.ask("new row")
         made = rules.line_of(self.desk.fleet, rules.row_key(row)) if row else None
         if made is not None:
             self.go_to(made.handle)
@@ -576,9 +554,7 @@ class NavScreen(Place[None]):
         lines = nav_words.ended(one, row, fleet.mail_of(one.handle).unread, rules.derive(fleet, one, self.desk.now()))
         verbs = ("Remove",) if over else ("End, keep it", "End, remove")
         what = "Remove" if over else "End"
-        said = await self.app.push_screen_wait(
-            places.make("confirm", self.desk, f"{what} row '{row.label}'?", lines, *verbs)
-        )
+        said = await self.ask("confirm", f"{what} row '{row.label}'?", lines, *verbs)
         if said:
             self.desk.say(await self.desk.client.do(EndRow(row.id, remove=over or said == 2)))
 
@@ -596,8 +572,7 @@ class NavScreen(Place[None]):
             self.desk.refuse(f"row '{row.label}': {line.fault}")
             return
         lines = (("runs", line.text), ("in", row.root), ("was", rules.end_of(row) or row.phase))
-        question = places.make("confirm", self.desk, f"Run row '{row.label}' again?", lines, "Run", ends_nothing=True)
-        if await self.app.push_screen_wait(question):
+        if await self.ask("confirm", f"Run row '{row.label}' again?", lines, "Run", ends_nothing=True):
             self.desk.say(await self.desk.client.do(ResumeRow(row.id)))
 
     def action_answer(self, key: str) -> None:
@@ -618,9 +593,7 @@ class NavScreen(Place[None]):
             dialog = await self.desk.client.do(ReadWholeDialog(row))
         if dialog.fault:
             self.desk.refuse(f"{rules.named(one)}: {dialog.fault}")
-        elif self.is_active and (
-            key := await self.app.push_screen_wait(places.make("whole dialog", self.desk, rules.called(one), dialog))
-        ):
+        elif self.is_active and (key := await self.ask("whole dialog", rules.called(one), dialog)):
             self._answer(row, key, dialog)
 
     def _is_blocked(self, one: Agent) -> bool:
@@ -675,9 +648,7 @@ class NavScreen(Place[None]):
             ("stays", f"{mail}, its cursor and its files"),
             ("back", "it is listed again when its session joins again"),
         )
-        if await self.app.push_screen_wait(
-            places.make("confirm", self.desk, f"Remove @{one.handle} here?", lines, "Remove")
-        ):
+        if await self.ask("confirm", f"Remove @{one.handle} here?", lines, "Remove"):
             self.desk.say(await self.desk.client.do(Leave(one.handle)))
 
     def _chosen(self) -> Agent:
@@ -694,7 +665,7 @@ class NavScreen(Place[None]):
     def _open(self, handle: str) -> None:
 
         self.viewed(handle, asked=False)  # who opens it has viewed it
-        self.app.push_screen(places.make("mail", self.desk, handle))
+        self.visit("mail", handle)
 
     @work(group="clear", exit_on_error=False)
     async def _clear(self, handle: str) -> None:
@@ -715,36 +686,6 @@ class NavScreen(Place[None]):
         page = await self.desk.client.do(OpenMail(handle, newest=_LAST_LETTERS))
         self._last = (handle, tuple(reversed(page.letters)))
         self._show_detail(self.desk.fleet, self.desk.now())
-
-
-class Yours(show.Words):
-    """The number of the operator's unread messages; a click opens them."""
-
-    def on_click(self) -> None:
-        """Open the operator's own mail."""
-        screen = self.screen
-        if isinstance(screen, NavScreen):
-            screen.action_your_mail()
-
-
-class Unsent(show.Words):
-    """The number of messages that are not sent; a click shows them."""
-
-    def on_click(self) -> None:
-        """Show what is not sent."""
-        screen = self.screen
-        if isinstance(screen, NavScreen):
-            screen.action_unsent()
-
-
-class LockWord(show.Words):
-    """The state of the registry lock; a click shows every lock."""
-
-    def on_click(self) -> None:
-        """Look at the locks."""
-        screen = self.screen
-        if isinstance(screen, NavScreen):
-            screen.action_locks()
 
 
 _ABOUT_ROW = frozenset({"end", "run_again", "answer", "look"})

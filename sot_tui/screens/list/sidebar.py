@@ -66,7 +66,7 @@ class Beside(Vertical):
         self._cells = _LEAST_CELLS
         self._counts = show.Words(id="beside-counts")
         self.lines = Lines(self._paint, id="beside-lines")
-        self._lock = WedgedLock(id="beside-lock")
+        self._lock = show.Clickable(self.recover, id="beside-lock")
 
     def compose(self) -> ComposeResult:
         """Lay out the counts, the handles, and the registry lock when it keeps everybody waiting."""
@@ -83,7 +83,7 @@ class Beside(Vertical):
             self._cells = max(_LEAST_CELLS, handles.narrow_width(fleet, int(self.app.size.width * _MOST_PART)))
             self._columns = handles.columns(fleet, self._cells)
             self.styles.width = self._cells + 1  # and the line on its right
-        keys = [key for key in self._nav.shown if self._rows or key in fleet.agents]
+        keys = [key for key in self.nav.shown if self._rows or key in fleet.agents]
         self.lines.show(keys if self._handle in keys else [self._handle, *keys], first=self._handle)
         self._lock.display = fleet.lock.wedged
         self._lock.say(handles.lock_words(fleet, now, short=False))
@@ -95,15 +95,16 @@ class Beside(Vertical):
 
     def view(self, *, asked: bool) -> None:
         """Clear the `done` of the chosen handle: a person has viewed it."""
-        self._nav.viewed(self._handle, asked=asked)
+        self.nav.viewed(self._handle, asked=asked)
 
     def recover(self) -> None:
         """Look at the registry lock, to recover it."""
-        if self._nav.may("recover"):
-            self._nav.action_recover()
+        if self.nav.may("recover"):
+            self.nav.action_recover()
 
     @property
-    def _nav(self) -> NavScreen:
+    def nav(self) -> NavScreen:
+        """Return the nav, whose lines these are."""
         nav = self.app.screen_stack[0]
         if not isinstance(nav, NavScreen):
             raise TypeError("the first screen is the nav")
@@ -119,7 +120,7 @@ class Beside(Vertical):
     def _moved(self, event: Lines.Moved) -> None:
         if event.key != self._handle:
             self._handle = event.key
-            self._nav.follow(event.key)
+            self.nav.follow(event.key)
             self.post_message(self.Turned(event.key, meant=False))
 
     @on(Lines.Clicked, "#beside-lines")
@@ -130,13 +131,3 @@ class Beside(Vertical):
     @on(Lines.Opened, "#beside-lines")
     def _opened(self) -> None:
         self.post_message(self.Entered())
-
-
-class WedgedLock(show.Words):
-    """That the registry lock is held, and for how long; a click looks at it, as one on the nav's banner does."""
-
-    def on_click(self) -> None:
-        """Look at the lock, to recover it."""
-        beside = self.parent
-        if isinstance(beside, Beside):
-            beside.recover()

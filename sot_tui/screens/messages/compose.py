@@ -6,7 +6,7 @@ live, or not listed, is said before anything is sent. The draft is kept until it
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING
 
 from textual import on, work
 from textual.containers import Horizontal, Vertical
@@ -19,8 +19,8 @@ from sot_tui.base.text import visible_lines
 from sot_tui.comm.names import is_handle
 from sot_tui.engine.client import LayOut, TakeUp
 from sot_tui.fleet import state as rules
-from sot_tui.screens import places, show
-from sot_tui.screens.actions import Where, bindings
+from sot_tui.screens import show
+from sot_tui.screens.actions import Where
 from sot_tui.screens.list import handles
 from sot_tui.screens.messages import editor
 from sot_tui.screens.messages.drafts import TO_ALL, Draft, slot_of_handle, slot_of_reply
@@ -32,7 +32,6 @@ from sot_tui.screens.widgets.lines import Lines, Piece
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
-    from textual.binding import BindingType
     from textual.timer import Timer
 
     from sot_tui.engine.client import Letter
@@ -125,7 +124,6 @@ class ComposeScreen(Dialog[None]):
 
     WHERE = Where.COMPOSE
     AUTO_FOCUS = ""
-    BINDINGS: ClassVar[list[BindingType]] = [*bindings(Where.COMPOSE)]
 
     def __init__(self, desk: Desk, draft: Draft) -> None:
         super().__init__(desk)
@@ -160,7 +158,7 @@ class ComposeScreen(Dialog[None]):
         self._known = Completion(receiver, self.piece("compose-known", Lines), self._taken)
         writing = self.piece("compose-text", Writing)
         writing.border_title = Content("message")
-        self.piece("compose-title", show.Words).say(self._title())
+        self.put("compose-title", self._title())
         about = self.piece("compose-about", show.Words)
         about.display = bool(draft.about)
         about.say(show.words(f"in reply to: {draft.about}", "$foreground 60%"))
@@ -186,7 +184,7 @@ class ComposeScreen(Dialog[None]):
         """Say at once when the receiver is not live: a message to it will be refused."""
         if self.is_open:
             self._show_known()
-            self.piece("compose-live", show.Words).say(self._live_words())
+            self.put("compose-live", self._live_words())
 
     def time_passed(self) -> None:
         """A receiver may have gone stale while a person writes."""
@@ -337,14 +335,7 @@ class ComposeScreen(Dialog[None]):
         if self.is_open:
             self._show_result()
 
-    @on(Button.Pressed, "#compose-send")
-    def _send_pressed(self) -> None:
-        self.action_send()
-
     @on(Button.Pressed, "#compose-close")
-    def _close_pressed(self) -> None:
-        self.action_back()
-
     def action_back(self) -> None:
         """Close; a draft that nobody wrote anything into is not worth keeping."""
         if self._draft.empty and not self._draft.sending:
@@ -352,6 +343,7 @@ class ComposeScreen(Dialog[None]):
         self._draft.writing = False  # now, for the screen below is shown before this one is taken apart
         self.dismiss()
 
+    @on(Button.Pressed, "#compose-send")
     def action_send(self) -> None:
         """Send the message, once."""
         draft = self._draft
@@ -378,7 +370,7 @@ class ComposeScreen(Dialog[None]):
         lines = [("live", f"{len(wanted) - len(refused)}: a copy will be filed")]
         if refused:
             lines.append(("not live", f"{len(refused)}: it will be refused ({', '.join(refused)})"))
-        if await self.app.push_screen_wait(places.make("confirm", self.desk, question, tuple(lines), "Send to all")):
+        if await self.ask("confirm", question, tuple(lines), "Send to all"):
             self.app.run_worker(self._send(), group="send", exit_on_error=False)
 
     async def _send(self) -> None:

@@ -20,8 +20,8 @@ from sot_tui.base.text import visible_lines
 from sot_tui.comm.names import is_handle
 from sot_tui.engine.client import Body, Kind, Known, LayOut, MarkOpened, Outcome, ReadLetter, TakeUp
 from sot_tui.fleet import explanation
-from sot_tui.screens import places, show
-from sot_tui.screens.actions import Where, bindings
+from sot_tui.screens import show
+from sot_tui.screens.actions import Where
 from sot_tui.screens.messages import editor
 from sot_tui.screens.place import MEDIUM_FROM, Place
 from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
@@ -31,7 +31,6 @@ from sot_tui.screens.widgets.split import Split
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
-    from textual.binding import BindingType
     from textual.widget import AwaitMount, Widget
 
     from sot_tui.engine.client import Letter
@@ -56,7 +55,6 @@ class LettersScreen(Place[None]):
     WHERE = Where.MAIL
     OFFERS = True
     AUTO_FOCUS = "#index"
-    BINDINGS: ClassVar[list[BindingType]] = [*bindings(Where.MAIL)]
     WHO_CELLS: ClassVar[int] = 20
     """Cells for who stands beside a message, where there is room."""
 
@@ -188,6 +186,7 @@ class LettersScreen(Place[None]):
 
     # -- the message ---------------------------------------------------------------------------------------------------
 
+    @on(Lines.Moved, "#index")
     def show_letter(self) -> None:
         """Show the selected message, its beginning at once."""
         if not self.is_open:
@@ -195,11 +194,10 @@ class LettersScreen(Place[None]):
         letter = self.letter()
         if letter is None:
             self._shown = None
-            self.piece("letter-head", show.Words).say(show.words(self.empty_words(), "$foreground 60%"))
+            self.put("letter-head", show.words(self.empty_words(), "$foreground 60%"))
             self.piece("letter-text", Reader).read("")
             return
-        same = self._shown is not None and _place(self._shown) == _place(letter)
-        if not same:
+        if not self._shows(letter):
             self._shown_since = self.desk.now()
             self.piece("mail", Split).remove_class("reading")
         self._shown = letter
@@ -216,8 +214,11 @@ class LettersScreen(Place[None]):
     async def _bring(self, letter: Letter) -> None:
         body = await self.desk.client.do(ReadLetter(letter))
         self._body = (letter, body)
-        if self._shown is not None and _place(self._shown) == _place(letter) and self.is_open:
+        if self._shows(letter) and self.is_open:
             self._say_body(letter, body)
+
+    def _shows(self, letter: Letter) -> bool:
+        return self._shown is not None and _place(self._shown) == _place(letter)
 
     def _say_body(self, letter: Letter, body: Body) -> None:
         text = body.text or letter.text
@@ -248,7 +249,7 @@ class LettersScreen(Place[None]):
             told.append(("note" if told[0][0] else "", _NOTES[letter.kind]))
         room = max(10, self.piece("letter-head", show.Words).size.width)
         lines = [show.hang(label, said, room, _LABEL_CELLS if label else 0, 2) for label, said in told]
-        self.piece("letter-head", show.Words).say(Content("\n").join(lines))
+        self.put("letter-head", Content("\n").join(lines))
 
     # -- opening -------------------------------------------------------------------------------------------------------
 
@@ -262,14 +263,10 @@ class LettersScreen(Place[None]):
         self.desk.say(await self.desk.client.do(MarkOpened(letter)))
         opened = replace(letter, opened=True)
         self.opened(opened)
-        if self._shown is not None and _place(self._shown) == _place(letter):
+        if self._shows(letter):
             self._shown = opened
         if self.is_open:
             self.piece("index", Lines).repaint()
-
-    @on(Lines.Moved, "#index")
-    def _moved(self) -> None:
-        self.show_letter()
 
     @on(Lines.Clicked, "#index")
     def _clicked(self) -> None:
@@ -293,8 +290,6 @@ class LettersScreen(Place[None]):
             return "there is nothing further to the left"
         if name == "pane_right" and self.piece("letter-text", Reader).has_focus:
             return "there is nothing further to the right"
-        if name == "recover":
-            return self.why_no_recover()
         if name == "next_need":
             return "that is for an inbox: open one"
         if name in {"threads", "sent"}:
@@ -337,36 +332,24 @@ class LettersScreen(Place[None]):
         if letter is None:
             return None
         self.mark(letter)
-        return self.app.push_screen(places.make("reply", self.desk, letter))
+        return self.visit("reply", letter)
 
     def action_next_need(self) -> None:
         """Go to the next message to the person that they have not opened: an inbox has them."""
-
-    def action_compose(self) -> AwaitMount:
-        """Write to anybody."""
-        return self.app.push_screen(places.make("write", self.desk))
-
-    def action_broadcast(self) -> AwaitMount:
-        """Write to everybody."""
-        return self.app.push_screen(places.make("write to all", self.desk))
 
     # The screens below are lists of messages too, so they can be known only when one is opened.
 
     def action_search(self) -> AwaitMount | None:
         """Search in all inboxes."""
-        return self.app.push_screen(places.make("search", self.desk))
+        return self.visit("search")
 
     def action_threads(self) -> None:
         """Show what was said with each peer."""
-        self.app.push_screen(places.make("threads", self.desk, self.owner()))
+        self.visit("threads", self.owner())
 
     def action_sent(self) -> None:
         """Show what was sent."""
-        self.app.push_screen(places.make("sent", self.desk, self.owner()))
-
-    def action_unsent(self) -> None:
-        """Show what is not sent."""
-        self.app.push_screen(places.make("unsent", self.desk))
+        self.visit("sent", self.owner())
 
     def owner(self) -> str:
         """Return whose mail this is: the person's, unless it is somebody's inbox."""

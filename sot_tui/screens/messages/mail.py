@@ -340,7 +340,7 @@ class MailScreen(LettersScreen):
         if away:
             here = show.ours(" [b $accent]● $away[/]  [$foreground 60%]space[/]", away=away)
             title = here if title.cell_length + here.cell_length > self.size.width else title.append(here)
-        self.piece("mail-title", show.Words).say(title)
+        self.put("mail-title", title)
 
     def empty_words(self) -> str:
         """Say why there is no message."""

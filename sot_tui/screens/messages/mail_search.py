@@ -15,7 +15,7 @@ from textual.widgets import Input
 
 from sot_tui.base.clock import seconds_of
 from sot_tui.engine.client import Kind, Search
-from sot_tui.screens import places, show
+from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.messages.letters import LettersScreen
 from sot_tui.screens.widgets.field import Field
@@ -101,7 +101,7 @@ class FoundScreen(LettersScreen):
             self._searching = False
 
     async def _search(self, found: dict[str, Letter], *, fresh: bool) -> None:
-        command, notes = self.command(), 0
+        command = self.command()
         self._state = "searching …" if command is not None and fresh else self._state
         if fresh:
             self._letters = found
@@ -110,7 +110,6 @@ class FoundScreen(LettersScreen):
             part = await self.desk.client.do(command)
             found |= {_key(letter): letter for letter in part.letters}
             for note in part.notes:
-                notes += 1
                 self.desk.refuse(note)
             spot = part.next
             if spot is None or len(found) >= HITS_LIMIT:
@@ -145,7 +144,7 @@ class FoundScreen(LettersScreen):
         """Say a title, and how far the search is."""
         told = [piece for piece in (about, self._state) if piece]
         title = show.ours(" [b]$what[/]  [$foreground 60%]$told[/]", what=what, told=" · ".join(told))
-        self.piece("mail-title", show.Words).say(title)
+        self.put("mail-title", title)
 
     def empty_words(self) -> str:
         """Say that there is nothing, or not yet."""
@@ -248,7 +247,7 @@ class SearchScreen(FoundScreen):
         letter = self.letter()
         if letter is not None:
             self.mark(letter)
-            self.app.push_screen(places.make("mail", self.desk, letter.inbox, at=letter.line))
+            self.visit("mail", letter.inbox, at=letter.line)
 
     def action_search(self) -> AwaitMount | None:
         """Type other words."""
@@ -260,16 +259,24 @@ class SearchScreen(FoundScreen):
         self.dismiss()
 
 
-class SentScreen(FoundScreen):
-    """What a handle has sent, to whomever, and whether it was read."""
+class OwnedScreen(FoundScreen):
+    """What is found of one handle's mail."""
 
     def __init__(self, desk: Desk, owner: str) -> None:
         super().__init__(desk)
         self._owner = owner
 
     def owner(self) -> str:
-        """Return whose they are."""
+        """Return whose it is."""
         return self._owner
+
+    def command(self) -> Search:
+        """Return the search for its own inbox and for what it sent."""
+        return Search(owner=self._owner)
+
+
+class SentScreen(OwnedScreen):
+    """What a handle has sent, to whomever, and whether it was read."""
 
     def command(self) -> Search:
         """Return the search for what it sent."""
@@ -295,22 +302,13 @@ class SentScreen(FoundScreen):
         self.dismiss()
 
 
-class ThreadsScreen(FoundScreen):
+class ThreadsScreen(OwnedScreen):
     """Everybody a handle wrote with, who wrote last first."""
 
     def __init__(self, desk: Desk, owner: str) -> None:
-        super().__init__(desk)
-        self._owner = owner
+        super().__init__(desk, owner)
         self._threads: dict[str, list[str]] = {}
         """The messages with each peer, the newest first."""
-
-    def owner(self) -> str:
-        """Return whose they are."""
-        return self._owner
-
-    def command(self) -> Search:
-        """Return the search for its own inbox and for what it sent."""
-        return Search(owner=self._owner)
 
     def order(self) -> list[str]:
         """Return the peers."""
@@ -360,21 +358,13 @@ class ThreadsScreen(FoundScreen):
         self.dismiss()
 
 
-class ThreadScreen(FoundScreen):
+class ThreadScreen(OwnedScreen):
     """What was said with one peer, both ways, the newest last."""
 
     def __init__(self, desk: Desk, owner: str, peer: str, letters: list[Letter]) -> None:
-        super().__init__(desk)
-        self._owner, self._peer = owner, peer
+        super().__init__(desk, owner)
+        self._peer = peer
         self._letters = {_key(letter): letter for letter in letters}
-
-    def owner(self) -> str:
-        """Return whose it is."""
-        return self._owner
-
-    def command(self) -> Search:
-        """Return the search for the owner's own inbox and for what it sent."""
-        return Search(owner=self._owner)
 
     def begin(self) -> None:
         """Show what is known already."""

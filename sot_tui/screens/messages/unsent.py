@@ -5,15 +5,15 @@ Nothing here is lost but by a person's own word: sending again files it, deletin
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING
 
 from textual import on, work
 from textual.containers import Vertical
 from textual.content import Content
 
 from sot_tui.base.clock import seconds_of
-from sot_tui.screens import places, show
-from sot_tui.screens.actions import Where, bindings
+from sot_tui.screens import show
+from sot_tui.screens.actions import Where
 from sot_tui.screens.messages import compose
 from sot_tui.screens.place import Place
 from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
@@ -23,7 +23,6 @@ from sot_tui.screens.widgets.split import Split
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
-    from textual.binding import BindingType
 
     from sot_tui.screens.desk import Desk
     from sot_tui.screens.messages.drafts import Draft
@@ -38,7 +37,6 @@ class UnsentScreen(Place[None]):
     WHERE = Where.UNSENT
     OFFERS = True
     AUTO_FOCUS = "#index"
-    BINDINGS: ClassVar[list[BindingType]] = [*bindings(Where.UNSENT)]
 
     def __init__(self, desk: Desk) -> None:
         super().__init__(desk)
@@ -93,7 +91,7 @@ class UnsentScreen(Place[None]):
             refused=f"{refused}",
             begun=f"{count - refused}",
         )
-        self.piece("mail-title", show.Words).say(title)
+        self.put("mail-title", title)
         index = self.piece("index", Lines)
         index.show(tuple(self._drafts))
         index.repaint()
@@ -103,6 +101,7 @@ class UnsentScreen(Place[None]):
     def _draft(self) -> Draft | None:
         return self._drafts.get(self.piece("index", Lines).selected or "")
 
+    @on(Lines.Moved, "#index")
     def _show_draft(self) -> None:
         head, text = self.piece("letter-head", show.Words), self.piece("letter-text", Reader)
         draft = self._draft()
@@ -136,10 +135,6 @@ class UnsentScreen(Place[None]):
 
     # -- what a person does --------------------------------------------------------------------------------------------
 
-    @on(Lines.Moved, "#index")
-    def _moved(self) -> None:
-        self._show_draft()
-
     @on(Lines.Opened, "#index")
     def _twice_clicked(self) -> None:
         if self.may("open_draft"):
@@ -148,9 +143,7 @@ class UnsentScreen(Place[None]):
     def why_not(self, name: str) -> str:
         """Return why an action can do nothing now."""
         why = super().why_not(name)
-        if name == "recover":
-            return self.why_no_recover()
-        if why or name == "back":
+        if why or name in {"back", "recover"}:
             return why
         draft = self._draft()
         if draft is None:
@@ -163,7 +156,7 @@ class UnsentScreen(Place[None]):
         """Take the selected draft up again."""
         draft = self._draft()
         if draft is not None:
-            self.app.push_screen(places.make("draft", self.desk, draft))
+            self.visit("draft", draft)
 
     def action_send(self) -> None:
         """Send the selected draft as it is; what cannot be sent as it is, is taken up again."""
@@ -191,18 +184,13 @@ class UnsentScreen(Place[None]):
             ("text", f"“{first}”"),
             ("goes", f"its {len(draft.text):,} characters, for good"),
         )
-        question = places.make("confirm", self.desk, "Delete this message, which is not sent?", lines, "Delete")
-        if await self.app.push_screen_wait(question):
+        if await self.ask("confirm", "Delete this message, which is not sent?", lines, "Delete"):
             await self.desk.drafts.drop(draft)
             self._show()
 
     def signs(self) -> tuple[tuple[str, str], ...]:
         """Return what the sign before a message means."""
         return ((show.FAILED, "it was refused; without the sign it was not tried yet"),)
-
-    def action_back(self) -> None:
-        """Leave."""
-        self.dismiss()
 
 
 def receiver_of(draft: Draft) -> str:

@@ -7,22 +7,21 @@ again while one looks, one question at a time, so a slow box costs its own pictu
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING
 
 from textual import work
 
 from sot_tui.base.clock import age_text
 from sot_tui.engine.client import FarScreen, LookElsewhere
 from sot_tui.fleet.values import Stance
-from sot_tui.screens import places, show
-from sot_tui.screens.actions import Where, bindings
+from sot_tui.screens import show
+from sot_tui.screens.actions import Where
 from sot_tui.screens.place import Place
 from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
 from sot_tui.screens.widgets.reader import Reader
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
-    from textual.binding import BindingType
 
     from sot_tui.screens.desk import Desk
 
@@ -35,7 +34,6 @@ class FarPlace(Place[None]):
 
     WHERE = Where.FAR
     AUTO_FOCUS = "#far-text"
-    BINDINGS: ClassVar[list[BindingType]] = [*bindings(Where.FAR)]
 
     def __init__(self, desk: Desk, handle: str) -> None:
         super().__init__(desk)
@@ -90,12 +88,8 @@ class FarPlace(Place[None]):
         title = show.ours(
             " [b]@$handle[/] on [b]$host[/]  [$foreground 60%]$told[/]", handle=self.handle, host=host, told=told
         )
-        self.piece("far-head", show.Words).say(title)
+        self.put("far-head", title)
 
     def action_open_mail(self) -> None:
         """Read the mail of the handle."""
-        self.app.push_screen(places.make("mail", self.desk, self.handle))
-
-    def action_back(self) -> None:
-        """Go back to the nav."""
-        self.dismiss()
+        self.visit("mail", self.handle)

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING
 
 from textual import on, work
 from textual.containers import Horizontal, Vertical
@@ -22,9 +22,8 @@ from sot_tui.base.errors import SotError
 from sot_tui.engine.client import Line, NotLive, Outcome, ResumeLine
 from sot_tui.fleet import explanation, state as rules
 from sot_tui.fleet.values import State
-from sot_tui.screens import actions, places, show
-from sot_tui.screens.actions import Where, bindings
-from sot_tui.screens.list.nav import NavScreen
+from sot_tui.screens import actions, show
+from sot_tui.screens.actions import Where
 from sot_tui.screens.list.sidebar import Beside
 from sot_tui.screens.place import WIDE_FROM, Place
 from sot_tui.screens.widgets.bars import KeyLine, MessageLine
@@ -33,7 +32,6 @@ from sot_tui.screens.widgets.terminal_view import TerminalView
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
-    from textual.binding import BindingType
 
     from sot_tui.engine.client import Viewer
     from sot_tui.fleet.values import Agent, RowSeen
@@ -53,7 +51,6 @@ class RowScreen(Place[None]):
 
     WHERE = Where.ROW
     AUTO_FOCUS = "#terminal"
-    BINDINGS: ClassVar[list[BindingType]] = [*bindings(Where.ROW)]
 
     def __init__(self, desk: Desk, key: str, *, types: bool = True) -> None:
         """`key` is that of a line of the nav; `types` says whether keys go to its agent from the start."""
@@ -87,7 +84,7 @@ class RowScreen(Place[None]):
                 yield show.Words(id="row-why")
         yield MessageLine(self.desk)
         yield KeyLine(Where.ROW)
-        yield TypingLine(id="typing-keys")
+        yield TypingLine(self.leave, id="typing-keys")
 
     # -- what is open ------------------------------------------------------------------------------------------------
 
@@ -156,12 +153,9 @@ class RowScreen(Place[None]):
             self.view.attach(found)
             if self._types:
                 self._types = False
-                self._begin_to_type()
+                if not self.why_not("type"):
+                    self._type(types=True)
         self.time_passed()
-
-    def _begin_to_type(self) -> None:
-        if self.is_open and not self.why_not("type"):
-            self._type(types=True)
 
     @on(TerminalView.Closed)
     def _terminal_closed(self, event: TerminalView.Closed) -> None:
@@ -199,7 +193,7 @@ class RowScreen(Place[None]):
         one = self._one
         is_done = one is not None and rules.state_of(self.desk.fleet, one, self.desk.now()) is State.DONE
         if is_done and not self._was_done and self._viewer is not None and self.is_active and self.app.app_focus:
-            self._nav.viewed(self.key, asked=False)
+            self._beside.nav.viewed(self.key, asked=False)
         self._was_done = is_done
 
     def time_passed(self) -> None:
@@ -260,7 +254,7 @@ class RowScreen(Place[None]):
             return
         none = self._why_nothing()
         self.piece("row-none", show.Words).display = bool(none)
-        self.piece("row-none", show.Words).say(show.words(none))
+        self.put("row-none", show.words(none))
         self.view.display = not none
         self._show_head()
         self._show_why()
@@ -269,7 +263,7 @@ class RowScreen(Place[None]):
     def _show_found(self) -> None:
         here, hits = self.view.found
         found = f"{here} of {hits}" if hits else "not found" if self._searched else ""
-        self.piece("row-found", show.Words).say(Content.styled(f" {found}", "$foreground 60%"))
+        self.put("row-found", Content.styled(f" {found}", "$foreground 60%"))
 
     def _why_nothing(self) -> str:
         """Return why there is no terminal to be seen; empty when there is one."""
@@ -296,8 +290,8 @@ class RowScreen(Place[None]):
         title = show.plain((snapshot.screen.title if snapshot else screen.title if screen else "").strip())
         left = max(0, room - show.width(name) - show.width(facts) - 4)
         shown = show.fit(f"  {title}" if title and left > 8 else "", left + 2)
-        self.piece("row-head", show.Words).say(
-            Content.assemble((name, "b"), (shown, "$foreground 60%"), (f"  {facts}", "$foreground 80%"))
+        self.put(
+            "row-head", Content.assemble((name, "b"), (shown, "$foreground 60%"), (f"  {facts}", "$foreground 80%"))
         )
 
     def _facts(self) -> list[str]:
@@ -324,7 +318,7 @@ class RowScreen(Place[None]):
     def _show_why(self) -> None:
         fleet, one, now = self.desk.fleet, self._one, self.desk.now()
         if one is None:
-            self.piece("row-why", show.Words).say(Content(""))
+            self.put("row-why", Content(""))
             return
         told = [("why", explanation.explain(fleet, one, now)[0].text)]
         gone = self._not_live
@@ -337,9 +331,7 @@ class RowScreen(Place[None]):
         # One line while it lives: with another height at each change its agent would draw itself anew.
         lines = 1 if gone is None else _WHY_LINES
         label = 5 if gone is None else 8
-        self.piece("row-why", show.Words).say(
-            Content("\n").join([show.hang(name, text, width, label, lines) for name, text in told])
-        )
+        self.put("row-why", Content("\n").join([show.hang(name, text, width, label, lines) for name, text in told]))
 
     def _side_width(self) -> int:
         return self.piece("row-side", Vertical).size.width or self.size.width
@@ -364,8 +356,8 @@ class RowScreen(Place[None]):
                 self._not_live.sentence if self._not_live else "its terminal is not here yet"
             )
         if name in {"run_again", "end"}:
-            self._nav.follow(self.key)
-            return self._nav.why_not(name)
+            self._beside.nav.follow(self.key)
+            return self._beside.nav.why_not(name)
         if name == "open_mail" and (self._one is None or self._one.label):
             return "no session has joined in this row, so it has no handle and no mail"
         if name in {"pane_left", "pane_right"} and not self._beside.display:
@@ -389,13 +381,10 @@ class RowScreen(Place[None]):
         self._show_frame()
 
     @on(TerminalView.Left)
-    def _left(self) -> None:
-        self.leave()
-
     def leave(self) -> None:
         """Go back to where the person came from."""
         if self.view.typing:
-            self._nav.viewed(self.key, asked=False)
+            self._beside.nav.viewed(self.key, asked=False)
         self.view.typing = False
         self.app.pop_screen()
 
@@ -455,22 +444,15 @@ class RowScreen(Place[None]):
 
     def action_run_again(self) -> None:
         """Run the row again, after a look at the command: what the nav does with the selected one."""
-        self._nav.action_run_again()
+        self._beside.nav.action_run_again()
 
     def action_end(self) -> None:
         """End the row, or remove one that has ended, after a question: what the nav does with the selected one."""
-        self._nav.action_end()
-
-    @property
-    def _nav(self) -> NavScreen:
-        nav = self.app.screen_stack[0]
-        if not isinstance(nav, NavScreen):
-            raise TypeError("the first screen is the nav")
-        return nav
+        self._beside.nav.action_end()
 
     def action_open_mail(self) -> None:
         """Read the mail of this handle."""
-        self.app.push_screen(places.make("mail", self.desk, self.key))
+        self.visit("mail", self.key)
 
     def action_back(self) -> None:
         """Look at the screen again; from there, go back."""
@@ -555,7 +537,7 @@ class RowScreen(Place[None]):
         self._show_frame()
 
 
-class TypingLine(show.Words):
+class TypingLine(show.Clickable):
     """What to press to leave, while every other key goes to what runs in the row; a click leaves too."""
 
     DEFAULT_CSS = """
@@ -570,9 +552,3 @@ class TypingLine(show.Words):
         key = actions.spoken("ctrl+right_square_bracket")
         said = "[b $accent]$key[/] leave  [$foreground 60%]every other key goes to the $whom[/]"
         self.say(show.ours(said, key=key, whom=whom))
-
-    def on_click(self) -> None:
-        """Leave."""
-        screen = self.screen
-        if isinstance(screen, RowScreen):
-            screen.leave()
