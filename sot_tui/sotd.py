@@ -130,8 +130,7 @@ def _run(words: list[str]) -> int:
             return 0 if words else 2
     half = words[0] == "topology"
     wrong = "topology is asked for relay-endpoint or for plan" if half else f"there is no command {' '.join(words)!r}"
-    tell(f"sotd: {wrong}; sotd --help lists them")
-    return 2
+    raise Misuse(f"{wrong}; sotd --help lists them")
 
 
 def _daemon(words: list[str]) -> int:
@@ -139,8 +138,7 @@ def _daemon(words: list[str]) -> int:
     values, left, wrong = named([word for word in words if word != "--while-rows"], ("--socket",))
     socket = values.get("--socket", "")
     if wrong or left or (socket and not socket.startswith("/")):
-        tell(f"sotd: {wrong or (f'unexpected word {left[0]}' if left else 'the path of a socket is absolute')}")
-        return 2
+        raise Misuse(wrong or (f"unexpected word {left[0]}" if left else "the path of a socket is absolute"))
     from sot_tui.engine import daemon  # noqa: PLC0415  (the light commands load none of it)
 
     return daemon.main(home_here(), socket, while_rows=while_rows)
@@ -179,8 +177,7 @@ def _stop() -> str:
 def _bridge(words: list[str]) -> int:
     values, left, wrong = named(words, ("--endpoint", "--host"))
     if wrong or left or len(values) > 1:
-        tell(f"sotd: {wrong or 'stdio-bridge takes one of --endpoint and --host'}")
-        return 2
+        raise Misuse(wrong or "stdio-bridge takes one of --endpoint and --host")
     path = _bridge_path(values)
     from sot_tui.wire import bridge  # noqa: PLC0415  (no other command needs it)
 
@@ -221,8 +218,7 @@ def _plan(words: list[str]) -> int:
     values, left, wrong = named(words, ("--self",))
     host = values.get("--self", "")
     if wrong or left or not host:
-        tell(f"sotd: {wrong or 'topology plan needs --self BOX'}")
-        return 2
+        raise Misuse(wrong or "topology plan needs --self BOX")
     home = home_here()
     found = topology.read(os.environ, home.disk)
     if isinstance(found, topology.Unlisted):

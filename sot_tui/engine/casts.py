@@ -39,8 +39,8 @@ def main(argv: list[str]) -> int:
     if {"-h", "--help"} & set(argv):
         sys.stdout.write(USAGE)
         return Exit.OK
-    words = list(argv)
-    as_json, every = _taken(words, "--json"), _taken(words, "--every")
+    words = [word for word in argv if word not in {"--json", "--every"}]
+    as_json, every = "--json" in argv, "--every" in argv
     at: float | None = None
     try:
         if "--at" in words:
@@ -101,14 +101,6 @@ def _event(said: object) -> Event:
     if not isinstance(said, list) or len(said) < 3:
         raise ValueError("an event is no list of seconds, kind and data")
     return float(said[0]), str(said[1]), str(said[2])
-
-
-def _taken(words: list[str], option: str) -> bool:
-    """Tell whether an option stands among the words, and take it out."""
-    there = option in words
-    while option in words:
-        words.remove(option)
-    return there
 
 
 def _misused(why: str) -> int:

@@ -21,6 +21,7 @@ from sot_tui.base.text import visible
 from sot_tui.engine import journal
 from sot_tui.engine.client import ReadEvents
 from sot_tui.engine.control import listener
+from sot_tui.engine.duties import until, until_any
 from sot_tui.engine.executors import Executor
 from sot_tui.engine.hand_over import running_rows
 from sot_tui.engine.hosting import Hosting
@@ -48,15 +49,13 @@ def main(home: Home, socket: str = "", *, while_rows: bool = False) -> int:
     manager = Manager(os.environ)
     hosting = Hosting(home, os.environ, "", socket, what="daemon")
     why = _waited_for(home, hosting)
+    if not why:
+        try:
+            why = asyncio.run(_serve(home, hosting, manager, while_rows=while_rows))
+        finally:
+            hosting.release()
     if why:
         print(f"sotd: {visible(why)}", file=sys.stderr)  # noqa: T201  (the one line a person reads)
-        return 1
-    try:
-        why = asyncio.run(_serve(home, hosting, manager, while_rows=while_rows))
-    finally:
-        hosting.release()
-    if why:
-        print(f"sotd: {visible(why)}", file=sys.stderr)  # noqa: T201  (as above)
     return 1 if why else 0
 
 
@@ -138,10 +137,7 @@ async def _until_served(engine: Engine, told: asyncio.Event) -> str:
             for fault in engine.fleet.faults:
                 if fault.duty == "socket":
                     return fault.sentence.partition("; next try")[0]
-            waits = [asyncio.create_task(event.wait()) for event in (changed, told, engine.serving)]
-            await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
-            for wait in waits:
-                wait.cancel()
+            await until_any(changed, told, engine.serving)
     finally:
         unheard()
     return ""
@@ -166,14 +162,12 @@ class Manager:
             one.setblocking(False)
             one.sendto(word.encode(), self._address)
 
-    async def keep_alive(self, until: asyncio.Event) -> None:
+    async def keep_alive(self, told: asyncio.Event) -> None:
         """Tell it, twice in each of its periods, that the loop goes round, until the event comes."""
         pause = self._period_s / 2 or None
-        while not until.is_set():
-            with suppress(TimeoutError):
-                async with asyncio.timeout(pause):
-                    await until.wait()
-            if not until.is_set():
+        while not told.is_set():
+            await until(told, pause)
+            if not told.is_set():
                 self.say("WATCHDOG=1")
 
 

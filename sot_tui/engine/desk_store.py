@@ -13,6 +13,7 @@ import json
 import os
 import threading
 from contextlib import suppress
+from dataclasses import asdict
 from typing import TYPE_CHECKING
 
 from sot_tui.base import jsonline
@@ -178,16 +179,7 @@ class DeskStore:
         """Keep a draft in the place of the one of its slot; return what went wrong, or nothing."""
         if len(draft.text) > DRAFT_CHARS:
             return f"this draft is not kept: it is longer than {DRAFT_CHARS} characters"
-        said = {
-            "slot": draft.slot,
-            "to": draft.to,
-            "text": draft.text,
-            "about": draft.about,
-            "refused": draft.refused,
-            "to_all": draft.to_all,
-            "left": list(draft.left),
-            "at": stamp(self._home.clock.now()),
-        }
+        said = asdict(draft) | {"at": stamp(self._home.clock.now())}
         try:
             self._make_folder(f"{self.folder}/drafts")
             self._replace(self._draft_path(draft.slot), json.dumps(said).encode("ascii"))
@@ -230,11 +222,7 @@ class DeskStore:
             # It names a folder that is removed, and may come from another process.
             return Body(fault=f"this is no sheet of this engine: {sheet.path}")
         try:
-            descriptor = self._disk.open(sheet.path, os.O_RDONLY)
-            try:
-                data = self._disk.read_at(descriptor, SHEET_BYTES + 1, 0)
-            finally:
-                self._disk.close(descriptor)
+            data = self._head(sheet.path, SHEET_BYTES + 1)
         except OSError as error:
             return Body(fault=f"what the editor wrote could not be read ({error.strerror}): {sheet.path}")
         if len(data) > SHEET_BYTES:
@@ -277,13 +265,16 @@ class DeskStore:
     def _read(self, path: str) -> bytes:
         """Return what a file of ours holds; nothing when there is none, or it cannot be read."""
         try:
-            descriptor = self._disk.open(path, os.O_RDONLY)
-            try:
-                return self._disk.read_at(descriptor, _FILE_BYTES, 0)
-            finally:
-                self._disk.close(descriptor)
+            return self._head(path, _FILE_BYTES)
         except OSError:
             return b""
+
+    def _head(self, path: str, count: int) -> bytes:
+        descriptor = self._disk.open(path, os.O_RDONLY)
+        try:
+            return self._disk.read_at(descriptor, count, 0)
+        finally:
+            self._disk.close(descriptor)
 
     def _append(self, path: str, line: str) -> None:
         descriptor = self._disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)

@@ -70,10 +70,27 @@ def _words(fault: Exception) -> str:
     return told_by(fault) if said_by_system else f"{type(fault).__name__}: {fault}"
 
 
-async def until(event: asyncio.Event, seconds: float) -> bool:
+async def until(event: asyncio.Event, seconds: float | None) -> bool:
     """Wait for an event, at most so long; tell whether it came."""
     try:
         async with asyncio.timeout(seconds):
             return await event.wait()
     except TimeoutError:
         return False
+
+
+async def until_any(*events: asyncio.Event) -> None:
+    """Wait for the first of some events."""
+    waits = [asyncio.create_task(event.wait()) for event in events]
+    try:
+        await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        for wait in waits:
+            wait.cancel()
+
+
+async def give_up(*tasks: asyncio.Task[object]) -> None:
+    """Cancel tasks and wait for their ends, whatever those are."""
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)

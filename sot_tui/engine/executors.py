@@ -10,6 +10,8 @@ from __future__ import annotations
 import asyncio
 import queue
 import threading
+from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 if TYPE_CHECKING:
@@ -32,22 +34,12 @@ class Executor:
         self.name = name
         self._work: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         # A daemon thread: a wait for a held lock does not keep a closed dashboard from ending.
-        self._thread = threading.Thread(target=self._run, name=f"sot-{name}", daemon=True)
+        self._thread = threading.Thread(target=_work_off, args=(self._work,), name=f"sot-{name}", daemon=True)
         self._thread.start()
 
     async def run(self, function: Callable[[], T]) -> T:
         """Return what `function` returns, or raise what it raises, once the thread has come to it."""
-        loop = asyncio.get_running_loop()
-        answer: asyncio.Future[T] = loop.create_future()
-
-        def work() -> None:
-            try:
-                value = function()
-            except BaseException as fault:  # noqa: BLE001  (it is raised where the work was asked for)
-                _post(loop, _fail, answer, fault)
-            else:
-                _post(loop, _give, answer, value)
-
+        work, answer = _job(function, _nothing)
         self._work.put(work)
         return await answer
 
@@ -60,10 +52,6 @@ class Executor:
         finally:
             self._work.put(None)
         return True
-
-    def _run(self) -> None:
-        while (work := self._work.get()) is not None:
-            work()
 
 
 class Pool:
@@ -80,22 +68,12 @@ class Pool:
 
     async def run(self, function: Callable[[], T]) -> T:
         """Return what `function` returns, or raise what it raises, once a thread has come to it."""
-        loop = asyncio.get_running_loop()
-        answer: asyncio.Future[T] = loop.create_future()
-
-        def work() -> None:
-            try:
-                value = function()
-            except BaseException as fault:  # noqa: BLE001  (it is raised where the work was asked for)
-                _post(loop, self._end, _fail, answer, fault)
-            else:
-                _post(loop, self._end, _give, answer, value)
-
+        work, answer = _job(function, self._end)
         self._under_way += 1
         if self._under_way > self._made and self._made < self._limit:
             name = f"sot-{self.name}-{self._made + 1}"
             try:
-                threading.Thread(target=self._run, name=name, daemon=True).start()
+                threading.Thread(target=_work_off, args=(self._work,), name=name, daemon=True).start()
             except RuntimeError:  # the system has no thread left: those that were made do the work
                 if not self._made:
                     self._under_way -= 1
@@ -111,31 +89,35 @@ class Pool:
         for _ in range(made):
             self._work.put(None)
 
-    def _end(self, told: Callable[..., None], answer: asyncio.Future[T], outcome: object) -> None:
+    def _end(self) -> None:
         self._under_way -= 1
-        told(answer, outcome)
-
-    def _run(self) -> None:
-        while (work := self._work.get()) is not None:
-            work()
 
 
 def _nothing() -> None:
     """Do nothing: when the thread has come to it, all that was handed over before is done."""
 
 
-def _give(answer: asyncio.Future[T], value: T) -> None:
-    if not answer.done():
-        answer.set_result(value)
+def _job(function: Callable[[], T], ended: Callable[[], None]) -> tuple[Callable[[], None], asyncio.Future[T]]:
+    """Return the work for a thread, and its answer; `ended` is called on the loop, even if whoever asked has gone."""
+    loop = asyncio.get_running_loop()
+    answer: asyncio.Future[T] = loop.create_future()
+
+    def end(tell: Callable[[], None]) -> None:
+        ended()
+        if not answer.done():
+            tell()
+
+    def work() -> None:
+        try:
+            tell = partial(answer.set_result, function())
+        except BaseException as fault:  # noqa: BLE001  (it is raised where the work was asked for)
+            tell = partial(answer.set_exception, fault)
+        with suppress(RuntimeError):  # the loop has ended, and with it whoever asked
+            loop.call_soon_threadsafe(end, tell)
+
+    return work, answer
 
 
-def _fail(answer: asyncio.Future[T], fault: BaseException) -> None:
-    if not answer.done():
-        answer.set_exception(fault)
-
-
-def _post(loop: asyncio.AbstractEventLoop, function: Callable[..., None], *args: object) -> None:
-    try:
-        loop.call_soon_threadsafe(function, *args)
-    except RuntimeError:
-        return  # the loop has ended, and with it whoever asked
+def _work_off(waiting: queue.SimpleQueue[Callable[[], None] | None]) -> None:
+    while (work := waiting.get()) is not None:
+        work()

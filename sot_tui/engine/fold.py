@@ -147,22 +147,8 @@ class RowsAre:
     rows: tuple[RowSeen, ...]
 
 
-Event: TypeAlias = (
-    RegistryRead
-    | RegistryUnread
-    | MailCounted
-    | LockLooked
-    | OperatorStands
-    | Faulted
-    | Mended
-    | Happened
-    | Logged
-    | StanceIs
-    | AsideIs
-    | RowsAre
-    | WakesAre
-    | SessionsAre
-)
+_Replacing: TypeAlias = OperatorStands | Logged | StanceIs | AsideIs | RowsAre | WakesAre | SessionsAre
+Event: TypeAlias = RegistryRead | RegistryUnread | MailCounted | LockLooked | Faulted | Mended | Happened | _Replacing
 
 
 def fold(fleet: Fleet, event: Event) -> Fleet:
@@ -187,7 +173,7 @@ def fold(fleet: Fleet, event: Event) -> Fleet:
             after = _taken_over(fleet, event)
         case _:
             assert_never(event)
-    return after._replace(revision=fleet.revision + 1) if _differs(fleet, after) else after
+    return after._replace(revision=fleet.revision + 1) if _seen(fleet) != _seen(after) else after
 
 
 def _read(fleet: Fleet, event: RegistryRead) -> Fleet:
@@ -199,9 +185,7 @@ def _read(fleet: Fleet, event: RegistryRead) -> Fleet:
     return fleet._replace(agents=agents, mail=mail, registry=state)
 
 
-def _taken_over(
-    fleet: Fleet, event: OperatorStands | Logged | StanceIs | AsideIs | RowsAre | WakesAre | SessionsAre
-) -> Fleet:
+def _taken_over(fleet: Fleet, event: _Replacing) -> Fleet:
     """Return the fleet with what an event brings in the place of what was there."""
     match event:
         case OperatorStands(handle):
@@ -238,12 +222,8 @@ def _faulted(fleet: Fleet, duty: str, sentence: str, at: float) -> Fleet:
     return fleet._replace(faults=(*(other for other in fleet.faults if other.duty != duty), fault))
 
 
-def _differs(before: Fleet, after: Fleet) -> bool:
-    """Tell whether a person could see a difference; when something was last looked at is none."""
-    return _seen(before) != _seen(after)
-
-
 def _seen(fleet: Fleet) -> tuple[object, ...]:
+    """Return what a person could see of a fleet; when something was last looked at is no part of it."""
     return (
         fleet.operator,
         fleet.registry._replace(read_at=None),

@@ -17,6 +17,7 @@ from sot_tui.agents import catalog
 from sot_tui.base import jsonline, paths
 from sot_tui.base.errors import Refused, Unreadable
 from sot_tui.comm import cursor, inbox, peeks
+from sot_tui.engine.duties import until
 from sot_tui.engine.executors import Executor
 from sot_tui.engine.rows import launch
 from sot_tui.fleet.values import MailCount
@@ -165,9 +166,7 @@ class Pusher:
                 self._release_at = self._home.clock.monotonic() + quiet_queue.RELEASE_SECS
                 await self._under_way(self._release)
             well()
-            with suppress(TimeoutError):
-                async with asyncio.timeout(self._tick_s):
-                    await changed.wait()
+            await until(changed, self._tick_s)
 
     async def _under_way(self, work: Callable[[], str | None]) -> str | None:
         """Send something; a push that is under way when the engine ends has its first attempt."""

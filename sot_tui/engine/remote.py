@@ -30,6 +30,7 @@ from sot_tui.engine.client import (
     Search,
     Send,
 )
+from sot_tui.engine.duties import give_up, until
 from sot_tui.engine.hosting import refusal
 from sot_tui.engine.mail.mailroom import ALL
 from sot_tui.engine.ops import deltas, values
@@ -169,9 +170,7 @@ class SocketClient:
     async def close(self) -> None:
         """End the connection."""
         self._lose("it was closed here")
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await give_up(*self._tasks)
         with suppress(OSError, TimeoutError):
             async with asyncio.timeout(1):
                 await self._writer.wait_closed()
@@ -272,9 +271,7 @@ class SocketClient:
         """Fetch what changed after each notice, or after a while; notices that come meanwhile are one."""
         try:
             while True:
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(FETCH_SECS):
-                        await self._newer.wait()
+                await until(self._newer, FETCH_SECS)
                 self._newer.clear()
                 was = self._fleet.revision
                 late = await self._fetch_in_time()

@@ -14,7 +14,6 @@ from sot_tui.engine.client import (
     CreateRow,
     EndRow,
     Folders,
-    Line,
     ListFolders,
     Outcome,
     ReadDialog,
@@ -65,8 +64,7 @@ class RowCommands:
                     return Outcome(good=False, sentence=resumed.sentence)
                 return Outcome(good=True, sentence=f"row '{resumed.label}' runs again")
             case ResumeLine(row):
-                said = await self._in_thread(lambda: rows.resume_line(row))
-                return Line(said.text, said.fault)
+                return await self._in_thread(lambda: rows.resume_line(row))
             case ReadDialog() | ReadWholeDialog():
                 return await self._dialogs.read(rows, command.row, whole=isinstance(command, ReadWholeDialog))
             case AnswerDialog():

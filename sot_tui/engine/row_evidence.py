@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog, own_files, signs
 from sot_tui.agents.report import NOTHING, REPORT, SCREEN, Report
 from sot_tui.agents.signs import ANY_AGENT, NO_SIGNS, Signs
-from sot_tui.engine.duties import until
+from sot_tui.engine.duties import give_up, until
 from sot_tui.engine.rows.lane import Lane, LaneGone
 from sot_tui.engine.rows.row import RUNS, Phase, Row
 from sot_tui.fleet.values import RowSeen
@@ -70,9 +70,7 @@ class RowEvidence:
 
     async def close(self) -> None:
         """Follow no more."""
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await give_up(*self._tasks)
 
     def seen(self) -> tuple[RowSeen, ...]:
         """Return the rows as the fleet holds them."""

@@ -9,11 +9,11 @@ who hosts hands the duties over when it leaves.
 from __future__ import annotations
 
 import asyncio
-from contextlib import suppress
 from typing import TYPE_CHECKING, Self, TypeVar
 
 from sot_tui.base.errors import Refused
 from sot_tui.engine import remote
+from sot_tui.engine.duties import until, until_any
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.hand_over import Leaving
 from sot_tui.engine.hosting import Hosting, why_only_look
@@ -101,7 +101,7 @@ class Seat:
                 found: remote.SocketClient | remote.Unserved | None = await self._reached()
                 if isinstance(found, remote.Unserved):
                     if found.yet and not self._hosting.is_served_by_another and clock.monotonic() < deadline:
-                        await self._pause(RACE_SECS)
+                        await until(self._ended, RACE_SECS)
                         continue
                     found = await self._look(found.why)
                 if isinstance(found, remote.SocketClient):
@@ -137,12 +137,7 @@ class Seat:
         self._hosting.unserved = ""
         self._sit(client)
         try:
-            waits = [asyncio.create_task(event.wait()) for event in (client.lost, self._ended)]
-            try:
-                await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
-            finally:
-                for wait in waits:
-                    wait.cancel()
+            await until_any(client.lost, self._ended)
         finally:
             if self._ended.is_set():
                 await self.leaving.leave_to(client.fleet)
@@ -156,7 +151,7 @@ class Seat:
         async with self._engine() as engine:
             self._sit(engine)
             while _only_looks(engine) and not self._ended.is_set():
-                await self._pause(AGAIN_SECS)
+                await until(self._ended, AGAIN_SECS)
                 found = await self._reached()
                 if isinstance(found, remote.Unserved):
                     self._hosting.unserved = found.why
@@ -168,11 +163,6 @@ class Seat:
             await self._stay(engine)
         await self.leaving.settle()
         return None
-
-    async def _pause(self, seconds: float) -> None:
-        with suppress(TimeoutError):
-            async with asyncio.timeout(seconds):
-                await self._ended.wait()
 
     # -- the client --------------------------------------------------------------------------------------------------
 
@@ -212,9 +202,7 @@ class Seat:
     async def _served_by(self) -> Client:
         if isinstance(self._client, remote.SocketClient) and self._client.lost.is_set():
             self._seated.clear()
-        with suppress(TimeoutError):
-            async with asyncio.timeout(WAIT_SECS):
-                await self._seated.wait()
+        await until(self._seated, WAIT_SECS)
         if self._client is None:
             raise Refused("there is no engine")
         return self._client

@@ -19,10 +19,7 @@ from sot_tui.base.errors import SotError, Unreadable
 from sot_tui.comm import mounts, names, registry, registry_lock
 from sot_tui.comm.home import ensure_home
 from sot_tui.engine import journal, liveness, operator
-from sot_tui.engine.client import (
-    Command,
-    What,
-)
+from sot_tui.engine.client import Command, What
 from sot_tui.engine.commands import Commands, Running
 from sot_tui.engine.core import LEAVE_SECS, Core
 from sot_tui.engine.desk_store import DeskStore
@@ -61,7 +58,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.pushing import Pusher
     from sot_tui.engine.rows.supervisor import Rows
     from sot_tui.engine.waking import Wakes
-    from sot_tui.notify.decision_feed import News
 
 T = TypeVar("T")
 
@@ -75,6 +71,8 @@ HEAD_START_SECS = 0.05
 """Seconds between the first look and whatever else takes the interpreter: what was read is to be drawn first."""
 SENDER_SECS = 30.0
 """Seconds between two looks at whether pushes can be sent, while they cannot: a secret's file may come later."""
+DECISIONS_SECS = 2.0
+"""Seconds between two looks at what the notifier decided."""
 ROW_THREADS = 8
 """Threads for what the rows do on the disk: a wait for the registry lock in one of them delays no other row."""
 _LISTED = ("revision", "operator", "agents", "mail", "registry", "rows", "aside", "sessions", "links")
@@ -236,7 +234,6 @@ class Engine:
             self._duties.start("link", self._hold_link)
             self._duties.start("notify", self._notify)
             self._duties.start("push", self._push)
-        if hosts:
             self._windows_are(0)
             self._duties.start("operator", self._be_operator)
         if not (hosts and self._window):
@@ -571,21 +568,27 @@ class Engine:
         return self._pusher
 
     async def _follow(self, well: Callable[[], None]) -> None:
-        """Tell each decision of the notifier, whoever made it."""
+        """Tell each decision of the notifier from now on: of this engine, a `notifyd`, or a hook that had neither.
+
+        All of them write one log, what the engine pushes by itself too. Every engine follows it, whether it hosts or
+        only looks: the log is a file of this box, and a person reads the window that is open.
+        """
         await self._looked.wait()
-        from sot_tui.engine import push_events  # noqa: PLC0415  (behind the first handles on the screen)
+        from sot_tui.notify import decision_feed, settings  # noqa: PLC0415  (behind the first handles on the screen)
 
-        def told(one: News) -> None:
-            # By its own moment it is known again in the log of another engine.
-            now = self._home.clock.now()
-            at = None if one.at is None or one.at > now else one.at
-            self.core.tell(Happened(What.PUSH if one.pushed else What.UNPUSHED, one.words, one.good, at))
-
-        def looked() -> None:
-            self.decisions.set()
-            well()
-
-        await push_events.follow(self._home, self._environ, partial(self.core.run, "log"), told, looked)
+        following = decision_feed.Following(self._home, settings.state_base(self._environ))
+        try:
+            while True:
+                for one in await self.core.run("log", following.news):
+                    # By its own moment it is known again in the log of another engine.
+                    now = self._home.clock.now()
+                    at = None if one.at is None or one.at > now else one.at
+                    self.core.tell(Happened(What.PUSH if one.pushed else What.UNPUSHED, one.words, one.good, at))
+                self.decisions.set()
+                well()
+                await asyncio.sleep(DECISIONS_SECS)
+        finally:
+            following.close()
 
     async def _notify(self, well: Callable[[], None]) -> None:
         """Take the hooks' events, where a sender is configured and nobody else takes them."""

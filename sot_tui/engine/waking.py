@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import asyncio
 import re
-from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -20,6 +19,7 @@ from sot_tui.base.clock import seconds_of
 from sot_tui.comm import inbox, registry
 from sot_tui.comm.registry_text import Registry
 from sot_tui.engine.client import Kind, Known
+from sot_tui.engine.duties import give_up, until
 from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.row import LATCHED, Phase, Refused
 from sot_tui.fleet import wake_reasons
@@ -111,19 +111,14 @@ class Wakes:
                 self.tick()
                 await self._keep()
                 well()
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(TICK_SECS):
-                        await hint.wait()
+                await until(hint, TICK_SECS)
                 hint.clear()
         finally:
             await self.close()
 
     async def close(self) -> None:
         """Give up what is under way."""
-        tasks = list(self._tasks.values())
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await give_up(*self._tasks.values())
 
     def tick(self) -> None:
         """Begin a look at every row that has none under way."""
@@ -206,7 +201,6 @@ class Wakes:
         if isinstance(facts, str):
             return facts
         typist = Typist(goal, facts, self._mono(), self._rest.get(handle, UNSEEN))
-        typed: Span | None = None
         while True:
             seen = await self._rows.screen(row.id)
             if isinstance(seen, Refused):
@@ -217,8 +211,7 @@ class Wakes:
                 case Wait():
                     await asyncio.sleep(LOOK_SECS)
                 case Type():
-                    typed = await self._typed(row, handle, typist, seen, counted)
-                    if typed is None:
+                    if await self._typed(row, handle, typist, seen, counted) is None:
                         return READ_MEANWHILE
                 case Enter():
                     await self._entered(row, handle, typist, seen, counted)

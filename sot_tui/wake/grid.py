@@ -517,16 +517,6 @@ class Grid(Screen):
         """Put a cursor that waits behind the last column onto it."""
         self.cursor.x = min(self.cursor.x, self.columns - 1)
 
-    def cursor_up1(self, count: int | None = None) -> None:
-        """Move up to the start of a row (CPL)."""
-        self.cursor.x = 0
-        self.cursor_up(count)
-
-    def cursor_down1(self, count: int | None = None) -> None:
-        """Move down to the start of a row (CNL)."""
-        self.cursor.x = 0
-        self.cursor_down(count)
-
     def cursor_forward(self, count: int | None = None) -> None:
         """Move right, to the last column at most."""
         self.cursor.x = min(self.cursor.x + (count or 1), self.columns - 1)

@@ -112,10 +112,6 @@ class Connection:
 
     # -- out ---------------------------------------------------------------------------------------------------------
 
-    async def answer(self, data: bytes) -> None:
-        """Send an answer, and wait until the peer has taken it."""
-        await self.send(data)
-
     def send(self, data: bytes) -> asyncio.Future[bool]:
         """Send a frame; the result, once the peer has taken it or is gone, is whether any of it was sent."""
         taken: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
@@ -169,31 +165,30 @@ class Connection:
 
     async def flushed(self) -> None:
         """Wait until everything there is to write was taken."""
-        await self.answer(b"")
+        await self.send(b"")
 
     def drop(self, why: str) -> None:
         """End the connection at once; whoever waits for an answer to be taken waits no more."""
         if self._closed:
             return
-        self._closed, self.why = True, why
+        self.why = why
         if not self._writer.transport.is_closing():  # a pipe that has ended by itself cannot be ended again
             self._writer.transport.abort()
         self._let_go()
-        self._more.set()
 
     def _let_go(self) -> None:
-        """Let nobody wait for what will not be sent any more."""
+        """Send nothing more, and let nobody wait for what will not be sent."""
+        self._closed = True
         while self._out:
             out = self._out.popleft()
             if out.taken is not None and not out.taken.done():
                 out.taken.set_result(False)
+        self._more.set()
 
     async def close(self) -> None:
         """End the connection once what was written is on its way."""
         if not self._closed:
-            self._closed = True
             self._let_go()
-            self._more.set()
             self._writer.close()
         with suppress(OSError, TimeoutError):
             async with asyncio.timeout(1):

@@ -144,7 +144,7 @@ class Server:
         self._listener: Listener | None = None
         self._accepting: asyncio.Task[None] | None = None
         self._group: asyncio.TaskGroup | None = None
-        self._unhear_rows: Callable[[], None] = _nothing
+        self._unhear_rows: Callable[[], None] = lambda: None
         self._control = Control(
             home=site.home,
             environ=site.environ,
@@ -312,7 +312,7 @@ class Server:
             return
         hello = self._admission.judge(first)
         if isinstance(hello, Denied):
-            await connection.answer(wire.encode(first.number, "res", "hello", hello.payload()))
+            await connection.send(wire.encode(first.number, "res", "hello", hello.payload()))
             return
         if hello.role is Role.HANDOFF:
             await self._handed_off(connection, first)
@@ -380,7 +380,7 @@ class Server:
 
     async def _handed_off(self, connection: Connection, first: Frame) -> None:
         """Answer a connection that wants to be handed on: none of what it may ask for is served here."""
-        await connection.answer(self._welcome(first, pending=False))
+        await connection.send(self._welcome(first, pending=False))
         async with asyncio.timeout(HELLO_SECS):
             frame = await connection.frame()
         if frame is None or frame.kind != "req":
@@ -388,7 +388,7 @@ class Server:
         payload: dict[str, object] = {"error": f"unknown op: {frame.op}"}
         if frame.op not in _HANDED_OFF:
             payload = {"error": f"a handoff connection cannot ask for {frame.op}", "code": "bad_request"}
-        await connection.answer(wire.encode(frame.number, "res", frame.op, payload))
+        await connection.send(wire.encode(frame.number, "res", frame.op, payload))
 
     def _leave(self, connection: Connection) -> None:
         self._connections.pop(connection, None)
@@ -426,7 +426,7 @@ class Server:
             if len(data) - 1 > wire.FRAME_LIMIT:
                 words = f"frame envelope is {len(data) - 1} bytes; cap is {wire.FRAME_LIMIT}"
                 data = wire.encode(frame.number, "res", frame.op, {"error": words, "code": "envelope_too_large"})
-            await connection.answer(data)
+            await connection.send(data)
         finally:
             connection.pending.release()
 
@@ -535,10 +535,6 @@ class _RegistryLook:
         entries = {handle: book.entry(handle) or {} for handle in book.agents}
         self._seen = {handle: tuple(entry.get(key) for key in _SHOWN) for handle, entry in entries.items()}
         return was is not None and was != self._seen
-
-
-def _nothing() -> None:
-    """Do nothing: nobody listens yet."""
 
 
 _SHOWN = ("state", "summary", "status_at", "host")

@@ -15,7 +15,7 @@ import asyncio
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.clock import stamp
 from sot_tui.base.errors import Misuse
@@ -29,6 +29,9 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import Home
     from sot_tui.engine.executors import InThread
+
+    Offers = Callable[["Request"], Awaitable["Filed | NotFiled"]]
+    """Asks every box that holds a link to this hub whether it files a message, for their one answer (RT2-03)."""
 
 REPO = "daemon"
 """What stands as the project of a line that a daemon filed (docs/wire.md)."""
@@ -50,6 +53,10 @@ class Request(NamedTuple):
     offered: bool = False
     """The hub offered it over the link: it is only for a handle of this very box."""
 
+    def passed_on(self) -> dict[str, object]:
+        """Return the payload with which it is handed to another daemon."""
+        return {"from": self.sender, "to": self.to, "text": self.text, "broadcast": self.broadcast, "forwarded": True}
+
 
 @dataclass(frozen=True, slots=True)
 class Filed:
@@ -62,13 +69,6 @@ class NotFiled:
 
     code: str
     sentence: str
-
-
-class Offers(Protocol):
-    """Asks every box that holds a link to this hub whether it files a message (RT2-03)."""
-
-    def __call__(self, request: Request) -> Awaitable[Filed | NotFiled]:
-        """Return what the boxes answered together."""
 
 
 async def no_links(request: Request) -> Filed | NotFiled:
@@ -266,16 +266,9 @@ class Filer:
         endpoint = endpoints.way_to_hub(self._home, self._environ, self._host)
         if isinstance(endpoint, Unlisted):
             return _failed(f"this box's hosts.toml cannot be read, so it names no hub: {endpoint.why}")
-        payload = {
-            "from": request.sender,
-            "to": request.to,
-            "text": request.text,
-            "broadcast": request.broadcast,
-            "forwarded": True,
-        }
         asker = wire.Caller(self._host, f"sotd-{self._host}", "cli")
         seconds = wait_s + PASSED_ON_SECS
-        answer = wire.ask(self._home.clock, endpoint, asker, "comm.file", payload, seconds, who="the hub")
+        answer = wire.ask(self._home.clock, endpoint, asker, "comm.file", request.passed_on(), seconds, who="the hub")
         if isinstance(answer, wire.NoAnswer):
             return _failed(answer.why)
         if answer.error:

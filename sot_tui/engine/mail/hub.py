@@ -113,13 +113,7 @@ class Hub:
     async def __call__(self, request: Request) -> Filed | NotFiled:
         """Offer a message to every link at once; return what the answers come to, as soon as one of them is ok."""
         seconds = inbox_lock.wait_bound(inbox_lock.WRITE_WAIT, self._environ) + links.PASSED_ON_SECS
-        payload = {
-            "from": request.sender,
-            "to": request.to,
-            "text": request.text,
-            "broadcast": request.broadcast,
-            "forwarded": True,
-        }
+        payload = request.passed_on()
         size = len(wire.encode(_ANY_NUMBER, "req", OP, payload)) - 1 if self._links else 0
         if size > wire.FRAME_LIMIT:
             return NotFiled("file_failed", f"frame envelope is {size} bytes; cap is {wire.FRAME_LIMIT}")

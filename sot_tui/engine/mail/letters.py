@@ -24,23 +24,11 @@ def letter_of(store: DeskStore, inbox: str, number: int, line: bytes, *, read: b
     opened = store.is_opened(inbox, number, mark)
     if frame is None:
         text = line.decode("utf-8", "replace")
-        return Letter(
-            number, Kind.UNPARSED, "", "", "", text[:HEAD_CHARS], "", read, inbox, mark, len(text), opened=opened
-        )
-    return Letter(
-        number,
-        kind_of(frame, inbox),
-        frame.sender,
-        frame.to or "",
-        frame.repo,
-        frame.msg[:HEAD_CHARS],
-        frame.ts,
-        read,
-        inbox,
-        mark,
-        len(frame.msg),
-        opened=opened,
-    )
+        kind, sender, to, repo, at = Kind.UNPARSED, "", "", "", ""
+    else:
+        text = frame.msg
+        kind, sender, to, repo, at = kind_of(frame, inbox), frame.sender, frame.to or "", frame.repo, frame.ts
+    return Letter(number, kind, sender, to, repo, text[:HEAD_CHARS], at, read, inbox, mark, len(text), opened=opened)
 
 
 def kind_of(frame: Frame, inbox: str) -> Kind:

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.text import visible
 from sot_tui.engine.control.connection import PENDING_LIMIT, Connection, Dropped
+from sot_tui.engine.duties import give_up
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.mail.filer import Filer
 from sot_tui.engine.ops import mail
@@ -166,9 +167,7 @@ class Link:
             await self._answered(connection)
             raise
         finally:
-            for task in (serving, pinging, writing):
-                task.cancel()
-            await asyncio.gather(serving, pinging, writing, return_exceptions=True)
+            await give_up(serving, pinging, writing)
             connection.drop("")
 
     async def _answered(self, connection: Connection) -> None:
@@ -214,7 +213,7 @@ class Link:
     async def _answer(self, connection: Connection, frame: Frame) -> None:
         try:
             payload = await self._reply(frame)
-            await connection.answer(wire.encode(frame.number, "res", frame.op, payload))
+            await connection.send(wire.encode(frame.number, "res", frame.op, payload))
         finally:
             self._turns.release()
 

@@ -28,15 +28,13 @@ _LOGIN = ".credentials.json"
 _SESSION_KEYS = ("handle", "state", "summary", "status_at")
 
 
-async def ping(control: Control, asked: Asked) -> Reply:
+async def ping(_control: Control, _asked: Asked) -> Reply:
     """Say that the daemon is there."""
-    del control, asked
     return Reply({"ok": True})
 
 
-async def version(control: Control, asked: Asked) -> Reply:
+async def version(control: Control, _asked: Asked) -> Reply:
     """Say what runs here, and who is connected."""
-    del asked
     now = control.home.clock.monotonic()
     about = {
         "app_version": control.version,
@@ -83,9 +81,8 @@ def topology_hash(home: Home, environ: Mapping[str, str]) -> str:
         return ""
 
 
-async def accounts(control: Control, asked: Asked) -> Reply:
+async def accounts(control: Control, _asked: Asked) -> Reply:
     """List the logins of this box, the default one first."""
-    del asked
     return Reply({"accounts": await control.in_thread(lambda: _accounts(control.environ))})
 
 
@@ -108,16 +105,14 @@ async def command(control: Control, asked: Asked) -> Reply:
     return Reply({"ok": True, **resolved, "delivered_to": len(meant)})
 
 
-async def presence(control: Control, asked: Asked) -> Reply:
+async def presence(_control: Control, asked: Asked) -> Reply:
     """Note that a person is at a frontend."""
-    del control
     asked.peer.active = True
     return Reply({"ok": True})
 
 
-async def sessions(control: Control, asked: Asked) -> Reply:
+async def sessions(_control: Control, asked: Asked) -> Reply:
     """Note which sessions a frontend shows."""
-    del control
     asked.peer.sessions = _sessions(asked.record().get("sessions"))
     return Reply({"ok": True})
 

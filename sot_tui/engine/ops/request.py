@@ -185,9 +185,9 @@ class Asked(NamedTuple):
         """Return a text of the payload; without `otherwise` it has to be there."""
         return text_in(self.payload, key, otherwise)
 
-    def switch(self, key: str, *, otherwise: bool = False) -> bool:
+    def switch(self, key: str) -> bool:
         """Return a yes or no of the payload."""
-        return switch_in(self.payload, key, otherwise=otherwise)
+        return switch_in(self.payload, key)
 
     def record(self) -> dict[str, Any]:
         """Return the payload, which has to be an object."""
@@ -206,9 +206,9 @@ def text_in(payload: object, key: str, otherwise: str | None = None) -> str:
     return str(_field(payload, key, str, "a text", otherwise))
 
 
-def switch_in(payload: object, key: str, *, otherwise: bool = False) -> bool:
+def switch_in(payload: object, key: str) -> bool:
     """Return a yes or no of a payload."""
-    return bool(_field(payload, key, bool, "true or false", otherwise))
+    return bool(_field(payload, key, bool, "true or false", otherwise=False))
 
 
 def _field(payload: object, key: str, kind: type[Any], what: str, otherwise: object) -> Any:

@@ -42,9 +42,8 @@ async def join(control: Control, asked: Asked) -> Reply:
     return refused("held_by_row", f"@{handle} is held by a row", held_by_row=holder, row=holder)
 
 
-async def listed(control: Control, asked: Asked) -> Reply:
+async def listed(control: Control, _asked: Asked) -> Reply:
     """Return every row, with what the registry says of its handle (docs/wire.md)."""
-    del asked
     book = await control.in_thread(lambda: registry.read(control.home))
     known = None if isinstance(book, registry.Unread) else book
     return Reply({"workspaces": [_object(control, row, known) for row in control.rows.listed()]})

@@ -36,9 +36,8 @@ async def fleet(control: Control, asked: Asked) -> Reply:
     return Reply({"revision": newest.revision, **said})
 
 
-async def rows(control: Control, asked: Asked) -> Reply:
+async def rows(control: Control, _asked: Asked) -> Reply:
     """Return the rows as the fleet has them, for our own verbs to weigh."""
-    del asked
     return Reply({"rows": list(control.client.fleet.rows.values())})
 
 
@@ -102,9 +101,8 @@ async def _rested(control: Control, peer: Peer, command: RestWrites) -> Outcome:
     return await control.client.do(command)
 
 
-async def more(control: Control, asked: Asked) -> Reply:
+async def more(_control: Control, asked: Asked) -> Reply:
     """Return the next part of an answer."""
-    del control
     ticket = asked.record().get("ticket")
     if not isinstance(ticket, int) or ticket not in asked.peer.parts:
         raise BadPayload("there is nothing left of such a ticket")

@@ -107,10 +107,7 @@ def given_environment(disk: Disk) -> dict[str, str]:
 def main() -> None:
     """Start a row, say how that went, and in the process that is left run it to its end."""
     told = order(sys.argv[1:])
-    if isinstance(told, Report):
-        _leave(told)
-    else:
-        _leave(start(told))
+    _leave(told if isinstance(told, Report) else start(told))
 
 
 def start(told: Order) -> Report:

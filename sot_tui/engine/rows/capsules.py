@@ -66,7 +66,6 @@ class NotStarted:
     why: str
     held: bool = False
     """Another capsule holds the row."""
-    final: bool = False
 
 
 def start(disk: Disk, order: Order) -> Started | NotStarted:

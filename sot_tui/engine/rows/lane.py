@@ -149,7 +149,7 @@ class Lane:
 
     async def status(self) -> LaneStatus:
         """Return how the row stands."""
-        said = await self._answer("status")
+        said = (await self._parts("status"))[0]
         try:
             return LaneStatus(**{name: said[name] for name in LaneStatus.__slots__})
         except LookupError as error:
@@ -285,9 +285,6 @@ class Lane:
     async def _told(self, op: str, **more: object) -> str:
         return str((await self._ask(op, **more))[0].get("error", ""))
 
-    async def _answer(self, op: str, **more: object) -> dict[str, Any]:
-        return (await self._parts(op, **more))[0]
-
     async def _parts(self, op: str, **more: object) -> list[dict[str, Any]]:
         """Ask what no capsule refuses, and return the parts of the answer."""
         parts = await self._ask(op, **more)
@@ -350,27 +347,20 @@ class Lane:
         self._end(why)
 
     def _take(self, message: dict[str, Any]) -> None:
-        match message.get("event"):
+        match message.get("event"):  # any other is of a later build of the same version
             case "changed":
                 for changed in tuple(self._changed):
                     changed()
-                return
             case "signs":
                 self._on_signs(signs.from_json(message.get("signs")))
-                return
             case "ended":
                 self.has_ended = True
-                return
             case None:
-                pass
-            case _:
-                return  # of a later build of the same version
-        asked = self._asked.get(lane_wire.number_of(message))
-        if asked is None or asked.answered.done():
-            return
-        asked.parts.append(message)
-        if message.get("more") is not True:
-            asked.answered.set_result(asked.parts)
+                asked = self._asked.get(lane_wire.number_of(message))
+                if asked is not None and not asked.answered.done():
+                    asked.parts.append(message)
+                    if message.get("more") is not True:
+                        asked.answered.set_result(asked.parts)
 
     def _end(self, why: str) -> None:
         if self.closed.is_set():

@@ -23,7 +23,7 @@ from sot_tui.comm import names
 from sot_tui.setup import scripts
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Mapping
 
     from sot_tui.comm.home import Home
     from sot_tui.engine.rows.row import Row
@@ -262,9 +262,9 @@ def _found(program: str, environ: Mapping[str, str], *more: str) -> str:
     raise NotFound(f"{program} not found (searched: {', '.join(dict.fromkeys(folders))})")
 
 
-def _is_program(path: str, allowed: Callable[[str, int], bool] = os.access) -> bool:
+def _is_program(path: str) -> bool:
     """Tell whether a path is an absolute one of a regular file that this account may run."""
     try:
-        return path.startswith("/") and stat.S_ISREG(os.stat(path).st_mode) and allowed(path, os.X_OK)
+        return path.startswith("/") and stat.S_ISREG(os.stat(path).st_mode) and os.access(path, os.X_OK)
     except (OSError, ValueError):
         return False

@@ -261,14 +261,15 @@ class Loop:
             except Exception as error:  # noqa: BLE001  (the top of this process: no fault of ours may end an agent)
                 run.fault = f"{type(error).__name__}: {error}"[:_FAULT_CHARS]
                 run.clock.sleep(_FAULT_PAUSE_SECS)
-        self._unwatch_terminal()
+        self._watch_terminal(0)
         run.child.close()
         ended = run.record
         self._server.farewell({"event": "ended", "exit": ended.exit, "signal": ended.signal, "reason": ended.reason})
 
     def _turn(self) -> None:
         run = self._run
-        self._watch_terminal()
+        reads = selectors.EVENT_READ if run.wants_output else 0
+        self._watch_terminal(reads | (selectors.EVENT_WRITE if run.child.waiting else 0))
         for key, events in self._selector.select(self._timeout()):
             key.data(events)
         if self._told_to_end:
@@ -289,11 +290,8 @@ class Loop:
         due = min((moment for moment in moments if moment is not None), default=None)
         return None if due is None else max(0.0, due - now)
 
-    def _watch_terminal(self) -> None:
+    def _watch_terminal(self, events: int) -> None:
         run = self._run
-        events = selectors.EVENT_READ if run.wants_output else 0
-        if run.child.waiting:
-            events |= selectors.EVENT_WRITE
         if events == self._terminal_events:
             return
         if not self._terminal_events:
@@ -303,11 +301,6 @@ class Loop:
         else:
             self._selector.modify(run.child.fd, events, self._on_terminal)
         self._terminal_events = events
-
-    def _unwatch_terminal(self) -> None:
-        if self._terminal_events:
-            self._selector.unregister(self._run.child.fd)
-            self._terminal_events = 0
 
     def _on_terminal(self, events: int) -> None:
         if events & selectors.EVENT_READ:

@@ -25,6 +25,8 @@ from sot_tui.base.errors import SotError, Unreadable
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry_lock import Wait
 from sot_tui.comm.registry_text import Registry
+from sot_tui.engine.client import Line
+from sot_tui.engine.duties import give_up, until
 from sot_tui.engine.rows import capsules, launch, orphans, start_checks, voyage
 from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone
 from sot_tui.engine.rows.row import BOOT_AT_ONCE, LATCHED, RUNS, Phase, Refused, Row, Wanted, run_id
@@ -78,15 +80,6 @@ class Gone:
     row: Row
 
 
-@dataclass(frozen=True, slots=True)
-class ResumeWords:
-    """The command line of a resume, as a shell would be told it."""
-
-    text: str
-    fault: str = ""
-    """Why it cannot be run."""
-
-
 @dataclass(slots=True)
 class _Kept:
     """One row, and what this process knows of its capsule."""
@@ -99,7 +92,6 @@ class _Kept:
     crashes: deque[float] = field(default_factory=deque)
     poke: asyncio.Event = field(default_factory=asyncio.Event)
     observer: asyncio.Task[None] | None = None
-    size: tuple[int, int] = (COLUMNS, LINES)
 
 
 class Rows:
@@ -131,7 +123,9 @@ class Rows:
         self._by_slot: dict[str, str] = {}
         self._listeners: list[Callable[[str, Row], None]] = []
         self._makes = asyncio.Lock()
-        self._loaded = self._began = False
+        self._loaded = False
+        self.began = False
+        """Whether every row was looked at once; until then `stopped` may only mean that it was not."""
 
     # -- life --------------------------------------------------------------------------------------------------------
 
@@ -159,14 +153,11 @@ class Rows:
         await asyncio.gather(*(boot(kept) for kept in self._rows.values()))
         for kept in self._rows.values():
             self._watch(kept)
-        self._began = True
+        self.began = True
 
     async def close(self) -> None:
         """Let go of every capsule; each goes on."""
-        observers = [kept.observer for kept in self._rows.values() if kept.observer]
-        for observer in observers:
-            observer.cancel()
-        await asyncio.gather(*observers, return_exceptions=True)
+        await give_up(*(kept.observer for kept in self._rows.values() if kept.observer))
         for kept in self._rows.values():
             await self._let_go(kept)
 
@@ -174,11 +165,6 @@ class Rows:
         """Have `changed` called with each action (docs/wire.md) and its row; return what ends that."""
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
-
-    @property
-    def began(self) -> bool:
-        """Tell whether every row was looked at once; until then `stopped` may only mean that it was not."""
-        return self._began
 
     # -- looking -----------------------------------------------------------------------------------------------------
 
@@ -299,16 +285,16 @@ class Rows:
             refused = await self._start(kept, resumes=bool(kept.row.run))
         return refused or kept.row
 
-    def resume_line(self, key: str) -> ResumeWords:
+    def resume_line(self, key: str) -> Line:
         """Return the command that a resume would run, for a person, or why there is none."""
         kept = self._kept(key)
         if kept is None:
-            return ResumeWords("", _unknown(key).sentence)
+            return Line("", _unknown(key).sentence)
         try:
             planned = launch.plan(self._home, kept.row, self._environ, self.here, resumes=bool(kept.row.run))
         except launch.NotFound as why:
-            return ResumeWords("", str(why))
-        return ResumeWords(planned.shown)
+            return Line("", str(why))
+        return Line(planned.shown)
 
     # -- what sessions and screens ask -------------------------------------------------------------------------------
 
@@ -357,7 +343,7 @@ class Rows:
         try:
             if data and (refused := await lane.type(data)):
                 return Refused("capsule_input_failed", refused)
-        except (LaneGone, LaneForeign) as gone:
+        except LaneGone as gone:
             phase = (("phase", kept.row.phase.value), ("submitted", False))
             return Refused("capsule_input_unknown", gone.sentence, phase)
         if not enter:
@@ -365,7 +351,7 @@ class Rows:
         try:
             await self._still(lane)
             refused = await lane.type(b"\r")
-        except (LaneGone, LaneForeign):
+        except LaneGone:
             return Typed(len(data), "unknown")
         return Typed(len(data), "not_sent" if refused else "sent")
 
@@ -378,7 +364,7 @@ class Rows:
             return _not_ready(kept.row)
         try:
             return await kept.lane.snapshot()
-        except (LaneGone, LaneForeign) as gone:
+        except LaneGone as gone:
             return Refused("capsule_screen_failed", gone.sentence)
 
     async def type_on(self, key: str, data: bytes, seen: Snapshot) -> str | None:
@@ -391,7 +377,7 @@ class Rows:
             return "the row is not ready"
         try:
             return await kept.lane.type_on(data, seen)
-        except (LaneGone, LaneForeign):
+        except LaneGone:
             return None
 
     # -- a row's start -----------------------------------------------------------------------------------------------
@@ -430,16 +416,16 @@ class Rows:
                 root=row.root,
                 words=ready.words,
                 environ=ready.environ,
-                columns=kept.size[0],
-                lines=kept.size[1],
+                columns=COLUMNS,
+                lines=LINES,
                 resumes=resumes,
             )
             started = await self._starting(lambda: capsules.start(self._home.disk, order))
         except launch.NotFound as why:
-            started = capsules.NotStarted(str(why), final=True)
+            started = capsules.NotStarted(str(why))
         except OSError as error:
             started = capsules.NotStarted(
-                f"{error.filename or paths.state_root(self._environ)} cannot be used: {error.strerror}", final=True
+                f"{error.filename or paths.state_root(self._environ)} cannot be used: {error.strerror}"
             )
         if isinstance(started, capsules.NotStarted):
             phase = Phase.UNREACHABLE if started.held else Phase.TERMINAL
@@ -485,9 +471,7 @@ class Rows:
         """Look at a row's capsule for as long as the row is there; no fault of one look ends it."""
         while True:
             steady = kept.lane is not None and kept.row.phase is Phase.READY
-            with suppress(TimeoutError):
-                async with asyncio.timeout(STEADY_SECS if steady else OBSERVE_SECS):
-                    await kept.poke.wait()
+            await until(kept.poke, STEADY_SECS if steady else OBSERVE_SECS)
             kept.poke.clear()
             try:
                 pause = await self._observed(kept)
@@ -576,10 +560,6 @@ class Rows:
             return False
         try:
             status = await kept.lane.status()
-        except LaneForeign:
-            self._set(kept, phase=Phase.FOREIGN)
-            await self._let_go(kept)
-            return False
         except LaneGone:
             await self._let_go(kept)
             return False
@@ -632,7 +612,7 @@ class Rows:
         deadline = clock.monotonic() + self.end_secs
         if await self._opened(kept) and kept.lane is not None:
             self._set(kept, phase=Phase.ENDING)
-            with suppress(LaneGone, LaneForeign, TimeoutError):
+            with suppress(LaneGone, TimeoutError):
                 await kept.lane.end(reason)
                 async with asyncio.timeout(self.end_secs):
                     await kept.lane.closed.wait()
