@@ -1,16 +1,20 @@
 # Every target describes itself; `make` prints them. A fresh machine needs git, make and Python 3.11 or newer.
 
-PYTHON ?= $(firstword $(foreach name,python3.11 python3.12 python3.13 python3,$(shell command -v $(name) 2>/dev/null)))
+# The system's own Python comes first: it is built with optimisations, and starts a hook in two thirds of the time of
+# one that a version manager has compiled.
+PYTHONS := /usr/bin/python3 python3.11 python3.12 python3.13 python3
+FITS := import ensurepip, sys; sys.exit(sys.version_info < (3, 11))
+PYTHON ?= $(shell for one in $(PYTHONS); do $$one -c '$(FITS)' 2>/dev/null && echo $$one && break; done)
 VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.made-from-pyproject
 
-# Tests wait for processes and terminals half of the time, and start thousands that would each compile the source.
-WORKERS ?= $(shell echo $$(( $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) + 2 )))
+# Tests wait for processes and terminals most of the time, and start thousands that would each compile the source.
+WORKERS ?= $(shell echo $$(( $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) * 4 )))
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help env run install uninstall demo test again fast check bench mutants torture live snapshots pictures docs
+.PHONY: help env run install uninstall demo test fast check bench mutants torture live snapshots pictures docs
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  make %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -19,7 +23,7 @@ env: $(STAMP) ## make the environment in .venv (again when pyproject.toml change
 
 $(STAMP): pyproject.toml
 	$(if $(PYTHON),,$(error no Python 3.11 or newer was found; name one: make PYTHON=...))
-	$(PYTHON) -m venv $(VENV)
+	$(BIN)/python -c pass 2>/dev/null || $(PYTHON) -m venv $(VENV)
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --upgrade 'pip>=25.1'
 	$(BIN)/python -m pip install --quiet --editable . --group dev
 	@touch $@
@@ -38,9 +42,6 @@ demo: $(STAMP) ## open the dashboard on eight sessions at work, in a folder of i
 
 test: $(STAMP) ## run every test but the torture ones, on all cores (minutes)
 	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
-
-again: $(STAMP) ## run the tests that failed last, one after the other
-	$(BIN)/python -m pytest --last-failed --last-failed-no-failures none --snapshot-warn-unused
 
 fast: $(STAMP) ## run what one runs between edits: no stress, no end-to-end
 	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q --snapshot-warn-unused -m "not (stress or e2e or torture or live)"
