@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import functools
+import math
 import time
 
 import pytest
@@ -22,6 +23,7 @@ MOST_ROUNDS = 2_000
 """Rounds of the loop after which an app is taken for one that never rests, such as one that shows a flood."""
 ANSWER_SECS = 0.5
 """A thread that has been at its work for longer waits for something, such as a lock, and is not waited for."""
+STEP_SECS = 0.03
 _asked_at = []
 _parsed = {}
 
@@ -31,6 +33,7 @@ def patient_pilot(monkeypatch):
     """Make every pilot wait for facts, and parse a style sheet once for each theme and not for each app."""
     monkeypatch.setattr(textual.app, "wait_for_idle", settle)
     monkeypatch.setattr(textual.pilot, "wait_for_idle", settle)
+    monkeypatch.setattr(textual.pilot.Pilot, "pause", _pause)
     monkeypatch.setattr(Stylesheet, "_parse_rules", _once(Stylesheet._parse_rules))
     for threads in (Executor, Pool):
         monkeypatch.setattr(threads, "run", _watched(threads.run))
@@ -56,6 +59,14 @@ def _watched(run):
             _asked_at.remove(at)
 
     return watched
+
+
+async def _pause(_pilot, delay=None):
+    """Let the app rest for so long; the time in which it works or is stalled does not count."""
+    await settle()
+    for _ in range(math.ceil((delay or 0) / STEP_SECS)):
+        await asyncio.sleep(min(delay, STEP_SECS))
+        await settle()
 
 
 async def settle(*_):

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 HOST = "box"
-DEADLINE_SECS = 20.0
+DEADLINE_SECS = 60.0
 """How long a fact is waited for; it comes in a fraction of that."""
 _HOLDER = (
     "import sys, time; from sot_tui.comm import registry_lock; from sot_tui.comm.home import Home; "

@@ -104,7 +104,6 @@ async def test_palette(size: Size, theme: str, svg: SnapshotAssertion, txt: Snap
     """Every action with its key and one sentence; what can do nothing now says why."""
     async with opened(size, fleet(), "ctrl+p", theme=theme) as pilot:
         await pilot.pause(0.3)
-        await pilot.pause()
         check(pilot, svg, txt)
 
 
@@ -213,7 +212,6 @@ async def test_palette_of_a_few_letters(size: Size, theme: str, svg: SnapshotAss
     """The handles that the letters may mean, each with its state, the letters marked."""
     async with opened(size, fleet(), "ctrl+p", *"back", theme=theme) as pilot:
         await pilot.pause(0.5)
-        await pilot.pause()
         check(pilot, svg, txt)
 
 

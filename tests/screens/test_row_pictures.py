@@ -55,7 +55,6 @@ async def test_typing(size: Size, theme: str, svg: SnapshotAssertion, txt: Snaps
     viewer = FakeViewer(PERMISSION)
     async with opened(size, with_rows(), *TO_IT, "enter", theme=theme, laid_out=laid_out(viewer)) as pilot:
         await pilot.pause(0.2)
-        await pilot.pause()
         check(pilot, svg, txt)
 
 
@@ -64,7 +63,6 @@ async def test_typing(size: Size, theme: str, svg: SnapshotAssertion, txt: Snaps
 async def test_looks(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     async with opened(size, with_rows(), *TO_IT, "enter", theme=theme, laid_out=laid_out(FakeViewer(LOOKS))) as pilot:
         await pilot.pause(0.2)
-        await pilot.pause()
         check(pilot, svg, txt)
 
 
@@ -73,7 +71,6 @@ async def test_looking_in_part(size: Size, svg: SnapshotAssertion, txt: Snapshot
     viewer = FakeViewer(PERMISSION, (120, 40), lag=30_000, sized_by="operator-box (window 77)")
     async with opened(size, with_rows(), *TO_IT, "v", laid_out=laid_out(viewer)) as pilot:
         await pilot.pause(0.2)
-        await pilot.pause()
         check(pilot, svg, txt)
 
 
