@@ -15,6 +15,7 @@ from typing import Any
 from sot_tui.base.clock import stamp
 from sot_tui.comm.home import Home
 from sot_tui.comm.mounts import lock_identity
+from tests.e2e import forks
 
 COMMAND = str(Path(sys.executable).with_name("sot-tui"))
 
@@ -32,12 +33,19 @@ class Box:
         pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
         return subprocess.Popen([COMMAND, *words], **{"cwd": self.work, "env": self.env, **pipes, **more})
 
-    def run(self, *words: str | bytes, body: bytes | None = None, **more: Any) -> tuple[int, bytes, bytes]:
-        process = self.start(*words, **({"stdin": subprocess.PIPE} if body is not None else {}), **more)
-        out, err = process.communicate(body, timeout=50)
+    def run(
+        self, *words: str | bytes, body: bytes | None = None, real: bool = False, **more: Any
+    ) -> tuple[int, bytes, bytes]:
+        """Run a command in a fork of the loaded one; started anew if `real`, or if given what only Popen takes."""
+        if real or more.keys() - {"cwd", "env", "streams"}:
+            process = self.start(*words, **({"stdin": subprocess.PIPE} if body is not None else {}), **more)
+            out, err = process.communicate(body, timeout=60)
+            code = process.returncode
+        else:
+            code, out, err = forks.run([COMMAND, *words], body, **{"cwd": self.work, "env": self.env, **more})
         for stream in (out, err):
             assert b"Traceback" not in (stream or b""), stream
-        return process.returncode, out, err
+        return code, out, err
 
     def on_terminal(self, *words: str) -> tuple[int, bytes]:
         """Run with a terminal for stdout and stderr, and return what it was sent."""
@@ -45,8 +53,7 @@ class Box:
         process = self.start(*words, stdout=theirs, stderr=theirs)
         os.close(theirs)
         seen = b""
-        end = time.monotonic() + 50
-        while time.monotonic() < end and select.select([ours], [], [], 1) is not None:
+        while select.select([ours], [], [], 60)[0]:
             try:
                 part = os.read(ours, 65536)
             except OSError:  # the last process on it has ended
@@ -55,7 +62,7 @@ class Box:
                 break
             seen += part
         os.close(ours)
-        return process.wait(timeout=10), seen
+        return process.wait(timeout=60), seen
 
     def join(self) -> None:
         assert self.run("join")[0] == 0

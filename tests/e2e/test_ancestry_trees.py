@@ -12,24 +12,34 @@ import shlex
 import shutil
 import subprocess
 import sys
+from itertools import cycle, islice
 from typing import TYPE_CHECKING
 
 import pytest
 
 from tests.e2e.box import COMMAND
+from tests.e2e.forks import holding
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from tests.e2e.box import Box
 
 ROW = "ws-1"
 OTHER_UID = 65534
 
-HOOKS = ("session-start", "prompt", "blocked", "permission", "heartbeat", "stop")
 INPUT = '{"session_id": "s1", "prompt": "go", "tool_name": "Bash", "source": "startup"}'
 """What a hook is given, each of them alike."""
+WRITERS = (
+    ("send", "@beta-box", "x"), ("hook", "prompt"), ("poll",), ("hook", "stop"), ("status", "working", "x"),
+    ("hook", "session-start"), ("join",), ("hook", "blocked"), ("leave",), ("hook", "permission"),
+    ("hook", "heartbeat"),
+)  # fmt: skip
+"""What would change the comm home. The refused trees of a test take them in turns."""
 
 pytestmark = [
     pytest.mark.e2e,
+    pytest.mark.mail,
     pytest.mark.skipif(not sys.platform.startswith("linux"), reason="/proc and pid namespaces are Linux's"),
 ]
 
@@ -63,6 +73,8 @@ class Trees:
         self.folder.mkdir()
         self.before = before or ("unshare", "-Urpf", "--mount-proc")
         self.run_path = self.script("run")
+        self.writers = cycle(WRITERS)
+        self.writers_each = 2
 
     def script(self, path: str) -> str:
         """Make a file that any process of a tree can run as its script."""
@@ -98,16 +110,17 @@ class Trees:
         self.lay(levels, command)
         top = levels[0]
         start = ["bash", "-c", f"exec -a {shlex.quote(top[0])} bash {shlex.join(top[1:])}"]
-        ran = subprocess.run(
-            [*self.before, *start],
-            cwd=self.box.work,
-            env={**self.box.env, "TREE": str(self.folder), "LEVEL": "1", **environ},
-            capture_output=True,
-            text=True,
-            check=False,
-            input=INPUT,
-            timeout=50,
-        )
+        with holding(INPUT.encode()) as stdin:
+            ran = subprocess.run(
+                [*self.before, *start],
+                cwd=self.box.work,
+                env={**self.box.env, "TREE": str(self.folder), "LEVEL": "1", **environ},
+                capture_output=True,
+                text=True,
+                check=False,
+                stdin=stdin,
+                timeout=60,
+            )
         return ran.returncode, ran.stdout, ran.stderr
 
     def acts(self, *levels: list[str], **environ: str) -> str:
@@ -122,10 +135,7 @@ class Trees:
         before = self.snapshot()
         code, out, err = self.run(levels, environ)
         assert (code, out) == (1, "")
-        for words in (
-            ("send", "@beta-box", "x"), ("poll",), ("status", "working", "x"), ("join",), ("leave",),
-            *(("hook", event) for event in HOOKS),
-        ):  # fmt: skip
+        for words in islice(self.writers, self.writers_each):
             self.run(levels, environ, (COMMAND, *words))
             assert self.snapshot() == before, words
         return err.removeprefix("comm-context: ").rstrip("\n")
@@ -188,6 +198,7 @@ def test_tree_when_an_agent_runs_inside_another_then_it_is_refused_and_writes_no
     """SUB-12: a nested agent and its children get no handle, and their hooks leave the comm home untouched."""
     trees.box.mail(b'{"from":"b","to":"alpha-box","msg":"x"}\n')
     top = trees.plain("init")
+    trees.writers_each = max(trees.writers_each, 6)  # all of them, between the two trees
     codex, claude = trees.plain("codex", "exec"), trees.plain("claude", "-p")
     assert trees.refused(top, trees.plain("claude"), trees.plain("bash"), codex) == inside("codex", "claude")
     assert trees.refused(top, codex, claude, trees.plain("bash"), trees.plain("make")) == inside("claude", "codex")
@@ -264,6 +275,23 @@ def test_tree_when_the_row_it_names_is_not_proved_then_refused(trees: Trees) -> 
     pinned = {"SOT_COMM_SELF_FILE": str(trees.box.comm / "self" / f"box__{ROW}.txt")}
     assert trees.refused(top, claude, **pinned) == outside()
     assert trees.refused(top, trees.capsule("ws-2"), claude, **pinned, SOT_WORKSPACE_ID="ws-2") == outside()
+
+
+@pytest.mark.torture
+@pytest.mark.parametrize(
+    "story",
+    [
+        test_tree_when_an_agent_runs_inside_another_then_it_is_refused_and_writes_nothing,
+        test_tree_when_a_node_host_has_its_own_native_child_then_both_are_one_agent,
+        test_tree_when_its_row_is_proved_by_the_capsule_above_then_it_acts_as_the_rows_handle,
+        test_tree_when_the_row_it_names_is_not_proved_then_refused,
+    ],
+)
+def test_trees_when_every_writer_runs_in_each_refused_one_then_nothing_changes(
+    trees: Trees, story: Callable[[Trees], None]
+) -> None:
+    trees.writers_each = len(WRITERS)
+    story(trees)
 
 
 def test_tree_when_an_id_is_exported_over_a_private_self_file_then_it_is_no_row_id(trees: Trees) -> None:

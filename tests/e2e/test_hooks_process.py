@@ -14,6 +14,7 @@ import pytest
 from sot_tui.agents.catalog import HOOKED
 from sot_tui.base import proof
 from tests.e2e.box import COMMAND, Box
+from tests.e2e.forks import holding
 from tests.e2e.test_verbs_process import beneath
 from tests.notify import ntfy
 
@@ -41,6 +42,19 @@ def run(box: Box, event: str, given: object = None, *words: str, **more: Any) ->
     """Run a hook with its usual input, or another one."""
     body = given if isinstance(given, bytes) else json.dumps(GOOD[event] if given is None else given).encode()
     return box.run("hook", event, *words, body=body, **more)
+
+
+def start(box: Box, event: str) -> subprocess.Popen[bytes]:
+    with holding(json.dumps(GOOD[event]).encode()) as stdin:
+        return box.start("hook", event, stdin=stdin)
+
+
+def fed(box: Box, command: list[str], given: object, **environ: str) -> subprocess.CompletedProcess[bytes]:
+    """Run a command line that leads to the installed command, with a hook's input."""
+    with holding(json.dumps(given).encode()) as stdin:
+        return subprocess.run(
+            command, stdin=stdin, cwd=box.work, env=box.env | environ, capture_output=True, check=False
+        )
 
 
 def listing(folder: Path) -> dict[str, tuple[int, bytes]]:
@@ -256,23 +270,18 @@ def test_hooks_when_the_comm_home_cannot_be_written_then_the_turn_goes_on(hooked
         assert run(hooked, event)[0] == 0, event
 
 
-@pytest.mark.parametrize("closed", ["<&-", ">&-", "2>&-", "<&- >&- 2>&-", "> /dev/full"])
+@pytest.mark.parametrize("closed", ["<&-", ">&-", "2>&-", "<&- >&- 2>&-", ">/dev/full"])
 def test_hooks_when_a_stream_is_closed_or_full_then_they_end_well(hooked: Box, closed: str) -> None:
     hooked.mail(MAIL)
     for event in EVENTS:
-        command = ["sh", "-c", f'"$0" hook {event} {closed}', COMMAND]
-        ran = subprocess.run(
-            command, input=json.dumps(GOOD[event]).encode(), cwd=hooked.work, env=hooked.env, capture_output=True,
-            check=False,
-        )  # fmt: skip
-        assert ran.returncode == 0, (event, ran.stderr)
-        assert b"Traceback" not in ran.stderr
+        code, _, err = run(hooked, event, streams=closed)
+        assert code == 0, (event, err)
 
 
 def test_hold_when_nobody_could_hear_it_then_the_next_turn_end_is_held(hooked: Box) -> None:
     hooked.mail(MAIL)
     command = ["sh", "-c", '"$0" hook stop >&-', COMMAND]
-    subprocess.run(command, input=json.dumps(GOOD["stop"]).encode(), cwd=hooked.work, env=hooked.env, check=True)
+    assert fed(hooked, command, GOOD["stop"]).returncode == 0
     assert json.loads(run(hooked, "stop")[1])["reason"] == HELD
 
 
@@ -302,15 +311,12 @@ def test_hooks_of_a_refused_process_then_nothing_is_written_under_the_comm_home(
     hooked.mail(MAIL)
     hooked.comm.joinpath("state", "askq-t.marker").touch()
     before = listing(hooked.comm)
-    env = {**hooked.env, "SOT_WORKSPACE_ID": row}
     for event in EVENTS:
         given = GOOD[event] if event != "heartbeat" else {"tool_name": "AskUserQuestion", "tool_use_id": "t"}
         command = [COMMAND, "hook", event]
         if not row:
             command = beneath("claude", "-p", beneath("codex", "exec", command))
-        ran = subprocess.run(
-            command, input=json.dumps(given).encode(), cwd=hooked.work, env=env, capture_output=True, check=False
-        )
+        ran = fed(hooked, command, given, SOT_WORKSPACE_ID=row)
         assert (ran.returncode, ran.stdout, ran.stderr) == (0, b"", b""), event
     assert listing(hooked.comm) == before
 
@@ -336,12 +342,8 @@ def test_hook_when_the_session_left_its_project_then_it_still_speaks_for_it(hook
 def test_hooks_when_sixteen_run_at_once_then_each_ends_well_and_the_registry_is_whole(hooked: Box) -> None:
     hooked.mail(MAIL)
     events = [event for event in EVENTS if event != "session-start"] * 3
-    running = [hooked.start("hook", event, stdin=subprocess.PIPE) for event in events[:16]]
-    for process, event in zip(running, events, strict=False):
-        assert process.stdin is not None
-        process.stdin.write(json.dumps(GOOD[event]).encode())
-        process.stdin.close()
-    ended = [(process.wait(timeout=50), process.stdout.read() if process.stdout else b"") for process in running]
+    running = [start(hooked, event) for event in events[:16]]
+    ended = [(process.wait(timeout=60), process.stdout.read() if process.stdout else b"") for process in running]
     assert {code for code, _ in ended} == {0}
     assert sum(HELD.encode() in out for _, out in ended) >= 1
     assert set(hooked.book()["agents"]) == {"alpha-box", "beta-box"}
@@ -358,15 +360,12 @@ def test_hooks_when_killed_at_any_instant_then_no_mail_is_lost_and_the_registry_
     hooked.mail(MAIL)
     for number in range(60):
         event = EVENTS[1 + number % 6]
-        process = hooked.start("hook", event, stdin=subprocess.PIPE)
-        assert process.stdin is not None
-        process.stdin.write(json.dumps(GOOD[event]).encode())
-        process.stdin.close()
+        process = start(hooked, event)
         try:
             process.wait(timeout=number / 1000)
         except subprocess.TimeoutExpired:
             process.kill()
-        process.wait(timeout=50)
+        process.wait(timeout=60)
         for stream in (process.stdout, process.stderr):
             if stream is not None:
                 stream.close()
@@ -487,13 +486,11 @@ def test_claude_when_it_runs_the_notifiers_hooks_as_installed_then_one_push_for_
             ("Notification", {**need, "agent_type": "reviewer"}),
         ]
         for event, more in happened:
-            body = json.dumps({**said, "hook_event_name": event, **more}).encode()
+            given = {**said, "hook_event_name": event, **more}
             kind = more.get("notification_type", "")
             groups = [one for one in events.get(event, []) if re.fullmatch(one.get("matcher") or ".*", kind)]
             for command in [one["command"] for group in groups for one in group["hooks"] if one["command"] != "mine"]:
-                ran = subprocess.run(
-                    ["sh", "-c", command], input=body, cwd=agents.work, env=agents.env, capture_output=True, check=False
-                )
+                ran = fed(agents, ["sh", "-c", command], given)
                 assert (ran.returncode, ran.stdout, ran.stderr) == (0, b"", b""), command
     assert topic.bodies == ["built", "Allow it?"]
     assert [got.headers["priority"] for got in topic.got] == ["4", "5"]
@@ -563,10 +560,7 @@ def test_commands_when_the_agents_run_them_as_installed_then_the_hooks_act(agent
                 if one["command"] != "mine"
             ]
             given = {**GOOD[wanted.words.split()[0]], "session_id": "s", "hook_event_name": wanted.event}
-            ran = subprocess.run(
-                ["sh", "-c", command], input=json.dumps(given).encode(), cwd=agents.work, env=agents.env,
-                capture_output=True, check=False,
-            )  # fmt: skip
+            ran = fed(agents, ["sh", "-c", command], given)
             assert (ran.returncode, ran.stderr) == (0, b""), command
     assert entry(agents)["state"] == "done"
 

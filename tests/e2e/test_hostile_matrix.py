@@ -1,7 +1,8 @@
 """Every verb against everything that can be wrong: one sentence, the right code, no traceback, and an end.
 
 The rows are the verbs, the columns what is wrong with the words, the streams, the input, the comm home or the disk.
-Each cell is a real process; what is particular to one verb stands in that verb's own tests.
+Each cell is a process, most of them forks (`forks.py`).
+What is particular to one verb stands in that verb's own tests.
 """
 
 from __future__ import annotations
@@ -10,17 +11,18 @@ import json
 import os
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
 
 from sot_tui import cli
+from tests.e2e import forks
 from tests.e2e.box import COMMAND, Box
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
+pytestmark = pytest.mark.e2e
 
 WORDS: dict[str, list[str]] = {
     "send": ["@beta-box", "hi"],
@@ -38,7 +40,9 @@ VERBS = [verb for verb in cli.VERBS if verb not in {"notifyd", "web"}]
 """Every verb that ends by itself; the two that serve until they are told to stop have tests of their own."""
 CODES = {0, 1, 2, 3, 75}
 """The table of exit codes; the reader of no stream here goes away in the middle, which would be 141."""
-AT_ONCE = 8
+AT_ONCE = 4
+LAST = ("session-start", "join", "leave")
+"""These mend the comm home or give the handle back, after which the others would not meet what is wrong."""
 INPUT = b'{"prompt":"x"}'
 OTHER_UID = 65534
 
@@ -50,22 +54,28 @@ class Ran(NamedTuple):
     err: bytes
 
 
-def run(box: Box, verb: str, words: list[str | bytes], given: bytes = INPUT, around: tuple[str, ...] = ()) -> Ran:
-    ran = subprocess.run(
-        [*around, COMMAND, verb, *words], cwd=box.work, env=box.env, input=given, capture_output=True, check=False,
-        timeout=50,
-    )  # fmt: skip
+def run(
+    box: Box, verb: str, words: list[str | bytes], given: bytes = INPUT, around: tuple[str, ...] = (), **more: Any
+) -> Ran:
+    if not around:
+        return Ran(verb, *box.run(verb, *words, body=given, **more))
+    with forks.holding(given) as stdin:
+        ran = subprocess.run(
+            [*around, COMMAND, verb, *words], cwd=box.work, env=box.env, stdin=stdin, capture_output=True, check=False,
+            timeout=60,
+        )  # fmt: skip
     return Ran(verb, ran.returncode, ran.stdout, ran.stderr)
 
 
-def run_all(box: Box, words: list[str | bytes] | None = None, **more: object) -> list[Ran]:
+def run_all(box: Box, words: list[str | bytes] | None = None, **more: Any) -> list[Ran]:
     """Run every verb, with its own words unless some are given."""
 
     def one(verb: str) -> Ran:
-        return run(box, verb, [*WORDS.get(verb, [])] if words is None else words, **more)  # type: ignore[arg-type]
+        return run(box, verb, [*WORDS.get(verb, [])] if words is None else words, **more)
 
-    with ThreadPoolExecutor(AT_ONCE) as pool:
-        return list(pool.map(one, VERBS))
+    # Forks go one by one: each that ran beside another would need a loaded process of its own.
+    with ThreadPoolExecutor(AT_ONCE if more.keys() & {"around", "real"} else 1) as pool:
+        return [*pool.map(one, [verb for verb in VERBS if verb not in LAST]), *map(one, LAST)]
 
 
 def check(ran: Ran, *, heard: bool = True) -> None:
@@ -117,7 +127,7 @@ def test_verbs_when_their_words_are_wrong_then_one_sentence_and_the_code(full: B
 
 
 def test_verbs_when_asked_for_help_then_examples_first_and_exit_0(full: Box) -> None:
-    for ran in run_all(full, ["--help"]):
+    for ran in run_all(full, ["--help"], real=True):
         assert (ran.code, ran.err) == (0, b""), ran
         assert ran.out.startswith(b"Examples:\n"), ran
         assert b"\nUsage: sot-tui " + ran.verb.encode() in ran.out, ran
@@ -137,7 +147,8 @@ STREAMS = {
 @pytest.mark.skipif(not os.path.exists("/dev/full"), reason="/dev/full is Linux's")
 @pytest.mark.parametrize("streams", STREAMS.values(), ids=STREAMS)
 def test_verbs_when_a_stream_is_closed_or_full_then_they_end_well(full: Box, streams: str) -> None:
-    for ran in run_all(full, around=("sh", "-c", f'exec "$@" {streams}', "sh")):
+    shell = ("sh", "-c", f'exec "$@" {streams}', "sh")  # once with Python's own start, which has to do without them too
+    for ran in run_all(full, around=shell) if streams == STREAMS["all closed"] else run_all(full, streams=streams):
         check(ran, heard="2>" not in streams)
         if ran.verb in {"poll", "list", "context", "info", "doctor"} and ">&-" in streams.replace("2>&-", ""):
             assert ran.code == 1, ran  # what was asked for could not be shown

@@ -72,6 +72,7 @@ def put(box: Box, **entries: dict[str, object]) -> None:
 
 
 def test_list_when_asked_for_json_then_needs_first_and_every_handle_in_the_navs_order(joined: Box) -> None:
+    begun = time.time()
     put(
         joined,
         red_box={"state": "blocked", "question": "q?", "expertise": ["tests"], "status_at": stamp(time.time() - 90)},
@@ -104,7 +105,7 @@ def test_list_when_asked_for_json_then_needs_first_and_every_handle_in_the_navs_
         ["tests"],
     )
     assert (busy["word"], busy["doubtful"], busy["turn_by"], busy["mail"]["unread"]) == ("working?", True, "user", 1)
-    assert 400 <= busy["age_s"] < 460
+    assert 400 <= busy["age_s"] < 402 + time.time() - begun
     assert (by_handle["far-box"]["here"], by_handle["far-box"]["needs_you"]) == (False, None)
     assert (by_handle["gone-box"]["state"], by_handle["gone-box"]["live"]) == ("stale", False)
     assert by_handle["alpha-box"]["state"] == "no signal"
@@ -611,7 +612,10 @@ def test_doctor_when_the_daemon_hangs_then_says_so_and_how_to_end_it(joined: Box
         try:
             assert daemon.stderr is not None
             daemon.stderr.readline()
-            assert levels(joined).get("daemon") is None
+            end = time.monotonic() + 60  # the doctor gives it 2 s, which a daemon that is just starting may need
+            while (ran := joined.run("doctor"))[0]:
+                assert time.monotonic() < end, ran
+            assert b"\nok    daemon: " in ran[1]
             daemon.send_signal(signal.SIGSTOP)
             assert levels(joined, code=1)["daemon"] == ("FAULT", f"kill -CONT {daemon.pid}; kill {daemon.pid}")
         finally:

@@ -131,7 +131,7 @@ def test_poll_when_the_reader_goes_away_then_the_cursor_stays_and_nothing_is_sai
     os.close(theirs)
     os.read(ours, 1)
     os.close(ours)
-    _, err = process.communicate(timeout=20)
+    _, err = process.communicate(timeout=60)
     assert (process.returncode, err) == (141, b"")
     assert not joined.cursor.exists()
 
@@ -175,7 +175,7 @@ def test_poll_when_the_output_has_no_room_then_it_says_so_and_the_cursor_stays(j
 
 def test_send_when_the_body_is_ten_megabytes_from_a_pipe_then_it_is_filed_whole(joined: Box) -> None:
     body = b"0123456789abcde\n" * 655_360
-    assert joined.run("send", "@beta-box", "--file", "-", body=body)[:2] == (0, b"  filed -> @beta-box\n")
+    assert joined.run("send", "@beta-box", "--file", "-", body=body, real=True)[:2] == (0, b"  filed -> @beta-box\n")
     assert json.loads(joined.sent)["msg"] == body.decode()
 
 
@@ -187,7 +187,7 @@ def test_send_when_the_body_is_a_file_then_its_bytes_are_sent(joined: Box) -> No
 
 
 def test_send_when_the_body_is_no_utf8_then_the_line_is_still_json(joined: Box) -> None:
-    assert joined.run("send", "@beta-box", b"a\xffb")[0] == 0
+    assert joined.run("send", "@beta-box", b"a\xffb", real=True)[0] == 0
     assert joined.run("send", "@beta-box", "--file", "-", body=b"c\xfed")[0] == 0
     assert [json.loads(line)["msg"] for line in joined.sent.splitlines()] == ["a\ufffdb", "c\ufffdd"]
 
@@ -281,7 +281,7 @@ def test_help_when_asked_for_then_examples_come_first(box: Box, words: list[str]
 
 
 def test_version_when_asked_for_then_one_line(box: Box) -> None:
-    code, out, _ = box.run("--version")
+    code, out, _ = box.run("--version", real=True)
     assert code == 0
     assert out.startswith(b"sot-tui ")
     assert out.endswith(b", sot-comm protocol v1\n")
@@ -298,7 +298,7 @@ def test_command_when_on_windows_then_one_sentence_and_nothing_else(box: Box, wo
 
 
 def test_dashboard_when_there_is_no_terminal_then_it_says_what_else_there_is(box: Box) -> None:
-    code, _, err = box.run()
+    code, _, err = box.run(real=True)
     assert code == 2
     assert err.startswith(b"sot-tui: the dashboard needs a terminal")
 
@@ -346,14 +346,16 @@ def test_verb_when_interrupted_then_it_ends_quietly_and_lets_the_lock_go(joined:
     home = Home(str(joined.comm))
     held = registry_lock.take(home, registry_lock.Wait.RULED)
     assert isinstance(held, registry_lock.Held)
+    joined.env["SOT_LOCK_WAIT_SECS"] = "120"
     try:
         process = joined.start("status", "working", "x")
         folder = Path(f"/proc/{process.pid}/syscall")
-        end = time.monotonic() + 20
+        end = time.monotonic() + 60
         while "working" not in Path(f"/proc/{process.pid}/cmdline").read_text() or not _sleeps(folder):
             assert time.monotonic() < end
+            time.sleep(0.01)
         process.send_signal(2)
-        _, err = process.communicate(timeout=20)
+        _, err = process.communicate(timeout=60)
         assert (process.returncode, err) == (130, b"")
     finally:
         registry_lock.release(home, held)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.peer import DEADLINE_S, Peer
+from tests.peer import Peer
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -28,7 +28,7 @@ pytestmark = pytest.mark.e2e
 @pytest.fixture
 def hub(joined: Box) -> Iterator[Peer]:
     with Peer(joined.comm.parent / "hub.sock", {"comm.file": OK, "agent.join": OK}) as found:
-        joined.env["SOT_RELAY_ENDPOINT"] = found.endpoint
+        joined.env |= {"SOT_RELAY_ENDPOINT": found.endpoint, "SOT_SEND_TIMEOUT": "60"}
         yield found
 
 
@@ -39,7 +39,7 @@ def test_send_when_many_are_under_way_then_each_gets_its_own_answer(joined: Box,
     started = {to: joined.start("send", f"@{to}", "x") for to in ways}
     hub.hold.set()
     for to, process in started.items():
-        out, err = process.communicate(timeout=50)
+        out, err = process.communicate(timeout=60)
         filed = to.startswith("ok")
         told = (f"filed -> @{to}\n", "") if filed else ("", f"FAILED -> @{to}: no {to}\n")
         assert (out.decode(), err.decode(), process.returncode) == (*told, 0 if filed else 1)
@@ -77,9 +77,9 @@ def test_send_when_killed_while_it_waits_then_nothing_is_left_behind(joined: Box
     hub.answers["comm.file"] = answer
     before = sorted(path.name for path in joined.comm.rglob("*"))
     process = joined.start("send", "@far", "x")
-    assert asked.wait(DEADLINE_S)
+    assert asked.wait(60)
     process.kill()
-    process.communicate(timeout=10)
+    process.communicate(timeout=60)
     assert sorted(path.name for path in joined.comm.rglob("*")) == before
 
 

@@ -262,7 +262,7 @@ def test_clean_when_one_is_the_base_of_another_then_the_upper_one_goes_first(rep
 
 def test_clean_when_a_process_works_there_then_it_stays(repo: Repository) -> None:
     tree = repo.worked("x")
-    with subprocess.Popen(["sleep", "60"], cwd=tree) as shell:
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE, cwd=tree) as shell:
         assert f"process {shell.pid} works in it" in repo.run("worktree-clean", "x", code=1)[0]
         shell.kill()
     repo.run("worktree-clean", "x")

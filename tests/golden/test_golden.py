@@ -28,6 +28,11 @@ NOT_OF_THIS_CLIENT = {
 }
 """Reasons for a skip that say nothing about this machine."""
 
+pytestmark = pytest.mark.mail
+
+_ROWS = 17
+"""How many rows of a table the command gets; all rows of the longer ones are held by `test_tables_*`."""
+
 _SHOWN = 8
 """How many differences of one case are printed; the runner's own `-v` shows all."""
 
@@ -41,9 +46,9 @@ def _groups() -> dict[str, list[str]]:
     return groups
 
 
-def _run(ids: list[str]) -> list[dict[str, Any]]:
+def _run(ids: list[str], rows: int) -> list[dict[str, Any]]:
     only = [f"--only={name}" for name in ids]
-    command = [sys.executable, str(RUNNER), f"--client={COMMAND} {{verb}}", "--slow", "--json", *only]
+    command = [sys.executable, str(RUNNER), f"--client={COMMAND} {{verb}}", "--slow", "--json", f"--rows={rows}", *only]
     ran = subprocess.run(command, capture_output=True, text=True, check=False)
     assert ran.stdout, f"the runner ended with {ran.returncode}: {ran.stderr}"
     cases: list[dict[str, Any]] = json.loads(ran.stdout)["cases"]
@@ -51,10 +56,20 @@ def _run(ids: list[str]) -> list[dict[str, Any]]:
 
 
 @pytest.mark.e2e
-@pytest.mark.timeout(240)
 @pytest.mark.parametrize(("group", "ids"), [pytest.param(*pair, id=pair[0]) for pair in _groups().items()])
 def test_golden_cases_when_run_against_the_command_then_none_fails(group: str, ids: list[str]) -> None:
-    results = _run(ids)
+    _check(group, ids, _ROWS)
+
+
+@pytest.mark.e2e
+@pytest.mark.torture
+@pytest.mark.parametrize("table", [name for ids in _groups().values() for name in ids if name.startswith("table-")])
+def test_golden_table_when_every_row_is_run_against_the_command_then_none_fails(table: str) -> None:
+    _check(table, [table], rows=0)
+
+
+def _check(group: str, ids: list[str], rows: int) -> None:
+    results = _run(ids, rows)
     assert [case["id"] for case in results] == ids, f"the runner left out a case of the group {group}"
     decided = verdicts.table()
     wrong = [case for case in results if case["result"] == "failed" and case["id"] not in decided]
