@@ -14,20 +14,24 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base import processes
+from sot_tui.base import config, processes
 from sot_tui.comm.home import home_here
+from sot_tui.comm.registry import Unread
+from sot_tui.fleet import as_json, look
 from sot_tui.wire import client, endpoints
 from tests.e2e.box import COMMAND
 
-DEADLINE_SECS = 40.0
+DEADLINE_SECS = 60.0
 
 
 def until(fact, what=str):
     """Return a fact once it holds; `what` says how things stand when it never does."""
     deadline = time.monotonic() + DEADLINE_SECS
+    pause = 0.05
     while not (found := fact()):
         assert time.monotonic() < deadline, what()
-        time.sleep(0.1)
+        time.sleep(pause)
+        pause = min(pause * 1.5, 0.3)
     return found
 
 
@@ -128,7 +132,12 @@ class InRow(Running):
         self.machine, self.id = machine, row
 
     def line(self):
-        return next((one for one in self.machine.listed()["agents"] if one["row"] == self.id), None)
+        """Return its line of `list --json`, computed in this process because it is polled."""
+        home = home_here()
+        fleet = look.fleet(home, os.environ, config.read(os.environ, home.disk))
+        assert not isinstance(fleet, Unread), fleet
+        listed = json.loads(json.dumps(as_json.fleet_object(fleet, home.clock.now())))
+        return next((one for one in listed["agents"] if one["row"] == self.id), None)
 
     def text(self):
         return "\n".join(self.machine.ask("pty.screen", workspace_id=self.id).get("lines", []))

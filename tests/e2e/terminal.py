@@ -21,9 +21,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-DEADLINE_SECS = 20.0
+DEADLINE_SECS = 60.0
 """How long a fact is waited for; it comes in a fraction of that."""
 LOOK_SECS = 0.05
+LONGEST_LOOK_SECS = 0.4
+"""A look at the terminal starts a process, so the pause between two grows to this."""
 _WRONG_SIZE = {"COLUMNS": "40", "LINES": "10"}
 """What some shells export, and what is not the terminal's size for long."""
 
@@ -79,10 +81,15 @@ class Terminal:
         With `beside` they are those in whose row that stands too.
         """
         assert (self.flag("mouse_any_flag"), self.flag("mouse_sgr_flag")) == ("1", "1"), "it was not asked for clicks"
-        rows = self.text().split("\n")
-        y = next((at for at, row in enumerate(rows) if words in row and beside in row), None)
-        assert y is not None, f"{words!r} is not to be seen\n{self.text()}"
-        x = cell_len(rows[y][: rows[y].index(words)]) + cell_len(words) // 2
+        found: list[tuple[int, str]] = []
+
+        def stands() -> bool:
+            found.extend((at, row) for at, row in enumerate(self.text().split("\n")) if words in row and beside in row)
+            return bool(found)
+
+        self.until(stands, words)
+        y, row = found[0]
+        x = cell_len(row[: row.index(words)]) + cell_len(words) // 2
         report = "".join(f"\x1b[<0;{x + 1};{y + 1}{end}" for end in "Mm")
         for _ in range(times):
             self.tmux("send-keys", "-H", *(f"{byte:x}" for byte in report.encode()))
@@ -107,10 +114,16 @@ class Terminal:
     def until(self, fact: Callable[[], object], what: str, secs: float = DEADLINE_SECS) -> None:
         """Wait until a fact holds; print the terminal when it never does."""
         deadline = time.monotonic() + secs
+        pause = LOOK_SECS
         while not fact():
             if time.monotonic() > deadline:
                 raise AssertionError(f"it never came within {secs:g} s: {what}\n{self.text()}")
-            time.sleep(LOOK_SECS)
+            time.sleep(pause)
+            pause = min(pause * 1.5, LONGEST_LOOK_SECS)
+
+    def shows(self, words: str) -> None:
+        """Wait until the terminal shows these words."""
+        self.until(lambda: self.says(words), words)
 
     def until_gone(self, pid: int, secs: float = DEADLINE_SECS) -> None:
         """Wait until a process has ended."""

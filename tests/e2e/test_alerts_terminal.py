@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.e2e
 
-DEADLINE_SECS = 30.0
+DEADLINE_SECS = 60.0
 ASKS = {"state": "blocked", "dialog": "Allow\x1b]0;evil\x07 Bash?", "summary": "Allow\x1b]0;evil\x07 Bash?"}
 ENDED_BY_BEL = re.compile(rb"\x1b\][^\x07\x1b]*\x07")
 """What sets a title or a pointer's shape ends in a BEL that rings nothing; a notice of ours ends otherwise."""
@@ -43,7 +43,7 @@ class Watched:
     @property
     def said(self) -> bytes:
         """Return all but what ends in a BEL."""
-        while self.child.expect([r".+", pexpect.TIMEOUT, pexpect.EOF], timeout=0.05) == 0:
+        while self.child.expect([r".+", pexpect.TIMEOUT, pexpect.EOF], timeout=0.1) == 0:
             pass
         return ENDED_BY_BEL.sub(b"", self._log.getvalue())
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import signal
 import sys
 from typing import TYPE_CHECKING
 
@@ -26,36 +25,14 @@ def test_dashboard_when_there_is_no_comm_home_then_makes_one_and_says_what_fills
     comm_home: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:
     terminal = open_dashboard()
-    assert terminal.says("sot-tui join")
+    terminal.shows("sot-tui join")
     assert comm_home.stat().st_mode & 0o777 == 0o700
+    terminal.press("C-z", "?")  # a stop would stop the engine too, and a stopped lock holder is a held lock
+    terminal.shows("Keys in the nav")
+    terminal.press("Escape")
+    terminal.until(lambda: not terminal.says("Keys in the nav"), "the nav")
     terminal.press("q")
     terminal.until(lambda: terminal.says("ended with 0"), "q quits")
-
-
-@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
-def test_dashboard_when_it_is_told_to_end_then_gives_the_terminal_back(
-    number: signal.Signals, open_dashboard: Callable[[], Terminal]
-) -> None:
-    terminal = open_dashboard()
-    assert (terminal.flag("alternate_on"), terminal.flag("mouse_any_flag")) == ("1", "1")
-    os.kill(terminal.dashboard(), number)
-    terminal.until(lambda: terminal.says("ended with 0"), "a clean end")
-    assert (terminal.flag("alternate_on"), terminal.flag("mouse_any_flag")) == ("0", "0")
-
-
-def test_dashboard_when_ctrl_z_is_pressed_then_goes_on(open_dashboard: Callable[[], Terminal]) -> None:
-    """Stopping it would stop the engine in it, and a stopped lock holder is a held lock."""
-    terminal = open_dashboard()
-    terminal.press("C-z", "?")
-    terminal.until(lambda: terminal.says("Keys in the nav"), "it still answers")
-
-
-def test_size_when_the_environment_says_another_then_the_terminals_own_counts(
-    comm_home: Path, open_dashboard: Callable[[], Terminal]
-) -> None:
-    put(comm_home, aa={"state": "idle"})
-    terminal = open_dashboard()
-    terminal.until(lambda: terminal.says("SINCE AGENT HOST"), "the wide layout")
 
 
 def test_foreign_text_when_it_is_hostile_then_acts_on_nothing_and_shifts_nothing(
@@ -71,6 +48,7 @@ def test_foreign_text_when_it_is_hostile_then_acts_on_nothing_and_shifts_nothing
     }
     put(comm_home, **{name: {"state": "waiting", "summary": text} for name, text in texts.items()})
     terminal = open_dashboard()
+    terminal.until(lambda: terminal.says("SINCE AGENT HOST"), "the terminal's own size, whatever COLUMNS says")
     terminal.until(lambda: len(waiting(terminal)) == len(texts), "every line, whole")
     assert len({cell_len(line[: line.rindex(" box")]) for line in waiting(terminal)}) == 1, "one column of hosts"
     assert "pwned" not in terminal.flag("pane_title")
@@ -106,7 +84,7 @@ def test_doctor_when_it_runs_in_a_tmux_then_says_whether_that_lets_a_copy_out(
         terminal.tmux("set", "-s", "set-clipboard", option)
         gate.write_text("go")
         terminal.until(lambda: terminal.says("ended with"), "its end")
-        assert terminal.says(words)
+        terminal.shows(words)
     finally:
         terminal.close()
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.comm import frames, inbox, registry_lock
+from sot_tui.comm import frames, inbox, registry, registry_lock
 from sot_tui.comm.home import Home
 from tests.e2e.box import COMMAND
 from tests.e2e.terminal import Terminal
@@ -21,10 +21,10 @@ from tests.e2e.terminal import Terminal
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.e2e
 
 DEMO = str(Path(__file__).resolve().parents[2] / "tools" / "demo.py")
-DEADLINE_SECS = 40.0
+DEADLINE_SECS = 60.0
 """How long a fact is waited for; it comes in a fraction of that."""
 NEVER = "100000"
 HANDLES = {
@@ -37,7 +37,7 @@ def until(fact: Callable[[], object], what: str) -> None:
     deadline = time.monotonic() + DEADLINE_SECS
     while not fact():
         assert time.monotonic() < deadline, f"it never came: {what}"
-        time.sleep(0.05)
+        time.sleep(0.2)
 
 
 class Run:
@@ -107,6 +107,9 @@ def test_sessions_when_they_play_then_each_state_and_the_mail_is_there_and_the_p
 ) -> None:
     run = play("--lock-after", NEVER)
     until(lambda: set(run.agents()) >= HANDLES | {"operator-box", "Old-laptop"}, "all have joined")
+    until(lambda: "dies with the lock" in run.agents().get("Importer-box", {}).get("summary", ""), "it works")
+    line = frames.frame("Backend-box", "", "", "CI is green", "2026-07-01T10:00:09Z")
+    assert isinstance(inbox.file_lines(run.home, "Importer-box", line), inbox.Filed)
     until(lambda: run.state("MyRepo-box") == "blocked", "one asks")
     until(lambda: run.state("Docs-box") == "done", "one is done")
     until(lambda: run.state("Backend-box") == "waiting", "one waits")
@@ -118,27 +121,24 @@ def test_sessions_when_they_play_then_each_state_and_the_mail_is_there_and_the_p
     until(lambda: (run.comm / "inbox" / "Frontend-box.jsonl").stat().st_size, "they mail each other")
     wanted = json.loads(run.verb("list", "--json").stdout)["needs_you"]
     assert {one["handle"] for one in wanted} == {"MyRepo-box", "operator-box", "Docs-box", "Deploy-box"}
+    check_viewed_done(run)
+    check_reply(run)
+    check_mortal_lives_on(run)
+    check_end(run, signal.SIGTERM)
     for name in ("HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_RUNTIME_DIR"):
         assert list(Path(os.environ[name]).iterdir()) == []
     assert not Path(os.environ["SOT_COMM_HOME"]).exists()
 
 
-def test_done_when_a_person_views_it_then_its_session_goes_on(play: Callable[..., Run]) -> None:
-    """Viewing is what the dashboard's click does: the same function, from outside the demo."""
-    from sot_tui.comm import registry
-
-    run = play("--lock-after", NEVER)
-    until(lambda: run.state("Docs-box") == "done", "it is done")
+def check_viewed_done(run: Run) -> None:
+    """See that a session goes on when its done is viewed, by the function behind the dashboard's click."""
     # Eight others write too, and a view waits for a second only.
     until(lambda: isinstance(registry.clear_done(run.home, "Docs-box", "box"), registry.Written), "it is viewed")
     until(lambda: "you saw it" in run.agents()["Docs-box"].get("summary", ""), "the session has noticed")
 
 
-def test_question_when_a_person_replies_below_what_is_quoted_then_the_session_says_their_own_words(
-    play: Callable[..., Run],
-) -> None:
-    run = play("--lock-after", NEVER)
-    until(lambda: run.state("MyRepo-box") == "blocked", "one asks")
+def check_reply(run: Run) -> None:
+    """See that a session repeats the person's own words, without what they quoted."""
     reply = "@MyRepo-box wrote at 2026-07-01T10:00:00Z:\n> Which branch shall I release, main or next?\n\nnext"
     line = frames.frame("operator-box", "MyRepo-box", "", reply, "2026-07-01T10:00:09Z")
     assert isinstance(inbox.file_lines(run.home, "MyRepo-box", line), inbox.Filed)
@@ -147,20 +147,40 @@ def test_question_when_a_person_replies_below_what_is_quoted_then_the_session_sa
     until(lambda: "your answer came: next. " in mail.read_text(encoding="utf-8"), "it thanks for the answer")
 
 
-def test_mail_when_it_comes_to_the_one_that_is_to_die_later_then_it_lives_on(play: Callable[..., Run]) -> None:
-    run = play("--lock-after", NEVER)
-    until(lambda: "dies with the lock" in run.agents().get("Importer-box", {}).get("summary", ""), "it works")
-    line = frames.frame("Backend-box", "", "", "CI is green", "2026-07-01T10:00:09Z")
-    assert isinstance(inbox.file_lines(run.home, "Importer-box", line), inbox.Filed)
+def check_mortal_lives_on(run: Run) -> None:
+    """See that mail has not ended the session that is to die later."""
     until(lambda: inbox.cursor_bytes(run.home, "Importer-box"), "it has read it")
     seen = run.agents()["Importer-box"]["last_seen"]
     until(lambda: run.agents()["Importer-box"]["last_seen"] > seen, "it goes on reading")
-    assert registry_lock.look(run.home).record is None or not registry_lock.look(run.home).provable
+    assert not (run.folder / "fallen").exists()
+
+
+def check_end(run: Run, number: signal.Signals) -> None:
+    """See that a signal ends the demo and nothing of it is left."""
+    assert len(run.processes()) >= 8
+    run.process.send_signal(number)
+    out, err = run.process.communicate(timeout=DEADLINE_SECS)
+    assert (run.process.returncode, out, err) == (
+        128 + number,
+        "the demo is over; its rows and all it made are gone\n",
+        "",
+    )
+    assert run.processes() == []
+    assert not run.folder.exists()
+
+
+def test_demo_when_it_is_told_to_end_then_nothing_of_it_is_left(play: Callable[..., Run]) -> None:
+    """The other two signals end the longer plays."""
+    run = play("--lock-after", NEVER)
+    until(lambda: len(run.processes()) >= 8, "its sessions run")
+    check_end(run, signal.SIGINT)
 
 
 def test_lock_when_its_holder_died_then_the_others_rest_until_it_is_cleared(play: Callable[..., Run]) -> None:
     run = play("--lock-after", "1")
-    until(lambda: registry_lock.look(run.home).provable, "one has died with the lock")
+    until(
+        lambda: (run.folder / "fallen").exists() and registry_lock.look(run.home).provable, "one has died with the lock"
+    )
     before = run.agents()
     record = registry_lock.look(run.home).record
     assert record is not None
@@ -173,25 +193,8 @@ def test_lock_when_its_holder_died_then_the_others_rest_until_it_is_cleared(play
     assert (cleared.returncode, cleared.stderr) == (0, "")
     assert cleared.stdout.startswith("cleared registry lock ")
     until(lambda: "nothing lost" in run.agents()["Importer-box"].get("summary", ""), "it is back")
-    until(lambda: run.agents()["MyRepo-box"] != before["MyRepo-box"], "the others write again")
-
-
-@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP, signal.SIGINT])
-def test_demo_when_it_is_told_to_end_then_nothing_of_it_is_left(
-    number: signal.Signals, play: Callable[..., Run]
-) -> None:
-    run = play("--lock-after", NEVER)
-    until(lambda: set(run.agents()) >= HANDLES, "all have joined")
-    assert len(run.processes()) >= 8
-    run.process.send_signal(number)
-    out, err = run.process.communicate(timeout=DEADLINE_SECS)
-    assert (run.process.returncode, out, err) == (
-        128 + number,
-        "the demo is over; its rows and all it made are gone\n",
-        "",
-    )
-    assert run.processes() == []
-    assert not run.folder.exists()
+    until(lambda: run.agents().get("MyRepo-box") != before.get("MyRepo-box"), "the others write again")
+    check_end(run, signal.SIGHUP)
 
 
 def test_demo_when_it_is_killed_then_its_sessions_end_by_themselves(play: Callable[..., Run]) -> None:

@@ -31,7 +31,7 @@ open(f"{folder}/pid", "w").write(str(os.getpid()))
 open(f"{folder}/seen", "w").write("\\n".join([*sys.argv[1:], oct(os.stat(path).st_mode), open(path).read()]))
 print("an editor is here", flush=True)
 while not os.path.exists(f"{folder}/go"):
-    time.sleep(0.02)
+    time.sleep(0.1)
 if os.path.exists(f"{folder}/text"):
     open(path, "w").write(open(f"{folder}/text").read())
 """
@@ -65,6 +65,7 @@ def test_editor_when_a_message_is_opened_then_gets_it_whole_and_private_and_its_
     home = put(comm_home, anna=IDLE)
     mail_to(home, ME, "long " * 30_000 + "\x1b]2;pwned\x07 end")
     terminal = open_dashboard()
+    terminal.shows("1 needs you")
     terminal.press("g", "m")
     terminal.until(lambda: terminal.says("mail of operator-box"), "the mail")
     terminal.until(lambda: terminal.says("long long"), "the message")
@@ -100,7 +101,7 @@ def test_editor_when_a_draft_is_written_in_it_then_the_draft_comes_back_and_can_
     assert seen(editor)[-1] == "begun"
     (editor / "go").touch()
     terminal.until(lambda: terminal.says("written"), "the draft")
-    assert not sheets(comm_home)
+    terminal.until(lambda: not sheets(comm_home), "the file is gone")
     terminal.press("C-s")
     terminal.until(lambda: terminal.says("filed -> @anna"), "the result")
     (line,) = (comm_home / "inbox" / "anna.jsonl").read_text().splitlines()
@@ -160,7 +161,9 @@ def test_editor_when_the_terminal_is_lost_while_it_is_open_then_the_dashboard_en
     terminal = open_dashboard()
     terminal.press("c")
     terminal.until(lambda: terminal.says("tab takes"), "the receiver's field")
-    terminal.press("a", "n", "Tab", "Tab", "t", "e", "x", "t", "C-o")
+    terminal.press("a", "n", "Tab", "Tab", "t", "e", "x", "t")
+    terminal.shows("text")
+    terminal.press("C-o")
     terminal.until(lambda: terminal.says("an editor is here"), "the editor")
     pids = (terminal.dashboard(), int((editor / "pid").read_text()))
     terminal.close()
@@ -196,8 +199,8 @@ def test_editor_when_it_does_not_work_then_says_so_and_the_draft_is_as_it_was(
     terminal.until(lambda: terminal.says("begun"), "the text")
     terminal.press("C-o")
     terminal.until(lambda: terminal.says(said), "what went wrong")
-    assert terminal.says("begun")
-    assert not sheets(comm_home)
+    terminal.shows("begun")
+    terminal.until(lambda: not sheets(comm_home), "the file is gone")
 
 
 def test_editor_when_a_quit_key_comes_before_it_has_the_terminal_or_after_then_the_dashboard_goes_on(
@@ -213,4 +216,4 @@ def test_editor_when_a_quit_key_comes_before_it_has_the_terminal_or_after_then_t
     terminal.until(lambda: terminal.says("begun"), "the text")
     terminal.press("C-o")
     terminal.until(lambda: terminal.says("sh ended with 3"), "what went wrong")
-    assert terminal.says("begun")
+    terminal.shows("begun")

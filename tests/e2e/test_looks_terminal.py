@@ -47,9 +47,16 @@ def terminal_with(comm_home: Path) -> Iterator[Callable[..., Terminal]]:
         terminal.close()
 
 
-def test_colours_when_nothing_is_asked_then_are_the_themes(terminal_with: Callable[..., Terminal]) -> None:
-    terminal = terminal_with()
-    assert any(parameter.startswith("38") or ";38" in parameter for parameter in terminal.colours())
+def tour(terminal: Terminal, *keys: str) -> Iterator[None]:
+    """Pause in the nav and in the screen that each key opens. A key right behind an Escape would be read as Alt."""
+    words = {"?": "Keys in", "l": "registry lock", "c": "Send", "e": "it runs here", "C-p": "an action, or a handle"}
+    yield
+    for key in keys:
+        terminal.press(key)
+        terminal.shows(words[key])
+        yield
+        terminal.press("Escape")
+        terminal.until(lambda key=key: not terminal.says(words[key]), "the nav")  # type: ignore[misc]
 
 
 def test_no_color_when_it_is_asked_then_not_one_colour_is_sent_and_all_can_be_told(
@@ -57,10 +64,9 @@ def test_no_color_when_it_is_asked_then_not_one_colour_is_sent_and_all_can_be_to
 ) -> None:
     """no-color.org; shapes, words, bold and reverse say the same."""
     terminal = terminal_with("NO_COLOR=1")
-    for key in ("?", "Escape", "l", "Escape", "c", "Escape", "C-p", "Escape"):
-        terminal.press(key)
+    for _ in tour(terminal, "?", "l", "c", "C-p"):
         assert [parameter for parameter in terminal.colours() if _COLOUR.search(parameter)] == []
-    assert terminal.says("◆ blocked")
+    terminal.shows("◆ blocked")
     assert any("7" in parameter.split(";") for parameter in terminal.colours()), "the selected line is reversed"
 
 
@@ -79,18 +85,16 @@ def test_colours_when_the_person_has_chosen_then_count(terminal_with: Callable[.
 
 def test_signs_when_the_locale_is_not_utf8_then_are_ascii_alone(terminal_with: Callable[..., Terminal]) -> None:
     terminal = terminal_with("LC_ALL=C")
-    for key in ("?", "Escape", "l", "Escape", "e", "Escape", "C-p"):
+    for _ in tour(terminal, "?", "l", "e", "C-p"):
         assert terminal.text().isascii(), terminal.text()
-        terminal.press(key)
-    terminal.press("Escape")
     terminal.until(lambda: terminal.says("! blocked asks"), "its own shape")
-    assert terminal.says("built caf? ??")
+    terminal.shows("built caf? ??")
 
 
 def test_signs_when_ascii_is_asked_then_foreign_text_stays(terminal_with: Callable[..., Terminal]) -> None:
     terminal = terminal_with(settings="ascii = true\n")
     terminal.until(lambda: terminal.says("! blocked asks"), "its own shape")
-    assert terminal.says("built café 漢")
+    terminal.shows("built café 漢")
     assert not set("◆✓●─▌·") & set(terminal.text())
 
 
@@ -98,21 +102,15 @@ def test_signs_when_the_person_wants_them_then_come_whatever_the_locale(
     terminal_with: Callable[..., Terminal],
 ) -> None:
     terminal = terminal_with("LC_ALL=C", "ascii = false\n")
-    assert terminal.says("◆ blocked asks")
-
-
-def test_mouse_when_it_is_switched_off_then_stays_the_terminals(terminal_with: Callable[..., Terminal]) -> None:
-    terminal = terminal_with(settings="mouse = false\n")
-    assert terminal.flag("mouse_any_flag") == "0"
-    terminal.press("?")
-    terminal.until(lambda: terminal.says("Keys in the nav"), "the keys do everything")
+    terminal.shows("◆ blocked asks")
 
 
 def test_title_when_the_counts_change_then_says_them_and_is_given_back_at_the_end(
     comm_home: Path, terminal_with: Callable[..., Terminal]
 ) -> None:
-    """The window title carries the counts."""
+    """With nothing asked, the colours are the theme's and the window title carries the counts."""
     terminal = terminal_with()
+    assert any(parameter.startswith("38") or ";38" in parameter for parameter in terminal.colours())
     terminal.until(lambda: terminal.flag("pane_title") == "sot box: 2 need you, 1 working, 1 done", "the counts")
     put(comm_home, asks=None)
     terminal.until(lambda: terminal.flag("pane_title") == "sot box: 1 needs you, 1 working, 1 done", "the new counts")
@@ -123,7 +121,9 @@ def test_title_when_the_counts_change_then_says_them_and_is_given_back_at_the_en
 
 
 def test_copy_when_asked_then_the_terminal_is_told_to_by_osc_52(terminal_with: Callable[..., Terminal]) -> None:
-    terminal = terminal_with()
+    """With the mouse switched off, which then stays the terminal's: the keys do everything."""
+    terminal = terminal_with(settings="mouse = false\n")
+    assert terminal.flag("mouse_any_flag") == "0"
     terminal.tmux("set-option", "-g", "set-clipboard", "on")
     terminal.press("/")
     terminal.press("-l", "busy")

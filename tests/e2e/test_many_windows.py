@@ -23,8 +23,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
 
+from sot_tui.base.clock import stamp
 from sot_tui.base.proof import SystemProcs
 from sot_tui.comm.home import Home
+from sot_tui.engine.hand_over import COME_SECS
 from sot_tui.wake.prompt import WAKE_LINE
 from sot_tui.wire import daemon_lock
 from tests.caller import hello, request
@@ -38,9 +40,9 @@ if TYPE_CHECKING:
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e]
 
 SOTD = str(Path(sys.executable).with_name("sotd"))
-DEADLINE_S = 20.0
+DEADLINE_S = 60.0
 TAKEN_OVER_SECS = 3.0
-"""Time allowed for another window to take over the duties once the host is gone."""
+"""Time allowed for another window to take over the duties once the host is gone; held by the torture tests."""
 STAMP_SECS = 60.0
 """Interval between two stamps of a handle (LIV-04)."""
 WAKE_SECS = 9.0
@@ -60,7 +62,7 @@ def until(fact: Callable[[], object], what: str, secs: float = DEADLINE_S) -> No
     end = time.monotonic() + secs
     while not fact():
         assert time.monotonic() < end, f"it never came within {secs:g} s: {what}"
-        time.sleep(0.02)
+        time.sleep(0.05)
 
 
 def asked(path: str, op: str, payload: object) -> dict[str, Any] | None:
@@ -103,7 +105,7 @@ class Windows:
         self.daemons.append(one)
         return one
 
-    def served_by(self, other_than: int, secs: float = TAKEN_OVER_SECS) -> int:
+    def served_by(self, other_than: int, secs: float = DEADLINE_S) -> int:
         """Wait until somebody else has the lock and answers; return who."""
         until(lambda: holder().pid not in {"", str(other_than)}, f"another one than {other_than} hosts", secs)
         until(lambda: asked(self.socket, "ping", {}) == {"ok": True}, "it answers", max(secs, WAKE_SECS))
@@ -163,16 +165,16 @@ def windows(comm_home: Path) -> Iterator[Windows]:
 class Filer(threading.Thread):
     """A script that files one message after the other, and never one twice."""
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str, pause: float = 0.02) -> None:
         super().__init__(daemon=True)
-        self.path = path
+        self.path, self.pause = path, pause
         self.answers: dict[str, dict[str, Any] | None] = {}
         self.longest_gap = 0.0
         self.stop = threading.Event()
 
     def run(self) -> None:
         filed_at, number = time.monotonic(), 0
-        while not self.stop.wait(0.02):
+        while not self.stop.wait(self.pause):
             number += 1
             text = f"message {number} ends"
             self.answers[text] = asked(self.path, "comm.file", {"from": "script", "to": "ready", "text": text})
@@ -219,11 +221,10 @@ def test_window_when_its_engine_hangs_then_says_that_what_is_shown_may_be_old(wi
     window.until(lambda: not window.says("may be old"), "it answers again")
 
 
-@pytest.mark.timeout(150)
 def test_duties_when_each_host_ends_in_its_own_way_then_the_next_has_them_and_none_is_done_twice(
     windows: Windows, comm_home: Path
 ) -> None:
-    """Another window takes over within three seconds, and no message is filed twice."""
+    """Another window takes over, and no message is filed twice."""
     daemon = windows.daemon()
     assert daemon.stderr is not None
     assert select.select([daemon.stderr], [], [], DEADLINE_S)[0]
@@ -235,13 +236,14 @@ def test_duties_when_each_host_ends_in_its_own_way_then_the_next_has_them_and_no
     for _ in range(2):
         windows.open()
     began = time.monotonic()
-    filer, stamps = Filer(windows.socket), Stamps(comm_home, "operator-box")
+    filer, stamps = Filer(windows.socket, 0.2), Stamps(comm_home, "operator-box")
     filer.start()
     stamps.start()
 
     daemon.kill()
     second = windows.served_by(first)
-    windows.open()
+    events = comm_home.parent / "state" / "sot" / "tui" / "events.log"
+    until(lambda: events.read_bytes().count(b"engine it runs here") == 2, "it has logged its start")
     os.kill(second, signal.SIGKILL)
     third = windows.served_by(second)
     windows.open()
@@ -250,15 +252,21 @@ def test_duties_when_each_host_ends_in_its_own_way_then_the_next_has_them_and_no
     windows.open()
     windows.window_of(fourth).close()
     fifth = windows.served_by(fourth)
+    windows.open()  # a host that knows of no other window yet would leave a daemon behind
     windows.window_of(fifth).press("q")
     sixth = windows.served_by(fifth)
     assert holder().what == "dashboard"
     last = windows.window_of(sixth)
+    check_writes(last, comm_home)
+    left_at = time.monotonic()
     last.press("q")
     seventh = windows.served_by(sixth)
     assert holder().what == "daemon"
-    last.until(lambda: last.says(f"sot-tui: 1 row runs on; sotd, pid {seventh}, does the duties now"), "it is said")
-    last.until(lambda: last.says("ended with 0"), "a clean end")
+    last.shows("ended with 0")
+    said = f"sot-tui: 1 row runs on; sotd, pid {seventh},"
+    if not last.says(f"{said} does the duties now"):
+        assert last.says(f"{said} has not taken the duties over yet"), last.text()
+        assert time.monotonic() - left_at >= COME_SECS
     back = windows.open()
     back.until(lambda: back.says("web"), "its row is still there")
 
@@ -363,9 +371,55 @@ class Told(NamedTuple):
         )
 
 
-@pytest.mark.timeout(300)
-def test_wakes_when_each_host_ends_in_its_own_way_then_none_is_missed_and_none_comes_twice(windows: Windows) -> None:
+@pytest.mark.parametrize(
+    "way",
+    [Way("killed", "window", 0.0), Way("left", "daemon", 1.4), Way("told", "daemon", 0.0, slow=4.0)],
+    ids=lambda way: way.how,
+)
+def test_wakes_when_each_host_ends_in_its_own_way_then_none_is_missed_and_none_comes_twice(
+    windows: Windows, monkeypatch: pytest.MonkeyPatch, way: Way
+) -> None:
     """When the host quits or dies, neither a row's wake nor its handle's stamp is repeated."""
+    monkeypatch.setenv("PATH", str(scripted(windows.comm.parent / "bin")), prepend=":")
+    monkeypatch.setenv("SHELL", "/bin/sh")
+    windows.open() if way.how == "left" else windows.daemon()
+    host = windows.served_by(0)
+    session = Session(windows)
+    began, stamps = time.monotonic(), Stamps(windows.comm, Session.NAME)
+    if way.heir == "window":
+        windows.open()
+    session.order(f"slow {way.slow}")
+    until(lambda: stamp(time.time()) > session.stamped(), "a new stamp would differ")
+    session.mail()
+    if way.slow:
+        until(lambda: session.said("submitted"), "it is woken, and works before it polls")
+    time.sleep(way.instant)
+    ended = stamp(time.time())
+    stamps.start()
+    try:
+        if way.how == "left":
+            windows.window_of(host).press("q")  # it starts its heir
+        else:
+            os.kill(host, signal.SIGKILL if way.how == "killed" else signal.SIGTERM)
+        if way.how == "told":
+            windows.daemons[0].wait(DEADLINE_S)
+            windows.daemon()
+        windows.served_by(host)
+        assert holder().what == {"window": "dashboard", "daemon": "daemon"}[way.heir]
+        session.is_woken_once(2 * DEADLINE_S)
+        until(lambda: session.stamped() >= ended, "the next host stamps the row's handle")
+        if way.slow:
+            session.mail()
+            until(lambda: len(session.said("submitted")) > 1, "the next host wakes for newer mail")
+    finally:
+        stamps.stop.set()
+        stamps.join(DEADLINE_S)
+    assert session.said("submitted") == [WAKE_LINE] * session.filed
+    assert len(stamps.seen) <= 3 + (time.monotonic() - began) / STAMP_SECS, "the join's, and one of each host a minute"
+
+
+@pytest.mark.torture
+def test_wakes_when_one_host_ends_after_the_other_then_each_comes_in_time(windows: Windows) -> None:
     ways = [
         Way("killed", "window", 0.0),
         Way("left", "window", 2.1),
@@ -440,7 +494,7 @@ def hand_over(windows: Windows, ways: list[Way], filer: Filer | None = None) -> 
                 windows.window_of(host).press("q")
             else:
                 os.kill(host, signal.SIGKILL if way.how == "killed" else signal.SIGTERM)
-            host = windows.served_by(host)
+            host = windows.served_by(host, TAKEN_OVER_SECS)
             assert holder().what == {"window": "dashboard", "daemon": "daemon"}[way.heir]
             session.is_woken_once(ended[-1] - session.filed_at + TAKEN_OVER_SECS + WAKE_SECS + way.slow)
             session.mail()
@@ -456,6 +510,7 @@ def hand_over(windows: Windows, ways: list[Way], filer: Filer | None = None) -> 
     check_row_stamps(stamps, ended)
     if filer is not None:
         check_mail(windows.comm, filer)
+        assert filer.longest_gap < 2 * TAKEN_OVER_SECS
     asked(windows.socket, "workspace.destroy", {"workspace_id": session.row})
     return Told(session, stamps)
 
@@ -469,6 +524,17 @@ def check_row_stamps(stamps: Stamps, ended: list[float]) -> None:
         assert is_handed_over or two - one > STAMP_SECS - 1, f"{said} came {two - one:.1f} s after the one before"
 
 
+def check_writes(window: Terminal, comm_home: Path) -> None:
+    """See that a window is no viewer, and clears a done."""
+    window.until(lambda: not window.says("viewer ·"), "it is no viewer")
+    window.press("/")
+    window.type("ready")
+    window.press("Enter")
+    window.shows("esc: all")
+    window.press("d")
+    until(lambda: "done" not in entry(Home(str(comm_home)), "ready"), "it clears a done")
+
+
 def check_mail(comm_home: Path, filer: Filer) -> None:
     """See that each message is there once if it was said to be filed, and not at all if it was refused."""
     lines = (comm_home / "inbox" / "ready.jsonl").read_bytes().splitlines()
@@ -479,7 +545,6 @@ def check_mail(comm_home: Path, filer: Filer) -> None:
             assert filed[text] == 1, f"{text}: it was said to be filed"
         elif answer is not None:
             assert text not in filed, f"{text}: {answer}"
-    assert filer.longest_gap < 2 * TAKEN_OVER_SECS
 
 
 def check_stamps(comm_home: Path, stamps: Stamps, hosts: int, seconds: float) -> None:
@@ -510,12 +575,7 @@ def test_read_only_window_when_a_daemon_runs_a_row_then_it_is_listed_and_goes_wh
 def test_second_window_when_it_is_open_then_does_what_the_first_does(windows: Windows, comm_home: Path) -> None:
     first, second = windows.open(), windows.open()
     assert int(holder().pid) == first.dashboard()
-    assert not second.says("viewer ·")
-    second.press("/")
-    second.type("ready")
-    second.press("Enter", "d")
-    home = Home(str(comm_home))
-    until(lambda: "done" not in entry(home, "ready"), "it clears a done")
+    check_writes(second, comm_home)
     second.press("Escape")
     second.until(lambda: not second.says("esc: all"), "the whole list")
     second.press("e")

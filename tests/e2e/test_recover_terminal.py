@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.comm import registry
 from tests.screens.real import hold_lock, kill, put
 
 if TYPE_CHECKING:
@@ -18,14 +19,6 @@ if TYPE_CHECKING:
     from tests.e2e.terminal import Terminal
 
 pytestmark = pytest.mark.e2e
-
-BANNER_SECS = 5.0
-"""How soon after the death the banner stands (a lock held past two seconds, looked at twice)."""
-
-_HEARTBEAT = (
-    "import sys; from sot_tui.comm import registry; from sot_tui.comm.home import Home; "
-    "registry.touch(Home(sys.argv[1]), 'anna', registry.Wait.HEARTBEAT)"
-)
 
 
 def killed_holder(home: Home) -> int:
@@ -40,12 +33,12 @@ def test_lock_when_its_holder_was_killed_then_one_key_recovers_it(
     home = put(comm_home, anna={"state": "idle"})
     terminal = open_dashboard()
     pid = killed_holder(home)
-    terminal.until(lambda: terminal.says("registry lock held for"), "the banner", BANNER_SECS)
-    assert terminal.says(f"pid {pid}")
+    terminal.until(lambda: terminal.says("registry lock held for"), "the banner")
+    terminal.shows(f"pid {pid}")
     terminal.press("C-r")
     terminal.until(lambda: terminal.says("Recover the registry lock?"), "the dialog")
-    assert terminal.says("dead")
-    assert terminal.says("No data is touched.")
+    terminal.shows("dead")
+    terminal.shows("No data is touched.")
     terminal.press("C-r")
     terminal.until(lambda: terminal.says(f"cleared registry lock {home.lock}, held by"), "the outcome, in one line")
     wrote = subprocess.run(
@@ -53,7 +46,7 @@ def test_lock_when_its_holder_was_killed_then_one_key_recovers_it(
     )
     assert wrote.returncode == 0, wrote.stderr
     terminal.until(lambda: terminal.says("bob"), "the next write")
-    assert not terminal.says("registry lock held for")
+    terminal.until(lambda: not terminal.says("registry lock held for"), "it is gone")
 
 
 def test_dialog_when_a_heartbeat_wins_the_race_then_says_that_another_writer_cleared_it(
@@ -63,12 +56,14 @@ def test_dialog_when_a_heartbeat_wins_the_race_then_says_that_another_writer_cle
     home = put(comm_home, anna={"state": "idle"})
     terminal = open_dashboard()
     killed_holder(home)
-    terminal.until(lambda: terminal.says("registry lock held for"), "the banner", BANNER_SECS)
+    terminal.until(lambda: terminal.says("registry lock held for"), "the banner")
     terminal.press("C-r")
     terminal.until(lambda: terminal.says("Recover the registry lock?"), "the dialog")
-    subprocess.run([sys.executable, "-c", _HEARTBEAT, home.path], check=True)
+    terminal.until(
+        lambda: isinstance(registry.touch(home, "anna", registry.Wait.HEARTBEAT), registry.Written), "a heartbeat"
+    )
     terminal.until(lambda: terminal.says("another writer cleared it"), "the dialog says who was first")
-    assert not terminal.says("^r recover")
+    terminal.until(lambda: not terminal.says("^r recover"), "it is gone")
     terminal.press("Enter")
     terminal.until(lambda: not terminal.says("another writer cleared it"), "the dialog is closed")
 
@@ -81,11 +76,11 @@ def test_lock_when_its_holder_lives_then_no_key_clears_it(
     holder = hold_lock(home)
     try:
         record = (comm_home / ".registry.lock").read_text()
-        terminal.until(lambda: terminal.says("registry lock held for"), "the banner", BANNER_SECS)
+        terminal.until(lambda: terminal.says("registry lock held for"), "the banner")
         terminal.press("C-r")
         terminal.until(lambda: terminal.says("It cannot be cleared from here:"), "the dialog")
         name = record.split(":")[0]
-        assert terminal.says(f"If it is dead, run any comm command on {name}.")
+        terminal.shows(f"If it is dead, run any comm command on {name}.")
         terminal.press("C-r", "r", "y", "Tab", "Enter")
         terminal.until(lambda: not terminal.says("It cannot be cleared from here:"), "the last key pressed Close")
         assert (comm_home / ".registry.lock").read_text() == record

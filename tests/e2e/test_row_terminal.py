@@ -22,11 +22,11 @@ if TYPE_CHECKING:
 
     from tests.e2e.terminal import Terminal
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.e2e
 LOG = """
 import os, sys, tty
 tty.setraw(0)
-os.write(1, sys.argv[1].encode().decode('unicode_escape').encode('latin-1') + b'up\\r\\n')
+os.write(1, sys.argv[1].encode().decode('unicode_escape').encode('latin-1') + b'listening\\r\\n')
 while data := os.read(0, 65536):
     os.write(1, repr(data).encode() + b'\\r\\n')
 """
@@ -82,25 +82,27 @@ def logger(folder: Path, begin: str) -> tuple[str, ...]:
     return (sys.executable, "-I", str(script), begin)
 
 
-def opened(open_dashboard: Callable[[], Terminal]) -> Terminal:
-    """Open a dashboard and the row's screen in it, by the keyboard."""
+def opened(open_dashboard: Callable[[], Terminal], first_words: str) -> Terminal:
+    """Open a dashboard and the row's screen in it, by the keyboard; wait for its program's first words."""
     terminal = open_dashboard()
     terminal.until(lambda: terminal.says("api"), "the row has a line")
-    for _ in range(2):
-        terminal.press("Enter")
-        with suppress(AssertionError):
-            terminal.until(lambda: terminal.says("^] leave"), "the row's screen", 3.0)
-            return terminal
-        terminal.press("Escape", "Up")
-    raise AssertionError(terminal.text())
+    terminal.press("/")
+    terminal.type("api")
+    terminal.press("Enter")
+    terminal.shows("esc: all")
+    terminal.shows("enter type")
+    terminal.press("Enter")
+    terminal.shows("^] leave")
+    terminal.shows(first_words)
+    return terminal
 
 
 def test_row_when_opened_then_typed_resized_and_left_by_one_visible_key(
     with_row: Callable[..., None], open_dashboard: Callable[[], Terminal]
 ) -> None:
     """Enter opens the row's live screen, keys go to the agent, and the detach key is shown."""
-    with_row("/bin/bash", "--norc", "--noprofile", "-i")
-    terminal = opened(open_dashboard)
+    with_row("env", "PS1=prompt> ", "/bin/bash", "--norc", "--noprofile", "-i")
+    terminal = opened(open_dashboard, "prompt>")
     terminal.type("echo a-/?q'b'")
     terminal.press("Enter")
     terminal.until(lambda: terminal.says("a-/?qb"), "the echo")
@@ -122,7 +124,7 @@ def test_keys_when_the_terminal_sends_them_then_the_agent_gets_their_bytes(
     with_row: Callable[..., None], open_dashboard: Callable[[], Terminal], comm_home: Path
 ) -> None:
     with_row(*logger(comm_home.parent, ""))
-    terminal = opened(open_dashboard)
+    terminal = opened(open_dashboard, "listening")
     for name, said in {
         "Escape": r"b'\x1b'", "M-Enter": r"b'\x1b\r'", "M-f": r"b'\x1bf'", "C-p": r"b'\x10'", "C-q": r"b'\x11'",
         "F1": r"b'\x1bOP'", "C-Up": r"b'\x1b[1;5A'", "M-BSpace": r"b'\x1b\x7f'",
@@ -143,7 +145,7 @@ def test_screen_when_the_agent_draws_it_then_the_terminal_shows_its_cells_and_th
 ) -> None:
     with_row(*logger(comm_home.parent, LOOKS))
     monkeypatch.setenv("COLORTERM", "truecolor")
-    terminal = opened(open_dashboard)
+    terminal = opened(open_dashboard, "listening")
     terminal.until(lambda: "redtruedimcurlystrike漢ok" in terminal.text(), "its text")
     line = next(line for line in terminal.tmux("capture-pane", "-p", "-e").split("\n") if "curly" in line)
     for words in ("38;2;1;2;3", "4:3", "9m"):
@@ -155,11 +157,13 @@ def test_vim_when_it_runs_in_a_row_then_it_is_typed_into_and_writes_its_file(
 ) -> None:
     file = comm_home.parent / "text"
     with_row("vim", "-u", "NONE", "-N", "-i", "NONE", str(file))
-    terminal = opened(open_dashboard)
+    terminal = opened(open_dashboard, "~ ~")
     terminal.press("i")
     terminal.type("hello from vim")
     terminal.until(lambda: terminal.says("hello from vim"), "the text")
+    terminal.shows("INSERT")
     terminal.press("Escape")
+    terminal.until(lambda: not terminal.says("INSERT"), "vim has its Escape")
     terminal.type(":w")
     terminal.press("Enter")
     terminal.until(lambda: terminal.says("written"), "what vim says")
@@ -174,8 +178,7 @@ def test_less_when_it_runs_in_a_row_then_it_pages_searches_and_its_end_is_told(
     file = comm_home.parent / "text"
     file.write_text("".join(f"line {number} of it\n" for number in range(1, 301)))
     with_row("less", str(file))
-    terminal = opened(open_dashboard)
-    terminal.until(lambda: terminal.says("line 1 of it"), "its first page")
+    terminal = opened(open_dashboard, "line 1 of it")
     terminal.press("G")
     terminal.until(lambda: terminal.says("line 300 of it"), "its last page")
     terminal.type("?line 42 of")
@@ -191,8 +194,7 @@ def test_textual_program_when_it_runs_in_a_row_then_it_has_the_keys_and_the_mous
     script = comm_home.parent / "asks.py"
     script.write_text(TEXTUAL)
     with_row(sys.executable, str(script))
-    terminal = opened(open_dashboard)
-    terminal.until(lambda: terminal.says("push me"), "its button")
+    terminal = opened(open_dashboard, "push me")
     terminal.type("some words")
     terminal.until(lambda: terminal.says("some words"), "what was typed")
     terminal.click("push me")
@@ -205,17 +207,17 @@ def test_paste_when_it_is_of_a_megabyte_then_it_arrives_whole_in_one_bracket(
     into = comm_home.parent / "read.bin"
     script = comm_home.parent / "save.py"
     script.write_text(
-        "import os, sys, tty\ntty.setraw(0)\nos.write(1, b'\\x1b[?2004hup\\r\\n')\n"
+        "import os, sys, tty\ntty.setraw(0)\nos.write(1, b'\\x1b[?2004hlistening\\r\\n')\n"
         "with open(sys.argv[1], 'ab', buffering=0) as file:\n"
         "    while data := os.read(0, 65536):\n        file.write(data)\n"
     )
     with_row(sys.executable, "-I", str(script), str(into))
-    terminal = opened(open_dashboard)
+    terminal = opened(open_dashboard, "listening")
     text = "".join(f"line {number}\n" for number in range(95_000))
     assert len(text) > 1_000_000
     (comm_home.parent / "text").write_text(text)
     terminal.tmux("load-buffer", str(comm_home.parent / "text"))
     terminal.tmux("paste-buffer", "-p")
     wanted = b"\x1b[200~" + text.replace("\n", "\r").encode() + b"\x1b[201~"
-    terminal.until(lambda: into.stat().st_size >= len(wanted), "the whole paste", 60)
+    terminal.until(lambda: into.exists() and into.stat().st_size >= len(wanted), "the whole paste", 60)
     assert into.read_bytes() == wanted

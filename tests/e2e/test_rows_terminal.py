@@ -102,7 +102,7 @@ def test_row_when_started_answered_ended_run_again_and_removed_then_each_is_seen
     terminal.press("Left", "Enter") if keys else terminal.click("End, remove")
     terminal.until(lambda: terminal.says("row 'Api' is removed"), "it is removed")
     terminal.until(lambda: not terminal.says("Api-box"), "its entry is gone")
-    assert not capsules_below(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/")
+    terminal.until(lambda: not capsules_below(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/"), "its capsule is gone")
 
 
 def end_of(terminal: Terminal) -> None:

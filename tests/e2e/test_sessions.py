@@ -25,7 +25,7 @@ def process():
     begun = []
 
     def start(name="sleep", **environ):
-        begun.append(subprocess.Popen([name, "100"], executable="sleep", env={**os.environ, **environ}))
+        begun.append(subprocess.Popen([name, "300"], executable="sleep", env={**os.environ, **environ}))
         return begun[-1]
 
     yield start

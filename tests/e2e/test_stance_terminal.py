@@ -12,18 +12,16 @@ import pytest
 from sot_tui.comm.home import Home
 from sot_tui.wire import daemon_lock
 from tests.e2e.terminal import Terminal
-from tests.screens.real import entry, put
+from tests.screens.real import put
 from tests.unit.test_hosting import everything
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from pathlib import Path
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.daemon, pytest.mark.e2e]
 
 DONE: dict[str, object] = {"state": "done", "done": True, "summary": "built"}
-TAKEN_OVER_SECS = 3.0
-"""Time allowed for a viewer to take over the duties once the host is gone."""
 
 
 @pytest.fixture
@@ -82,36 +80,7 @@ def test_read_only_when_there_is_no_comm_home_then_says_so_and_makes_none(
 def test_words_when_they_are_none_of_ours_then_the_usage_is_said(terminals: Callable[..., Terminal]) -> None:
     terminal = terminals("-m sot_tui --readonly now")
     terminal.until(lambda: terminal.says("ended with 2"), "refused")
-    assert terminal.says("sot-tui: --readonly opens the dashboard, and stands alone")
-
-
-@pytest.mark.parametrize("end", ["q", "SIGKILL"])
-def test_second_dashboard_when_the_first_ends_then_takes_its_duties_over(
-    comm_home: Path, terminals: Callable[..., Terminal], end: str
-) -> None:
-    home = put(comm_home, ready=DONE)
-    first = terminals()
-    first.until(lambda: first.says("operator-box"), "the first one joined")
-    second = terminals()
-    pid = first.dashboard()
-    second.until(lambda: second.says("operator-box"), "the second one is its client")
-    assert not second.says("viewer ·")
-    second.press("/")
-    second.press("-l", "ready")
-    second.press("Enter")
-    if end == "q":
-        first.press("q")
-    else:
-        os.kill(pid, signal.SIGKILL)
-    hosts = Home(str(comm_home))
-    second.until(
-        lambda: daemon_lock.last_holder(hosts, os.environ).pid == str(second.dashboard()), "it hosts", TAKEN_OVER_SECS
-    )
-    second.until(lambda: not second.says("viewer ·"), "it says so", TAKEN_OVER_SECS)
-    second.press("d")
-    second.until(lambda: "done" not in entry(home, "ready"), "and writes")
-    second.press("q")
-    second.until(lambda: second.says("ended with 0"), "a clean end")
+    terminal.shows("sot-tui: --readonly opens the dashboard, and stands alone")
 
 
 def test_dashboard_when_it_is_started_below_an_agent_then_only_looks_and_says_so(
@@ -134,12 +103,21 @@ def test_dashboard_when_it_is_started_below_an_agent_then_only_looks_and_says_so
 # -- how it ends ------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("keys", [["?"], ["c"], ["C-p"], ["/", "a"]], ids=["help", "compose", "palette", "filter"])
-@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP], ids=["TERM", "HUP"])
+@pytest.mark.parametrize(
+    ("number", "keys"),
+    [
+        pytest.param(
+            number, keys, id=f"{number.name}-{keys[0]}", marks=[pytest.mark.torture] if (at + turn) % 2 else []
+        )
+        for turn, number in enumerate((signal.SIGTERM, signal.SIGHUP))
+        for at, keys in enumerate((["?"], ["c"], ["C-p"], ["/", "a"]))
+    ],
+)
 def test_dashboard_when_told_to_end_while_something_is_open_then_gives_the_terminal_back(
     comm_home: Path, open_dashboard: Callable[[], Terminal], number: signal.Signals, keys: list[str]
 ) -> None:
     terminal = open_dashboard()
+    assert (terminal.flag("alternate_on"), terminal.flag("mouse_any_flag")) == ("1", "1")
     before = terminal.text()
     terminal.press(*keys)
     terminal.until(lambda: terminal.text() != before, "it is open")
@@ -155,7 +133,9 @@ def test_dashboard_when_told_to_end_while_something_is_open_then_gives_the_termi
     daemon_lock.release(Home(str(comm_home)), held)
 
 
-@pytest.mark.parametrize("keys", [[], ["?"], ["j", "j", "k", "l"]], ids=["still", "help", "busy"])
+@pytest.mark.parametrize(
+    "keys", [[], pytest.param(["?"], marks=pytest.mark.torture), ["j", "j", "k", "l"]], ids=["still", "help", "busy"]
+)
 def test_dashboard_when_its_window_is_closed_then_ends_and_leaves_no_lock(
     comm_home: Path, open_dashboard: Callable[[], Terminal], keys: list[str]
 ) -> None:

@@ -24,14 +24,14 @@ from sot_tui.wire import daemon_lock
 from tests.screens.real import entry, put
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterator, Sequence
     from pathlib import Path
 
     from sot_tui.comm.home import Home
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.daemon, pytest.mark.e2e]
 
-DEADLINE_SECS = 20.0
+DEADLINE_SECS = 60.0
 """How long a fact is waited for; it comes in a fraction of that."""
 CHANGED = b"\x1b[?1049h"
 """The first thing that a dashboard says to its terminal: give me your other screen."""
@@ -53,7 +53,11 @@ class Start:
         self._log = self.child.logfile_read = io.BytesIO()
         assert self.child.pid is not None
         self.pid: int = self.child.pid
-        self.modes = self.modes_now()
+        # Read from a fresh terminal: the dashboard may have changed its own already.
+        master, slave = os.openpty()
+        self.modes = termios.tcgetattr(master)
+        os.close(slave)
+        os.close(master)
 
     def modes_now(self) -> list[Any]:
         return termios.tcgetattr(self.child.child_fd)
@@ -109,12 +113,23 @@ def is_unharmed(home: Home, before: dict[str, object]) -> None:
     daemon_lock.release(home, held)
 
 
-@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP, signal.SIGINT])
+@pytest.mark.parametrize(
+    ("number", "early", "late"),
+    [
+        (signal.SIGTERM, [0.1], [0.0]),
+        (signal.SIGHUP, [], [0.2]),
+        (signal.SIGINT, [0.3], [0.02]),
+        *(
+            pytest.param(number, BEFORE_SECS, AFTER_SECS, marks=pytest.mark.torture)
+            for number in (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
+        ),
+    ],
+)
 def test_start_when_told_to_end_at_any_instant_then_the_terminal_is_as_it_was_and_nothing_is_left(
-    home: Home, start: type[Start], number: signal.Signals
+    home: Home, start: type[Start], number: signal.Signals, early: Sequence[float], late: Sequence[float]
 ) -> None:
     before = entry(home, "anna")
-    for touched, instants in ((False, BEFORE_SECS), (True, AFTER_SECS)):
+    for touched, instants in ((False, early), (True, late)):
         for instant in instants:
             one = start()
             if touched:
@@ -130,10 +145,13 @@ def test_start_when_told_to_end_at_any_instant_then_the_terminal_is_as_it_was_an
             is_unharmed(home, before)
 
 
-def test_start_when_told_to_stop_at_any_instant_then_goes_on(home: Home, start: type[Start]) -> None:
+@pytest.mark.parametrize("instants", [[0.0], pytest.param(AFTER_SECS, marks=pytest.mark.torture)])
+def test_start_when_told_to_stop_at_any_instant_then_goes_on(
+    home: Home, start: type[Start], instants: Sequence[float]
+) -> None:
     """A stopped dashboard would be a stopped engine, and a terminal in a state that no shell expects."""
     before = entry(home, "anna")
-    for instant in AFTER_SECS:
+    for instant in instants:
         one = start()
         one.until_said(CHANGED)
         time.sleep(instant)  # the instant itself, and no wait for anything

@@ -13,7 +13,7 @@ from tests.e2e.box import COMMAND
 from tests.machine import until
 from tests.notify import ntfy
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.e2e
 
 PUPPET = """#!/bin/bash
 stty -echo; echo "started with: $*"
@@ -49,8 +49,10 @@ def test_report_when_it_comes_then_every_way_of_asking_says_it_also_after_a_rest
     line = row.becomes("blocked", "approve Bash: pytest -q", evidence="report", needs_you="blocked")
     assert "[blocked] approve Bash: pytest -q" in machine.run("list")
     assert "its agent reports that it waits for you" in machine.run("explain", "@Api-box")
-    assert machine.ask("tui.fleet")["counts"]["blocked"] == 1
+    assert [(one["state"], one["since"]) for one in machine.listed()["agents"]] == [("blocked", line["since"])]
+    until(lambda: machine.ask("tui.fleet")["counts"]["blocked"] == 1)
     machine.stop()
+    assert "no daemon runs" in subprocess.run([COMMAND, "list"], capture_output=True, text=True, check=True).stderr
     machine.start()
     row.becomes("blocked", evidence="report", since=line["since"])
     do(row, report("idle"))
@@ -72,6 +74,7 @@ def test_done_when_only_reported_then_it_is_a_need_until_viewed_and_does_not_com
     row = started(machine)
     do(row, report("done"))
     row.becomes("done", needs_you="done")
+    until(lambda: machine.ask("tui.fleet")["counts"]["done"])
     machine.do("clear_done", handle="Api-box")
     machine.stop()
     machine.start()
@@ -89,11 +92,11 @@ def test_dialog_when_it_shows_and_goes_then_it_is_stamped_and_resumed_and_never_
     until(lambda: "not woken: dialog open" in machine.run("explain", "@Api-box"))
     do(row, r"printf '\e[2J\e[Hnothing came before'")
     until(lambda: "dialog" not in machine.entry())
-    assert row.text().strip() == "nothing came before"
+    until(lambda: row.text().strip() == "nothing came before", row.text)
 
 
 def test_report_when_its_program_is_suspended_or_gone_then_it_does_not_count(machine):
-    script = machine.write("job", f"{report('working', 'Building')}; sleep 100")
+    script = machine.write("job", f"{report('working', 'Building')}; sleep 300")
     row = machine.row("none")
     row.becomes("shell", "at its prompt")
     do(row, f"bash {script}")
@@ -104,7 +107,7 @@ def test_report_when_its_program_is_suspended_or_gone_then_it_does_not_count(mac
     row.becomes("working", "Building")
     row.type("\x03")
     row.becomes("shell", "at its prompt")
-    do(row, "sleep 100")
+    do(row, "sleep 300")
     row.becomes("shell", "running sleep")
     row.type("\x03")
     row.becomes("shell", "at its prompt")
@@ -122,6 +125,7 @@ def test_agent_when_it_crashes_then_it_needs_you_and_is_pushed_once_and_one_that
         machine.stop()
         machine.start()
         row.becomes("ended", needs_you="crashed")
+        until(lambda: machine.ask("tui.fleet")["needs_you"])
         assert machine.do("set_aside", handle="Api-box", aside=True)["good"]
         row.becomes("ended", needs_you=None)
         row.again()
@@ -191,21 +195,12 @@ def test_stop_when_work_goes_on_then_no_push_until_only_an_old_command_is_left(m
 
 def test_report_when_a_wrapper_outlives_its_agent_then_it_does_not_count(machine):
     machine.write(".local/bin/claude", PUPPET).chmod(0o755)
-    row = machine.row("none", "bash", str(machine.write("wrapper", "claude; sleep 100; true")))
+    row = machine.row("none", "bash", str(machine.write("wrapper", "claude; sleep 300; true")))
     row.shows("started with")
     do(row, report("blocked", "approve"))
     row.becomes("blocked", "approve")
     do(row, "kill -9 $$")
     row.becomes("shell", "running wrapper", needs_you=None)
-
-
-def test_list_when_rows_run_without_a_daemon_then_it_says_that_their_states_may_be_old(machine):
-    row = started(machine)
-    until(machine.entry)
-    machine.stop()
-    assert "no daemon runs" in subprocess.run([COMMAND, "list"], capture_output=True, text=True, check=True).stderr
-    machine.start()
-    row.becomes("no signal")
 
 
 def test_dialog_when_only_a_title_tells_of_it_then_it_is_pushed_once_across_a_restart(machine, monkeypatch):
@@ -225,6 +220,7 @@ def test_dialog_when_only_a_title_tells_of_it_then_it_is_pushed_once_across_a_re
         do(row, r"printf '\e]0;at rest\a'")
         until(lambda: row.line()["state"] != "blocked")
         time.sleep(2)  # its screen is read once more
+        until(lambda: machine.ask("tui.fleet")["counts"]["blocked"] == 1)
         do(row, r"printf '\e]0;[ ! ] Action Required\a'")
         until(lambda: len(topic.bodies) == 3)
 
@@ -264,7 +260,7 @@ def test_conversation_when_an_agent_calls_another_as_a_tool_then_it_stays_its_ow
     machine.write("../config/sot/agents/robin.toml", 'new = ["--id", "{id}"]\nresume = ["--again", "{id}"]')
     row = started(machine, "robin")
     chosen = row.text().partition("--id ")[2].split()[0]
-    do(row, "sleep 100 & " + session_file("childs", pid="$!"))
+    do(row, "sleep 300 & " + session_file("childs", pid="$!"))
     until(lambda: machine.ask("tui.fleet")["counts"]["working"])
     assert row.again().endswith(f"--again {chosen}")
 
@@ -274,8 +270,10 @@ def test_agent_when_its_file_resumes_without_an_id_then_those_words_are_used(mac
     assert started(machine, "robin").again().endswith("robin --continue")
 
 
-@pytest.mark.parametrize(("pattern", "why"), [(r"^(\w+ ?)+$", "repeats a group"), ("(?a)(?u)x", "no regular")])
-def test_agent_when_its_pattern_is_unfit_then_it_alone_is_refused(machine, pattern, why):
-    machine.write("../config/sot/agents/robin.toml", f"[screen]\nblocked = '{pattern}'")
-    started(machine)
-    assert why in machine.do("create_row", label="", root=str(machine.home), agent="robin")["sentence"]
+def test_agent_when_its_pattern_is_unfit_then_it_alone_is_refused(machine):
+    unfit = [("robin", r"^(\w+ ?)+$", "repeats a group"), ("wren", "(?a)(?u)x", "no regular")]
+    for agent, pattern, _ in unfit:
+        machine.write(f"../config/sot/agents/{agent}.toml", f"[screen]\nblocked = '{pattern}'")
+    started(machine).becomes("no signal")
+    for agent, _, why in unfit:
+        assert why in machine.do("create_row", label="", root=str(machine.home), agent=agent)["sentence"]

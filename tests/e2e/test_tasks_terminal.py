@@ -126,7 +126,7 @@ def test_mail_when_read_and_answered_then_the_cursor_has_passed_it_and_the_answe
     terminal.until(lambda: terminal.says("reply to @anna"), "the answer")
     terminal.until(lambda: terminal.says("@anna is live"), "that it will get there")
     terminal.type("the worktree")
-    terminal.until(lambda: terminal.says("the worktree"), "what is typed")
+    terminal.until(lambda: re.search(r"(?<!or )the worktree", terminal.text()), "what is typed")
     if way == "keys":
         terminal.press("C-s")
     else:
@@ -163,11 +163,11 @@ def test_lock_when_its_holder_died_then_is_recovered_and_the_next_write_goes_thr
     else:
         terminal.click("Recover", beside="Cancel")
     terminal.until(lambda: terminal.says("cleared registry lock"), "the outcome")
-    assert re.search(rf"held by .*pid {holder.pid}", " ".join(terminal.text().split()))
+    terminal.until(lambda: re.search(rf"held by .*pid {holder.pid}", " ".join(terminal.text().split())), "whose it was")
     assert not (comm_home / ".registry.lock").exists()
     put(comm_home, bob=IDLE)
     terminal.until(lambda: terminal.says("○ idle bob"), "the next write")
-    assert not terminal.says("registry lock held for")
+    terminal.until(lambda: not terminal.says("registry lock held for"), "it is gone")
 
 
 def cursor_of(home: Home, handle: str) -> int:

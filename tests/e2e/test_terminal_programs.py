@@ -27,7 +27,7 @@ pytestmark = [
 ]
 
 _COLUMNS, _LINES = 80, 24
-_DEADLINE_S = 20.0
+_DEADLINE_S = 60.0
 
 _TEXTUAL = """
 from textual.app import App
@@ -100,7 +100,7 @@ _CASES = {
         ],
     ),
     "htop": _Case(
-        ["htop", "-d", "2"], [("", "PID"), ("\x1b[B\x1b[B", "PID"), ("\x1bOS", "Filter"), ("\r", "PID"), ("q", "gone")]
+        ["htop", "-d", "10"], [("", "PID"), ("\x1b[B\x1b[B", "PID"), ("\x1bOS", "Filter"), ("\r", "PID"), ("q", "gone")]
     ),
     "tmux": _Case(
         ["tmux", "-S", "{inner}", "-f", "{conf}", "new-session"],
@@ -152,6 +152,7 @@ class _Program:
         """Read until the screen has these words and nothing more comes at once, or until the program is gone."""
         deadline = time.monotonic() + _DEADLINE_S
         while self._read(deadline):
+            assert time.monotonic() < deadline, f"it never showed {words!r} and rested"
             screen = self._terminal.snapshot(now=time.monotonic())
             if any(words in "".join([cell.data for cell in row]) for row in screen.rows) and not self._is_ready(0.05):
                 return
@@ -192,7 +193,6 @@ def _no_server_left(socket: Path) -> Iterator[None]:
             subprocess.run(["tmux", "-S", str(socket), "kill-server"], check=False)
 
 
-@pytest.mark.timeout(120)
 @pytest.mark.parametrize("name", _CASES)
 def test_program_when_it_runs_in_a_terminal_of_ours_then_the_screen_is_as_tmux_shows_it(
     name: str, tmp_path: Path

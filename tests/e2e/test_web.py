@@ -22,6 +22,7 @@ import aiohttp
 import pyte
 import pytest
 
+from sot_tui.screens.widgets.lines import MOVED_SECS
 from tests.screens.real import entry, put
 
 if TYPE_CHECKING:
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.e2e
 
 SOT_TUI = str(Path(sys.executable).with_name("sot-tui"))
-DEADLINE_S = 30.0
+DEADLINE_S = 60.0
 DONE: dict[str, object] = {"state": "done", "done": True, "summary": "built"}
 
 
@@ -136,13 +137,14 @@ class Browser:
         end = loop.time() + DEADLINE_S
         while not fact():
             assert loop.time() < end, f"it never came: {what}\n" + "\n".join(self.screen.display)
-            await asyncio.sleep(0.02)
+            await asyncio.sleep(0.2)
 
     def row_of(self, words: str) -> int:
         return next((at for at, line in enumerate(self.screen.display) if words in line), -1)
 
     async def click(self, row: int) -> None:
         """Click in a row of the terminal that the page shows."""
+        await asyncio.sleep(MOVED_SECS + 0.3)  # a line that has just moved takes no click
         box = "JSON.stringify(document.querySelector('.xterm-screen').getBoundingClientRect())"
         found = json.loads((await self.do("Runtime.evaluate", expression=box))["result"]["value"])
         x, y = found["left"] + 100, found["top"] + (row + 0.5) * found["height"] / self.screen.lines
@@ -157,7 +159,12 @@ async def browser(address: str, folder: Path) -> AsyncIterator[Browser]:
     assert chromium, "this test needs Chromium"
     words = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--remote-debugging-port=0"]
     process = await asyncio.create_subprocess_exec(
-        chromium, *words, f"--user-data-dir={folder}", "about:blank", stderr=asyncio.subprocess.PIPE
+        chromium,
+        *words,
+        f"--user-data-dir={folder}",
+        "--no-startup-window",
+        "--disable-background-networking",
+        stderr=asyncio.subprocess.PIPE,
     )
     try:
         assert process.stderr is not None
@@ -165,8 +172,8 @@ async def browser(address: str, folder: Path) -> AsyncIterator[Browser]:
             while not (found := re.search(rb"ws://(127\.0\.0\.1:\d+)/", await process.stderr.readline())):
                 pass
         async with aiohttp.ClientSession() as session:
-            listed = await (await session.get(f"http://{found[1].decode()}/json")).json()
-            page = next(one for one in listed if one["type"] == "page")
+            # Its first page may not be listed yet.
+            page = await (await session.put(f"http://{found[1].decode()}/json/new")).json()
             async with session.ws_connect(page["webSocketDebuggerUrl"], max_msg_size=0) as wire:
                 opened = Browser(wire)
                 hearing = asyncio.create_task(opened.hear())
@@ -179,7 +186,6 @@ async def browser(address: str, folder: Path) -> AsyncIterator[Browser]:
         await process.communicate()
 
 
-@pytest.mark.timeout(120)
 async def test_page_when_it_may_write_then_shows_the_nav_and_a_click_clears_a_done(
     serve: Callable[..., str], comm_home: Path, tmp_path: Path
 ) -> None:
@@ -190,7 +196,6 @@ async def test_page_when_it_may_write_then_shows_the_nav_and_a_click_clears_a_do
         await page.until(lambda: "done" not in entry(home, "ready"), "a click clears a done")
 
 
-@pytest.mark.timeout(120)
 async def test_page_when_it_only_looks_then_says_so_and_a_click_clears_nothing(
     serve: Callable[..., str], comm_home: Path, tmp_path: Path
 ) -> None:
