@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
-from hypothesis import settings
+from hypothesis import HealthCheck, settings
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -26,8 +26,9 @@ os.environ["TEXTUAL_ANIMATIONS"] = "none"
 os.environ.pop("TEXTUAL_THEME", None)
 
 # A flush takes as long as the disk needs, so no example has a deadline. In CI the same examples come each time.
-settings.register_profile("here", deadline=None)
-settings.register_profile("ci", deadline=None, derandomize=True, print_blob=True)
+# How long it takes to draw one says how busy the machine is, and fails no test.
+settings.register_profile("here", deadline=None, suppress_health_check=[HealthCheck.too_slow])
+settings.register_profile("ci", settings.get_profile("here"), derandomize=True, print_blob=True)
 settings.load_profile("ci" if os.environ.get("CI") else "here")
 
 # Who starts the tests in the background may have them ignore these, and every program below them would do so too.

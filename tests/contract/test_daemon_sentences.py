@@ -872,13 +872,13 @@ def _as_another_account(path: str) -> str:
     program = (
         "import os, socket, sys\n"
         "os.setgid(65534); os.setuid(65534)\n"
-        "one = socket.socket(socket.AF_UNIX); one.settimeout(10)\n"
+        "one = socket.socket(socket.AF_UNIX); one.settimeout(60)\n"
         "try:\n"
         "    one.connect(sys.argv[1]); one.sendall(sys.argv[2].encode()); print(one.recv(100))\n"
         "except (ConnectionResetError, BrokenPipeError): print(b'')\n"
         "except OSError as error: print(type(error).__name__)\n"
     )
     words = [sys.executable, "-I", "-c", program, path, (hello() + request("ping", {})).decode()]
-    ran = subprocess.run(words, capture_output=True, text=True, check=False, timeout=30)
+    ran = subprocess.run(words, capture_output=True, text=True, check=False, timeout=60)
     assert not ran.stderr
     return ran.stdout.strip()

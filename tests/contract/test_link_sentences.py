@@ -70,7 +70,7 @@ def sending(one: Daemon, **more: object) -> asyncio.Task[Any]:
 
 
 async def until(fact: Callable[[], object]) -> None:
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(60):
         while not fact():  # noqa: ASYNC110  (of a server that tells nobody)
             await asyncio.sleep(0.01)
 

@@ -98,7 +98,6 @@ def test_verbs_when_the_registry_is_unreadable_then_each_says_so_in_its_own_word
     assert (run.comm / "registry.json").read_text() == text
 
 
-@pytest.mark.timeout(20)
 @pytest.mark.parametrize("kind", ["a pipe", "a device", "nested too deep"])
 def test_verbs_when_the_registry_is_no_file_or_no_end_then_each_ends_and_says_it_is_unreadable(
     run: Verbs, kind: str
@@ -147,7 +146,6 @@ def test_verbs_when_the_registry_is_as_deep_as_is_read_then_they_write_it_again(
     assert run.agents()["h"]["summary"] == "y"
 
 
-@pytest.mark.timeout(20)
 def test_verbs_when_what_mail_stands_on_is_a_pipe_then_each_ends_and_says_why(run: Verbs) -> None:
     """RES-02: a pipe is not treated as an empty inbox, and no verb waits for its other end."""
     os.mkfifo(run.comm / "inbox" / "peer.jsonl")

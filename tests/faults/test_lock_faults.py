@@ -11,6 +11,7 @@ import errno
 import os
 import tempfile
 from _thread import allocate_lock
+from itertools import cycle, islice, product
 from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
@@ -191,25 +192,36 @@ def check_alive(scene: Scene, guarded: str, mode: str) -> None:
     gets_through(scene.home())
 
 
+ERRORS = (errno.EIO, errno.ESTALE, errno.ENOSPC, errno.ENOENT, errno.EEXIST)
+MANNERS = ((1, False), (1, True), (FOREVER, False), (FOREVER, True))
+"""For how many steps the disk fails, and whether it does them all the same."""
+
+
+def faults_at(point: Point, *, in_pairs: bool) -> list[tuple[int, tuple[int, bool]]]:
+    """Return each error and each manner; a link and an unlink, which decide who holds, always get their product."""
+    if in_pairs and not point.label.endswith("link"):
+        return list(zip(ERRORS, islice(cycle(MANNERS), point.step, None), strict=False))
+    return list(product(ERRORS, MANNERS))
+
+
 @at_every_step
-@pytest.mark.parametrize("until", [1, FOREVER], ids=["once", "from here on"])
+@pytest.mark.parametrize("in_pairs", [True, pytest.param(False, marks=pytest.mark.torture)], ids=["pairs", "all"])
 def test_lock_when_a_step_fails_then_there_is_one_holder_and_all_get_through(
-    tmp_path: Path, point: Point, until: int
+    tmp_path: Path, point: Point, in_pairs: bool
 ) -> None:
-    for error in (errno.EIO, errno.ESTALE, errno.ENOSPC, errno.ENOENT, errno.EEXIST):
-        for lie in (False, True):
-            folder = tmp_path / f"{error}-{lie}"
-            folder.mkdir()
-            scene = Scene(str(folder), Failing(point.step, error, until=point.step + until, lie=lie))
-            guarded = ""
-            try:
-                point.scene(scene)
-            finally:
-                scene.me.disk.bury()  # type: ignore[attr-defined]
-            if point.scene in GUARDED:
-                guarded = scene.holder()
-                assert guarded
-            check_alive(scene, guarded, f"{point.label} {errno.errorcode[error]} lie={lie}")
+    for error, (until, lie) in faults_at(point, in_pairs=in_pairs):
+        folder = tmp_path / f"{error}-{until}-{lie}"
+        folder.mkdir()
+        scene = Scene(str(folder), Failing(point.step, error, until=point.step + until, lie=lie))
+        guarded = ""
+        try:
+            point.scene(scene)
+        finally:
+            scene.me.disk.bury()  # type: ignore[attr-defined]
+        if point.scene in GUARDED:
+            guarded = scene.holder()
+            assert guarded
+        check_alive(scene, guarded, f"{point.label} {errno.errorcode[error]} until={until} lie={lie}")
 
 
 @at_every_step

@@ -30,9 +30,7 @@ def changed(data: bytes, changes: list[tuple[int, int, bytes]]) -> bytes:
 
 
 @pytest.mark.parametrize("name", TARGETS)
-@pytest.mark.parametrize(
-    "examples", [100, pytest.param(20_000, marks=[pytest.mark.torture, pytest.mark.timeout(3600)])]
-)
+@pytest.mark.parametrize("examples", [30, pytest.param(20_000, marks=[pytest.mark.torture, pytest.mark.timeout(3600)])])
 def test_reader_when_given_any_bytes_then_keeps_its_promise(name: str, examples: int) -> None:
     target = TARGETS[name]
     for seed in target.seeds:
@@ -49,7 +47,6 @@ def test_reader_when_given_any_bytes_then_keeps_its_promise(name: str, examples:
 
 
 @pytest.mark.torture
-@pytest.mark.timeout(300)
 @pytest.mark.parametrize("name", TARGETS)
 def test_reader_when_a_fuzzer_follows_its_branches_for_a_minute_then_keeps_its_promise(name: str) -> None:
     pytest.importorskip("atheris", reason="the fuzzer (`pip install --group fuzz`) is not installed")

@@ -7,7 +7,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from hypothesis import given, strategies as st
+from hypothesis import strategies as st
 
 from sot_tui.agents.report import Part, Report
 from sot_tui.agents.sessions.links import Link
@@ -29,9 +29,12 @@ from sot_tui.fleet.values import (
     State,
     Unwoken,
 )
+from tests.properties.examples import drawn
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
+
+pytestmark = pytest.mark.bytes
 
 # Any text at all, halves of surrogate pairs and the bytes of a path that is no UTF-8 included.
 TEXT = st.text(st.characters(exclude_categories=()), max_size=8)
@@ -113,7 +116,7 @@ def test_fleet_when_a_field_is_new_then_it_is_drawn_here_too() -> None:
     assert set(Fleet._fields) == drawn
 
 
-@given(FLEET, FLEET)
+@drawn(FLEET, FLEET, few=20, many=300)
 def test_fleet_when_it_crosses_then_is_the_very_same_in_the_same_order(first: Fleet, second: Fleet) -> None:
     whole = crossed(Fleet(), first)
     assert whole == first
@@ -125,7 +128,7 @@ def test_fleet_when_it_crosses_then_is_the_very_same_in_the_same_order(first: Fl
     assert values.decoded(Fleet, json.loads(json.dumps(values.encoded(first)))) == first
 
 
-@given(FLEET)
+@drawn(FLEET, few=10, many=300)
 def test_fleet_when_one_handle_changes_then_nothing_else_crosses(fleet: Fleet) -> None:
     agents = dict(fleet.agents) | {"one": Agent("one", summary="a")}
     was = fleet._replace(agents=MappingProxyType(agents))

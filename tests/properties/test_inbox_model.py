@@ -13,8 +13,9 @@ import tempfile
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import pytest
 from hypothesis import settings, strategies as st
-from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
+from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
 
 from sot_tui.comm import cursor, frames, inbox, peeks
 from sot_tui.comm.home import Home
@@ -23,6 +24,8 @@ from tests.mailbox import TS, Machine, mail_home
 
 if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
+
+pytestmark = pytest.mark.mail
 
 SENDERS = st.sampled_from(["b", "a"])
 BODIES = st.text(max_size=20)
@@ -185,4 +188,9 @@ class InboxMachine(RuleBasedStateMachine):
 
 
 TestInbox = InboxMachine.TestCase
-TestInbox.settings = settings(max_examples=60, stateful_step_count=30)
+TestInbox.settings = settings(max_examples=20, stateful_step_count=30)
+
+
+@pytest.mark.torture
+def test_model_when_played_many_times_then_it_holds() -> None:
+    run_state_machine_as_test(InboxMachine, settings=settings(TestInbox.settings, max_examples=300))

@@ -15,8 +15,9 @@ from _thread import allocate_lock
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+import pytest
 from hypothesis import HealthCheck, settings, strategies as st
-from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
+from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
 
 from sot_tui.base.proof import Record, parse_record
 from sot_tui.base.reach import listen
@@ -28,6 +29,8 @@ from tests.seams import JumpingClock, Machine, Process
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+
+pytestmark = pytest.mark.lock
 
 CALM = {"lock.recorded": 9, "lock.failed": 9, "lock.released": 9}
 """Of so many points of a kind, about one in that many has something happen at it; of the others, every second one."""
@@ -364,5 +367,10 @@ def raise_if_dead(taker: Taker | None) -> None:
 
 TestFleet = Fleet.TestCase
 TestFleet.settings = settings(
-    max_examples=100, stateful_step_count=30, deadline=None, suppress_health_check=list(HealthCheck)
+    max_examples=25, stateful_step_count=30, deadline=None, suppress_health_check=list(HealthCheck)
 )
+
+
+@pytest.mark.torture
+def test_model_when_played_many_times_then_it_holds() -> None:
+    run_state_machine_as_test(Fleet, settings=settings(TestFleet.settings, max_examples=300))

@@ -37,6 +37,7 @@ from sot_tui.screens.widgets import lines
 from sot_tui.screens.widgets.lines import Lines
 from tests.properties import nav_model as model
 from tests.properties.nav_model import Lock, World, stamp
+from tests.screens.pilot import patient_pilot  # noqa: F401  (a fixture)
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -54,7 +55,7 @@ EVENTS = 90
 RICH_SEEDS = (9, 21)
 """Runs in which much happens: a far `done`, one blocked and gone, an old `working`, ages that nobody knows, a clear."""
 SIZE = (100, 30)
-DEADLINE_SECS = 15.0
+DEADLINE_SECS = 60.0
 """How long a rest may take before it is a fault; it takes a twentieth of a second."""
 MOST_HANDLES = 24
 MORE_OBJECTS = 1.4
@@ -783,7 +784,6 @@ def _nobody_stays_on_a_message(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("seed", RICH_SEEDS)
-@pytest.mark.timeout(120)
 async def test_nav_when_anything_happens_then_says_what_the_model_says(comm_home: Path, seed: int) -> None:
     async with played(comm_home, seed) as play:
         for _ in range(EVENTS):

@@ -10,11 +10,12 @@ import threading
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from hypothesis import HealthCheck, given, settings, strategies as st
+from hypothesis import strategies as st
 
 from tests.caller import DEADLINE_S, hello, request
 from tests.daemons import Daemon, daemon
 from tests.mailbox import mail_home
+from tests.properties.examples import drawn
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -108,11 +109,7 @@ def pings(path: str) -> Any:
             return next(json.loads(line)["payload"] for line in lines if b'"op":"ping"' in line)
 
 
-FUZZ = settings(suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow], max_examples=150)
-
-
-@FUZZ
-@given(st.lists(st.binary(max_size=200), max_size=6), st.booleans())
+@drawn(st.lists(st.binary(max_size=200), max_size=6), st.booleans(), few=40, many=500)
 def test_bytes_when_they_are_anything_then_the_next_client_is_served(
     served: Daemon, parts: list[bytes], greets: bool
 ) -> None:
@@ -120,8 +117,7 @@ def test_bytes_when_they_are_anything_then_the_next_client_is_served(
     assert pings(served.path) == {"ok": True}
 
 
-@FUZZ
-@given(st.lists(frames, max_size=8))
+@drawn(st.lists(frames, max_size=8), few=40, many=500)
 def test_frames_when_they_are_almost_right_then_each_is_answered_or_the_connection_ends(
     served: Daemon, said: list[bytes]
 ) -> None:

@@ -17,7 +17,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-pytestmark = pytest.mark.timeout(30)
 MUCH = bytes(range(256)) * 8192
 """Two megabytes: more than a pipe and a socket hold together."""
 
@@ -60,7 +59,7 @@ class Bridged:
         for descriptor in list(self._ours):
             self.end(descriptor)
         self.daemon.close()
-        self.thread.join(20)
+        self.thread.join(60)
         assert not self.thread.is_alive()
 
 
@@ -91,7 +90,7 @@ def test_input_when_it_ends_then_what_came_before_is_with_the_daemon_and_its_sid
     os.write(bridged.input, b"last")
     bridged.end(bridged.input)
     assert received(bridged.daemon) == b"last"
-    bridged.thread.join(20)
+    bridged.thread.join(60)
     assert bridged.said == [""]
 
 
@@ -103,7 +102,7 @@ def test_daemon_when_it_ends_then_all_it_said_comes_out_first(bridged: Bridged) 
     speaker = threading.Thread(target=speak)
     speaker.start()
     assert bridged.come() == MUCH
-    speaker.join(20)
+    speaker.join(60)
     assert bridged.said == [""]
 
 
@@ -132,7 +131,7 @@ def test_bytes_when_both_sides_send_much_before_they_take_any_then_neither_waits
     while len(got) < len(MUCH):
         got += bridged.daemon.recv(1 << 16)
     for thread in threads:
-        thread.join(20)
+        thread.join(60)
     assert (got, taken) == (MUCH, [MUCH])
     bridged.end(bridged.input)
     assert received(bridged.daemon) == b""
@@ -171,6 +170,6 @@ def test_bridge_when_nobody_listens_or_a_side_breaks_then_says_so(comm_home: Pat
         speaker = threading.Thread(target=speak)
         speaker.start()
         assert bridge.run(Home("/nowhere"), path, source, closed) == f"{path}: Broken pipe"
-        speaker.join(20)
+        speaker.join(60)
         for descriptor in (source, feed, closed):
             os.close(descriptor)

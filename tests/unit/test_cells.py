@@ -73,11 +73,14 @@ def end_of(entry: dict[str, Any]) -> list[Screen]:
 @pytest.mark.parametrize("entry", INDEX, ids=lambda entry: str(entry["file"]).removesuffix(".cast"))
 def test_recording_when_painted_then_text_and_attributes_are_those_of_the_model(entry: dict[str, Any]) -> None:
     """What is painted is sent to a terminal once more, and is there what it was; tests elsewhere hold that to tmux."""
+    known = set()
     for screen in end_of(entry):
-        wanted = [
-            tuple(cell._replace(data=DRAWN_ELSE.get(cell.data, cell.data)) for cell in row) for row in screen.rows
-        ]
-        for y, (row, painted) in enumerate(zip(wanted, seen(screen.rows, screen.columns), strict=True)):
+        rows = [row for row in dict.fromkeys(screen.rows) if row not in known]  # each is painted by itself
+        if not rows:
+            continue
+        known.update(rows)
+        wanted = [tuple(cell._replace(data=DRAWN_ELSE.get(cell.data, cell.data)) for cell in row) for row in rows]
+        for y, (row, painted) in enumerate(zip(wanted, seen(rows, screen.columns), strict=True)):
             for x, (cell, found) in enumerate(zip(row, painted, strict=True)):
                 same = found._replace(data=cell.data) if not cell.data.strip() and not found.data.strip() else found
                 assert same == cell, (y, x)

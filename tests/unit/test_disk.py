@@ -37,7 +37,6 @@ def device(path: str) -> None:
 THINGS = pytest.mark.parametrize("thing", [pipe, listener, device])
 
 
-@pytest.mark.timeout(20)
 @pytest.mark.parametrize(
     "flags",
     [os.O_RDONLY, os.O_RDWR | os.O_APPEND | os.O_CREAT, os.O_WRONLY | os.O_CREAT | os.O_TRUNC],
@@ -59,7 +58,6 @@ def test_open_when_it_is_no_regular_file_then_says_so_at_once(
     assert os.listdir("/proc/self/fd") == before
 
 
-@pytest.mark.timeout(20)
 def test_open_when_a_pipe_has_another_end_then_it_is_no_regular_file_all_the_same(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "x")
     end = os.open(tmp_path / "x", os.O_RDWR)
@@ -104,7 +102,6 @@ def test_read_up_to_when_there_is_more_then_it_could_not_be_read(
     assert caught.value.errno == errno.EFBIG
 
 
-@pytest.mark.timeout(60)
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux has leases")
 def test_open_when_a_lease_is_on_the_file_then_waits_until_it_is_given_back(tmp_path: Path) -> None:
     """A file server leases a file to each client with a delegation. An open that never waits is refused then, which

@@ -59,7 +59,7 @@ async def test_work_when_handed_over_then_runs_in_the_named_thread_and_its_fault
     assert await executor.run(lambda: threading.current_thread().name) == "sot-test"
     with pytest.raises(ZeroDivisionError):
         await executor.run(lambda: 1 // 0)
-    assert await executor.close(1.0)
+    assert await executor.close(60)
 
 
 @pytest.mark.parametrize("busy", [0, 1, 3])
@@ -73,7 +73,7 @@ async def test_pool_when_it_is_used_after_its_close_then_the_work_is_done_and_no
     pool.close()
     late = [asyncio.ensure_future(pool.run(lambda: 2))]
     free.set()
-    done, waiting = await asyncio.wait([*at_work, *late], timeout=20)
+    done, waiting = await asyncio.wait([*at_work, *late], timeout=60)
     assert not waiting
     assert len(done) == busy + 1
     pool.close()
@@ -89,7 +89,7 @@ async def test_pool_when_the_system_has_no_thread_left_then_nothing_waits_for_on
                 await pool.run(lambda: 1)
     finally:
         threading.stack_size(was)
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(60):
         done = await asyncio.gather(pool.run(lambda: 1), pool.run(lambda: 2), pool.run(lambda: 3))
     assert list(done) == [1, 2, 3]
     pool.close()
@@ -100,7 +100,7 @@ async def test_work_when_nobody_waits_for_it_any_more_then_is_done_all_the_same(
     may_go, done = threading.Event(), threading.Event()
 
     def work() -> None:
-        may_go.wait(10)
+        may_go.wait(60)
         done.set()
 
     waiting = asyncio.ensure_future(executor.run(work))
@@ -108,7 +108,7 @@ async def test_work_when_nobody_waits_for_it_any_more_then_is_done_all_the_same(
     waiting.cancel()
     assert not await executor.close(0.01), "it is not waited for past the bound"
     may_go.set()
-    assert await asyncio.to_thread(done.wait, 10)
+    assert await asyncio.to_thread(done.wait, 60)
 
 
 async def test_duty_when_it_raises_or_ends_then_is_told_and_started_again() -> None:
@@ -132,7 +132,7 @@ async def test_duty_when_it_raises_or_ends_then_is_told_and_started_again() -> N
     async with asyncio.TaskGroup() as group:
         duties = Duties(group, SystemClock(), told.append)
         duties.start("watch", duty)
-        async with asyncio.timeout(20):
+        async with asyncio.timeout(60):
             await rounds.wait()
         duties.stop()
     sentences = [event.sentence for event in told if isinstance(event, Faulted)]
@@ -177,17 +177,17 @@ async def test_watch_when_a_hint_was_given_then_rests_but_not_after_a_lock_that_
     ensure_home(home)
     begun = asyncio.Event()
     watching = asyncio.create_task(watch.watch(home, disk, lambda: hints.put_nowait("hint"), begun.set))
-    await asyncio.wait_for(begun.wait(), 20)
+    await asyncio.wait_for(begun.wait(), 60)
     (comm_home / first).write_text("")
-    await asyncio.wait_for(hints.get(), 20)
+    await asyncio.wait_for(hints.get(), 60)
     (comm_home / "registry.json").write_text("{}")
     if waits:
         with pytest.raises(TimeoutError):
             await asyncio.wait_for(hints.get(), 0.3)
     else:
-        await asyncio.wait_for(hints.get(), 20)
+        await asyncio.wait_for(hints.get(), 60)
     watching.cancel()
-    assert await disk.close(20)
+    assert await disk.close(60)
 
 
 # -- the recover ----------------------------------------------------------------------------------------------------

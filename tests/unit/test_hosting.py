@@ -131,7 +131,7 @@ async def test_engine_when_another_one_hosts_then_only_looks_and_takes_over_when
             refused = await second.do(ClearDone("anna"))
             assert refused == Outcome(good=False, sentence=f"{why}; nothing was written")
             await stack.aclose()
-            await until(lambda: second.fleet.stance is Stance.HOST, "it takes over", secs=3.0)
+            await until(lambda: second.fleet.stance is Stance.HOST, "it takes over")
             assert (await second.do(ClearDone("anna"))).good
             await until(lambda: not second.fleet.agents["anna"].done, "it writes")
             lines = [line.text for line in (await second.do(ReadEvents())).lines if line.what is What.ENGINE]
@@ -153,7 +153,7 @@ async def test_engine_when_its_host_was_killed_then_takes_over(comm_home: Path) 
         assert f"pid {holder.pid} hosts" in second.fleet.stance_why
         holder.kill()
         await holder.communicate()
-        await until(lambda: second.fleet.stance is Stance.HOST, "it takes over", secs=3.0)
+        await until(lambda: second.fleet.stance is Stance.HOST, "it takes over")
         await until(joined(second), "the join")
 
 

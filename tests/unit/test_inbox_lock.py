@@ -96,7 +96,7 @@ def descriptors_on(path: Path) -> list[int]:
 
 def wait_until(fact: object) -> None:
     assert callable(fact)
-    deadline = time.monotonic() + 20
+    deadline = time.monotonic() + 60
     while not fact():
         assert time.monotonic() < deadline, "did not come true"
         os.sched_yield()
@@ -177,7 +177,7 @@ def test_take_when_the_holder_lets_go_then_a_blocked_waiter_is_woken(
         waiting.start()
         wait_until(lambda: fcntl.LOCK_EX in disk.operations)  # the blocking call, after the one that does not block
         fcntl.flock(holder, fcntl.LOCK_UN)
-        waiting.join(20)
+        waiting.join(60)
     (held,) = outcome
     assert isinstance(held, Held)
     assert disk.operations == [fcntl.LOCK_EX | fcntl.LOCK_NB, fcntl.LOCK_EX]

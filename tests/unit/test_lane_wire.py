@@ -5,13 +5,16 @@ from __future__ import annotations
 import json
 
 import pytest
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from sot_tui.engine.rows import lane_wire
 from sot_tui.engine.rows.lane_wire import Malformed
 from sot_tui.engine.rows.values import Key, Mouse
 from sot_tui.wake.cells import Cell
 from sot_tui.wake.terminal import Terminal
+from tests.properties.examples import drawn
+
+pytestmark = pytest.mark.bytes
 
 BOOLS = [st.booleans()] * 3
 COLOURS = st.sampled_from(["default", "red", "brightcyan", "0f1a2b"])
@@ -44,8 +47,11 @@ def _through(rows: list[tuple[int, tuple[Cell, ...]]], columns: int) -> dict[int
     return found
 
 
-@settings(max_examples=200)
-@given(st.integers(1, 12).flatmap(lambda n: st.lists(st.lists(CELLS, min_size=n, max_size=n), max_size=6)))
+@drawn(
+    st.integers(1, 12).flatmap(lambda n: st.lists(st.lists(CELLS, min_size=n, max_size=n), max_size=6)),
+    few=30,
+    many=500,
+)
 def test_rows_when_they_cross_then_they_come_out_as_they_went_in(cells: list[list[Cell]]) -> None:
     rows = [(place, tuple(row)) for place, row in enumerate(cells)]
     assert _through(rows, len(cells[0]) if cells else 1) == dict(rows)

@@ -37,8 +37,9 @@ def test_screen_when_there_is_no_file_then_it_is_absent(tmp_path: Path) -> None:
 
 
 def test_screen_when_it_is_larger_than_any_persons_then_it_is_not_kept() -> None:
-    cells = "".join(f"\x1b[38;2;{at % 256};{at // 256 % 256};7mx" for at in range(1000 * 200))
-    assert last_screen.text_of(drawn(cells.encode(), 1000, 200)) == ""
+    screen = drawn(b"", 1000, 50)
+    row = (screen.rows[0][0]._replace(data="e" + "\u0301" * 8),) * screen.columns
+    assert last_screen.text_of(screen._replace(rows=(row,) * screen.lines)) == ""
 
 
 @pytest.mark.parametrize(

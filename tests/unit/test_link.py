@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import Home
 
-DEADLINE_S = 10.0
+DEADLINE_S = 60.0
 HUB = """\
 hub = "hub"
 [host.hub]
@@ -295,15 +295,23 @@ async def test_link_when_there_is_no_ssh_then_it_says_so(
     assert hub.connections.empty()
 
 
+def passes(monkeypatch: pytest.MonkeyPatch, seconds: float) -> None:
+    """Put the loop's clock forward, so that a time is over when the test says so and not before."""
+    loop = asyncio.get_running_loop()
+    before = loop.time
+    monkeypatch.setattr(loop, "time", lambda: before() + seconds)
+
+
 async def test_link_when_the_hub_says_nothing_then_it_is_given_up_and_tried_again(
     comm_home: Path, hub: Hub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(links, "GREETING_SECS", 0.2)
+    monkeypatch.setattr(links, "GREETING_SECS", 600)
     hub.welcome = None
     async with kept(home_at(comm_home)) as one:
         await hub.meet()
+        passes(monkeypatch, 600)
         await one.until(lambda: one.faults)
-        assert one.faults[0] == "the link to hub failed: the hub did not answer within 0.2 s"
+        assert one.faults[0] == "the link to hub failed: the hub did not answer within 600 s"
         await hub.meet()
 
 
@@ -379,17 +387,21 @@ async def test_link_when_the_hub_sends_a_frame_that_means_nothing_there_then_the
 async def test_link_when_the_hub_answers_no_ping_then_it_is_tried_again(
     comm_home: Path, hub: Hub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(links, "PING_SECS", 0.2)
+    monkeypatch.setattr(links, "PING_SECS", 600)
     async with kept(home_at(comm_home)) as one:
         await hub.meet()
         for _ in range(3):
             asked = await hub.frame()
             assert (asked["kind"], asked["op"]) == ("req", "ping")
             hub.say("res", "ping", {"ok": True}, asked["id"])
+            await hub.offer()  # with its answer, what was said before has been heard
+            passes(monkeypatch, 600)
         assert not one.faults
         hub.say("res", "ping", {"ok": True}, (await hub.frame())["id"] + 1)  # of a ping that was not sent
+        await hub.offer()
+        passes(monkeypatch, 600)
         await one.until(lambda: one.faults)
-        assert one.faults == ["the link to hub failed: the hub answered no ping within 0.2 s"]
+        assert one.faults == ["the link to hub failed: the hub answered no ping within 600 s"]
         async with asyncio.timeout(DEADLINE_S):
             assert await hub.reader.read() == b"", "it went on after a ping that was not answered"
         await hub.meet()

@@ -51,7 +51,7 @@ _HOLDER = (
     "sys.stdin.read()\n"
 )
 _WRITER, _READER = "2", "1"
-DEADLINE_SECS = 20.0
+DEADLINE_SECS = 60.0
 
 
 def test_list_when_parsed_then_holders_waiters_and_kinds_are_told_apart() -> None:

@@ -19,12 +19,20 @@ from sot_tui.setup import scripts
 from sot_tui.setup.scripts import RECORD, SCRIPTS, STEWARD, STEWARD_VERBS, Stand, install, standing
 from tests.faults.disks import Dying, Failing, dies, steps_of
 
+pytestmark = pytest.mark.disk
+
 THEIRS = "#!/usr/bin/env bash\n# another client's\n"
 
 
 @pytest.fixture
 def home(tmp_path: Path) -> Home:
     return Home(str(tmp_path / "comm"))
+
+
+@pytest.fixture(params=[3, pytest.param(len(SCRIPTS), marks=pytest.mark.torture)])
+def _some_scripts(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Each script takes the same steps, so a first, a middle and a last one stand for all."""
+    monkeypatch.setattr(scripts, "SCRIPTS", dict(list(SCRIPTS.items())[: request.param]))
 
 
 def bin_of(home: Home) -> Path:
@@ -156,6 +164,7 @@ def test_install_when_a_release_ships_a_name_no_longer_then_it_is_removed_by_its
     assert outside.read_bytes() == ours
 
 
+@pytest.mark.usefixtures("_some_scripts")
 def test_install_when_it_dies_after_any_step_then_what_stands_is_whole_and_recorded_and_the_next_one_ends_it(
     tmp_path: Path,
 ) -> None:
@@ -168,10 +177,11 @@ def test_install_when_it_dies_after_any_step_then_what_stands_is_whole_and_recor
         assert all(text == scripts.stub(name) for name, text in written.items())
         assert set(written) <= set(record(home) if written else [])
         install(home, "1.2.3")
-        assert set(SCRIPTS) <= set(os.listdir(bin_of(home)))
-        assert {stat.S_IMODE(bin_of(home).joinpath(name).stat().st_mode) for name in (".", *SCRIPTS)} == {0o755}
+        assert set(scripts.SCRIPTS) <= set(os.listdir(bin_of(home)))
+        assert {stat.S_IMODE(bin_of(home).joinpath(name).stat().st_mode) for name in (".", *scripts.SCRIPTS)} == {0o755}
 
 
+@pytest.mark.usefixtures("_some_scripts")
 def test_install_when_the_disk_fails_at_any_step_then_one_sentence_and_no_torn_script(tmp_path: Path) -> None:
     steps = len(steps_of(lambda disk: install(Home(str(tmp_path / "whole"), disk=disk), "1.2.3")))
     for number in range(1, steps + 1):
@@ -180,7 +190,7 @@ def test_install_when_the_disk_fails_at_any_step_then_one_sentence_and_no_torn_s
             install(home._replace(disk=Failing(number, errno.ENOSPC)), "1.2.3")
         assert all(path.read_bytes() == scripts.stub(path.name) for path in bin_of(home).glob("comm-*"))
         install(home, "1.2.3")
-        assert record(home) == sorted(SCRIPTS)
+        assert record(home) == sorted(scripts.SCRIPTS)
 
 
 # -- the notifier's name ----------------------------------------------------------------------------------------------
@@ -243,6 +253,7 @@ def test_steward_when_it_is_ours_and_not_recorded_then_it_stays(home: Home) -> N
     assert bin_of(home).joinpath(STEWARD).exists()
 
 
+@pytest.mark.usefixtures("_some_scripts")
 def test_steward_when_an_install_dies_after_any_step_then_it_is_whole_and_recorded_or_not_there(tmp_path: Path) -> None:
     steps = len(steps_of(lambda disk: install(Home(str(tmp_path / "whole"), disk=disk), "1.2.3", steward=True)))
     for number in range(1, steps + 1):
@@ -254,7 +265,7 @@ def test_steward_when_an_install_dies_after_any_step_then_it_is_whole_and_record
             assert STEWARD in record(home)
         install(home, "1.2.3", steward=False)
         assert not bin_of(home).joinpath(STEWARD).exists()
-        assert set(SCRIPTS) <= set(os.listdir(bin_of(home)))
+        assert set(scripts.SCRIPTS) <= set(os.listdir(bin_of(home)))
 
 
 def test_standing_when_looked_at_then_says_how_they_stand_by_the_rules_of_an_install(home: Home) -> None:

@@ -21,7 +21,8 @@ from sot_tui.engine.client import ClearDone, Outcome, ReadEvents, SetAside, What
 from sot_tui.engine.daemon import until_needless
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.hand_over import Leaving
-from sot_tui.engine.seat import Seat
+from sot_tui.engine.hosting import HOST_TRY_SECS
+from sot_tui.engine.seat import AGAIN_SECS, RACE_SECS, Seat
 from sot_tui.fleet.values import Fleet, RowSeen, Stance
 from sot_tui.session import ancestry
 from sot_tui.wire import daemon_lock
@@ -87,7 +88,7 @@ async def test_seat_when_its_host_leaves_then_takes_over_and_what_was_asked_mean
             assert (await second.do(ClearDone("anna"))).good
             await leaving
             for one in (second, third):
-                await until(lambda one=one: one.fleet.stance is Stance.HOST, "it goes on", TAKEN_OVER_SECS)  # type: ignore[misc]
+                await until(lambda one=one: one.fleet.stance is Stance.HOST, "it goes on")  # type: ignore[misc]
             await until(lambda: not third.fleet.agents["anna"].done, "one engine for both")
             assert not first.leaving.sentence
 
@@ -107,7 +108,7 @@ async def test_seat_when_the_other_engine_is_not_for_it_then_looks_and_says_why(
             refused = await second.do(ClearDone("bob"))
             assert refused == Outcome(good=False, sentence=f"{why}; nothing was written")
             await stack.aclose()
-            await until(lambda: second.fleet.stance is Stance.HOST, "it takes over", TAKEN_OVER_SECS)
+            await until(lambda: second.fleet.stance is Stance.HOST, "it takes over")
             assert (await second.do(ClearDone("bob"))).good
 
 
@@ -123,7 +124,7 @@ async def test_seat_when_the_lock_is_held_and_nobody_serves_then_looks_and_is_se
             one.fleet.stance_why
         )
         daemon_lock.release(home, held)
-        await until(lambda: one.fleet.stance is Stance.HOST, "it takes over", TAKEN_OVER_SECS)
+        await until(lambda: one.fleet.stance is Stance.HOST, "it takes over")
 
 
 async def test_seat_when_it_may_only_look_then_asks_for_no_lock_and_no_engine(comm_home: Path) -> None:
@@ -191,7 +192,7 @@ async def test_leaving_when_another_window_is_open_then_that_one_takes_over_and_
             await until(lambda: "operator-box" in second.fleet.agents, "the join")
             await stack.aclose()
             assert not first.leaving.sentence
-            await until(lambda: second.fleet.stance is Stance.HOST, "it takes over", TAKEN_OVER_SECS)
+            await until(lambda: second.fleet.stance is Stance.HOST, "it takes over")
             assert daemon_lock.last_holder(home, environ()).what == "dashboard"
             second.leaving.begin = _nothing  # type: ignore[assignment]  # its own end is another test's
 
@@ -236,3 +237,7 @@ async def test_daemon_when_it_was_started_for_the_rows_then_ends_a_while_after_t
         engine.core.fleet = engine.fleet._replace(rows={"a": ROW._replace(phase="ended_no_respawn")})
         await until(told.is_set, "nobody needs it")
         await waiting
+
+
+def test_takeover_when_each_pause_is_waited_out_then_it_is_within_three_seconds() -> None:
+    assert RACE_SECS + AGAIN_SECS + HOST_TRY_SECS < TAKEN_OVER_SECS

@@ -468,7 +468,8 @@ async def test_registry_when_nobody_is_connected_then_is_not_looked_at_and_who_c
             seen = disk.looks
             await until(lambda: disk.looks >= seen + 2)
         await until(lambda: not one.server.peers())
-        await asyncio.sleep(0.1)  # what was under way is over
+        for _ in range(30):  # what was under way ends; one long sleep could pass while this process stands still
+            await asyncio.sleep(0.01)
         seen = disk.looks
         file.write_text('{"agents": {"h": {"host": "atlas", "state": "working"}}}')
         await asyncio.sleep(0.3)

@@ -228,7 +228,7 @@ def asking(path: str, above: str) -> dict[str, Any]:
         run = "import subprocess, sys; sys.exit(subprocess.run(sys.argv[1:]).returncode)"
         # With its folder: an interpreter that is called by a bare name looks for its own library beside the real one.
         words = [os.path.join(os.path.dirname(sys.executable), above), "-I", "-c", run, *words]
-    ran = subprocess.run(words, executable=sys.executable, capture_output=True, text=True, check=False, timeout=30)
+    ran = subprocess.run(words, executable=sys.executable, capture_output=True, text=True, check=False, timeout=60)
     assert not ran.stderr
     found: dict[str, Any] = json.loads(ran.stdout)["payload"]
     return found

@@ -7,7 +7,7 @@ before the next one, so that a moment between two events is judged too.
 from __future__ import annotations
 
 import json
-from functools import cache
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -21,15 +21,13 @@ from sot_tui.wake.replay import Moment, Replay
 
 FOLDER = Path(__file__).parent.parent / "data" / "recordings"
 INDEX: list[dict[str, Any]] = json.loads((FOLDER / "index.json").read_text(encoding="utf-8"))["recordings"]
-CLAUDE = [entry for entry in INDEX if entry["agent"] == "claude"]
 JUST_BEFORE = 1e-4
 """Seconds before the next event."""
 
 each = pytest.mark.parametrize("entry", INDEX, ids=lambda entry: str(entry["file"]).removesuffix(".cast"))
-each_of_claude = pytest.mark.parametrize("entry", CLAUDE, ids=lambda entry: str(entry["file"]).removesuffix(".cast"))
 
 
-@cache
+@lru_cache(maxsize=1)
 def _looks(file: str) -> tuple[tuple[bool, Moment], ...]:
     """Return every look at a recording, and whether an event stood at that moment."""
     columns, lines, events = casts.read(str(FOLDER / file))
@@ -65,7 +63,18 @@ def test_recordings_when_listed_then_every_file_is_in_the_index_and_the_other_wa
 
 
 @each
-def test_screen_when_a_recording_ends_then_prompt_and_dialog_are_the_index_s(entry: dict[str, Any]) -> None:
+def test_recording_when_replayed_then_prompt_dialog_and_wake_are_as_the_index_says(entry: dict[str, Any]) -> None:
+    """WAK-02, WAK-03: only a free prompt is typed at, and ongoing output keeps the wake from typing."""
+    _ends_as_the_index_says(entry)
+    _never_acts_in_a_turn(entry)
+    _types_only_where_it_ends_free(entry)
+    if entry["agent"] == "claude":
+        _types_where_it_ends_free_and_still(entry)
+    _acts_at_no_dialog_or_refused_prompt(entry)
+    _sees_only_the_dialogs_it_has(entry)
+
+
+def _ends_as_the_index_says(entry: dict[str, Any]) -> None:
     *_, (_, end) = _looks(entry["file"])
     _hold(end, entry["verdict"])
 
@@ -77,17 +86,12 @@ def test_screen_when_at_a_checkpoint_then_prompt_and_dialog_are_the_index_s(entr
         _hold(casts.moment_at(columns, lines, events, point["at"]), point["verdict"])
 
 
-@each
-def test_wake_when_a_turn_is_at_work_then_it_never_types_or_sends(entry: dict[str, Any]) -> None:
-    """WAK-03: ongoing output keeps the wake from typing."""
+def _never_acts_in_a_turn(entry: dict[str, Any]) -> None:
     acted = [look.at for _, look in _looks(entry["file"]) if look.judged.act is not Act.NO]
     assert not [at for at in acted for begin, end in entry["working"] if begin <= at <= end]
 
 
-@each
-def test_wake_when_looked_at_with_each_event_then_it_types_only_where_the_recording_ends_free(
-    entry: dict[str, Any],
-) -> None:
+def _types_only_where_it_ends_free(entry: dict[str, Any]) -> None:
     """A key ends a stretch: what was free before the person typed is judged at that key, and refused for it."""
     typed = [look.at for at_event, look in _looks(entry["file"]) if at_event and look.judged.act is Act.TYPE]
     if entry["verdict"] != "free" or entry["agent"] != "claude":
@@ -97,24 +101,21 @@ def test_wake_when_looked_at_with_each_event_then_it_types_only_where_the_record
         assert typed[0] >= _last_before(entry, entry["seconds"])
 
 
-@each_of_claude
-def test_wake_when_a_recording_ends_free_and_still_then_it_types(entry: dict[str, Any]) -> None:
+def _types_where_it_ends_free_and_still(entry: dict[str, Any]) -> None:
     *_, (_, end) = _looks(entry["file"])
     is_free = entry["verdict"] == "free" and entry["still_at_end"] >= 1.5
     assert (end.judged.act is Act.TYPE) == is_free, end.judged.reason
     assert (end.judged.act is Act.ENTER) == (entry["verdict"] == "holds-wake-line")
 
 
-@each
-def test_wake_when_it_types_then_the_watched_rows_held_still_and_no_dialog_waited(entry: dict[str, Any]) -> None:
+def _acts_at_no_dialog_or_refused_prompt(entry: dict[str, Any]) -> None:
     for _, look in _looks(entry["file"]):
         if look.judged.act is not Act.NO:
             assert look.waiting is None
             assert look.prompt.verdict is not Verdict.REFUSED
 
 
-@each
-def test_dialog_when_read_after_every_event_then_only_where_the_recording_has_one(entry: dict[str, Any]) -> None:
+def _sees_only_the_dialogs_it_has(entry: dict[str, Any]) -> None:
     seen = {look.waiting.kind.value for _, look in _looks(entry["file"]) if look.waiting}
     told = [entry["verdict"], *(point["verdict"] for point in entry.get("checkpoints", []))]
     assert seen <= {verdict.partition(":")[2] for verdict in told} | _ANSWERED_BEFORE_THE_END.get(entry["file"], set())

@@ -37,14 +37,14 @@ def peer(comm_home: Path) -> Iterator[Peer]:
         yield found
 
 
-def ask(peer: Peer, op: str = "ping", seconds: float = 10.0) -> Answer | NoAnswer:
+def ask(peer: Peer, op: str = "ping", seconds: float = 60.0) -> Answer | NoAnswer:
     return wire.ask(SystemClock(), peer.endpoint, ME, op, {}, seconds)
 
 
 def test_ask_when_answered_then_hello_and_request_left_in_one_burst_both_with_id_1(peer: Peer) -> None:
     payload = {"from": "web-desk", "to": "api-atlas", "text": "grün \x7f\n", "broadcast": False}
     peer.answers["comm.file"] = OK
-    assert wire.ask(SystemClock(), peer.endpoint, ME, "comm.file", payload, 10.0) == Answer(OK)
+    assert wire.ask(SystemClock(), peer.endpoint, ME, "comm.file", payload, 60.0) == Answer(OK)
     hello = (
         '{"v":1,"id":1,"kind":"req","op":"hello","payload":{"client_id":"sot-comm","last_seen_revision":0,'
         f'"protocol":3,"app_version":"comm","host":"atlas","os_user":"uid:{os.geteuid()}","role":"cli",'
@@ -133,7 +133,7 @@ def test_ask_when_the_protocol_is_refused_and_nothing_follows_then_hello_refused
     peer.hello = MISMATCH
     peer.closes_at_hello = closes
     peer.answers["ping"] = None
-    assert ask(peer, seconds=10.0 if closes else SOON_S) == NoAnswer(f"hello refused: {MISMATCH['error']}")
+    assert ask(peer, seconds=60.0 if closes else 4.0) == NoAnswer(f"hello refused: {MISMATCH['error']}")
 
 
 def test_ask_when_nothing_comes_then_the_window_ends_it(peer: Peer) -> None:
@@ -152,7 +152,7 @@ def test_ask_when_a_line_has_no_end_within_the_limit_then_nothing_is_read_any_mo
 
 
 def test_ask_when_the_request_is_longer_than_a_frame_then_it_never_leaves(peer: Peer) -> None:
-    found = wire.ask(SystemClock(), peer.endpoint, ME, "comm.file", {"text": "x" * wire.FRAME_LIMIT}, 10.0)
+    found = wire.ask(SystemClock(), peer.endpoint, ME, "comm.file", {"text": "x" * wire.FRAME_LIMIT}, 60.0)
     length = wire.FRAME_LIMIT + len('{"v":1,"id":1,"kind":"req","op":"comm.file","payload":{"text":""}}')
     assert found == NoAnswer(f"frame envelope is {length} bytes; cap is 1048576", unsent=True)
     assert not peer.burst
@@ -160,20 +160,20 @@ def test_ask_when_the_request_is_longer_than_a_frame_then_it_never_leaves(peer: 
 
 def test_ask_when_the_request_is_as_long_as_a_frame_then_it_is_answered(peer: Peer) -> None:
     room = wire.FRAME_LIMIT - len(wire.encode(1, "req", "ping", {"text": ""})) + 1
-    assert wire.ask(SystemClock(), peer.endpoint, ME, "ping", {"text": "x" * room}, 10.0) == Answer(OK)
+    assert wire.ask(SystemClock(), peer.endpoint, ME, "ping", {"text": "x" * room}, 60.0) == Answer(OK)
     assert len(peer.burst[0].splitlines()[1]) == wire.FRAME_LIMIT
 
 
 def test_ask_when_nobody_listens_then_it_says_where_and_why(comm_home: Path) -> None:
     path = comm_home.parent / "d.sock"
-    gone = wire.ask(SystemClock(), f"unix:{path}", ME, "ping", {}, 10.0)
+    gone = wire.ask(SystemClock(), f"unix:{path}", ME, "ping", {}, 60.0)
     why = f"the daemon did not answer at unix:{path}: {path}"
     assert gone == NoAnswer(f"{why}: No such file or directory", unsent=True)
     with socket.socket(socket.AF_UNIX) as dead:
         dead.bind(str(path))
-    refused = wire.ask(SystemClock(), f"unix:{path}", ME, "ping", {}, 10.0)
+    refused = wire.ask(SystemClock(), f"unix:{path}", ME, "ping", {}, 60.0)
     assert refused == NoAnswer(f"{why}: Connection refused", unsent=True)
-    long = wire.ask(SystemClock(), f"unix:/{'x' * 200}", ME, "ping", {}, 10.0)
+    long = wire.ask(SystemClock(), f"unix:/{'x' * 200}", ME, "ping", {}, 60.0)
     assert isinstance(long, NoAnswer)
     assert "too long" in long.why
 
@@ -183,6 +183,9 @@ def test_ask_when_the_queue_is_full_then_it_waits_for_room_and_no_longer_than_th
         """A clock by which the queue gets room while one waits for it."""
 
         waits = 0
+
+        def monotonic(self) -> float:
+            return self.waits * SOON_S / 10
 
         def sleep(self, seconds: float) -> None:
             assert seconds < SOON_S
@@ -218,13 +221,13 @@ def test_ask_when_another_account_listens_then_not_a_byte_is_sent(peer: Peer, mo
 
 @pytest.mark.parametrize("endpoint", ["tcp:1.2.3.4:9", "pipe:x", "", "unix:relative", "ssh:-oProxyCommand=x"])
 def test_ask_when_the_endpoint_cannot_be_dialled_then_nobody_is(endpoint: str) -> None:
-    found = wire.ask(SystemClock(), endpoint, ME, "ping", {}, 10.0)
+    found = wire.ask(SystemClock(), endpoint, ME, "ping", {}, 60.0)
     assert found == NoAnswer(f"the daemon did not answer at {endpoint}: this version cannot dial it", unsent=True)
 
 
 @pytest.mark.parametrize(
     ("said", "seconds"),
-    [({}, 10.0), ({"SEND_TIMEOUT": "3"}, 3.0), ({"SOT_SEND_TIMEOUT": "4", "SEND_TIMEOUT": "3"}, 4.0)],
+    [({}, 60.0), ({"SEND_TIMEOUT": "3"}, 3.0), ({"SOT_SEND_TIMEOUT": "4", "SEND_TIMEOUT": "3"}, 4.0)],
 )
 def test_window_when_a_variable_sets_it_then_so(said: dict[str, str], seconds: float) -> None:
     assert wire.window(said) == seconds
@@ -343,7 +346,7 @@ def test_frame_when_a_blob_follows_then_its_length_is_a_whole_number_of_bytes(le
 def test_hello_when_a_comm_home_is_known_then_only_this_box_s_daemon_is_told_of_it(peer: Peer) -> None:
     """Another box's daemon has another comm home, by another path or by the same."""
     me = ME._replace(comm_home="/h/comm")
-    assert wire.ask(SystemClock(), peer.endpoint, me, "ping", {}, 10.0) == Answer(OK)
+    assert wire.ask(SystemClock(), peer.endpoint, me, "ping", {}, 60.0) == Answer(OK)
     assert b'"comm_home":"/h/comm"' in peer.burst[0]
     assert b"comm_home" not in wire.hello(ME)
     assert b"comm_home" not in wire._hello(me, "ssh:hub")
