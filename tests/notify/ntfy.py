@@ -50,9 +50,9 @@ def serving() -> Iterator[Ntfy]:
             with topic.lock:
                 topic.got.append(Got(self.path, headers, body))
                 status = topic.script.pop(0) if topic.script else 200
-            topic.go.wait(20)
+            topic.go.wait(60)
             if status == -1:
-                topic.over.wait(20)
+                topic.over.wait(60)
             if status <= 0:
                 self.close_connection = True
                 return

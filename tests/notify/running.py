@@ -7,6 +7,8 @@ import re
 import signal
 import socket
 import subprocess
+import sys
+import time
 from contextlib import suppress
 from pathlib import Path
 from threading import Thread
@@ -16,7 +18,16 @@ from tests.e2e.box import COMMAND
 
 ANSWERS = {frames.encode_ack(word) for word in ("accepted", "duplicate", "rejected")}
 ACCEPTED, DUPLICATE, REJECTED = (frames.encode_ack(word) for word in ("accepted", "duplicate", "rejected"))
-DEADLINE_SECS = 50
+DEADLINE_SECS = 60
+PATIENT = (
+    sys.executable,
+    "-c",
+    (
+        "from sot_tui import cli; from sot_tui.notify import client; "
+        f"client.hand_over.__defaults__ = ({DEADLINE_SECS}, None); cli.main()"
+    ),
+)
+"""The command, but it waits for a daemon's answer: after 250 ms on a busy machine it would push by itself (NAK-07)."""
 _STRING = rb'"(?:[^"\\]|\\.)*"'
 _TOLD = re.compile(
     rb'msg="notify frame rejected" reason=(?:invalid_frame|read_deadline)'
@@ -49,6 +60,7 @@ class Notifyd:
                     say(peer, b"\n")
                     assert heard(peer) == REJECTED
                     break
+            time.sleep(0.01)
 
     def asked(self) -> socket.socket:
         """Return a connection; whoever asks for it closes it."""

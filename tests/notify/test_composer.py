@@ -1,4 +1,4 @@
-"""The composer (tests B71 to B76), with real programs that compose, hang, lie and flood."""
+"""The composer, with real programs that compose, hang, lie and flood."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def composed(model: Model, limit: float = 30) -> Composed:
     return Composer(model, os.environ, SystemClock(), limit).compose(PI_TURN)
 
 
-def test_b71_configuration_when_variables_are_set_then_they_count_and_empty_ones_are_errors(tmp_path: Path) -> None:
+def test_configuration_when_variables_are_set_then_they_count_and_empty_ones_are_errors(tmp_path: Path) -> None:
     assert configured({}) == Model("steward-pi-helper", "openai-codex", "gpt-5.6-luna", "low")
     legacy = {"STEWARD_PI_HELPER": "x", "STEWARD_PI_MODEL": "y", "ANTHROPIC_SMALL_FAST_MODEL": "z"}
     assert configured(legacy) == configured({})
@@ -46,7 +46,7 @@ def test_b71_configuration_when_variables_are_set_then_they_count_and_empty_ones
     assert not (tmp_path / "base").exists()
 
 
-def test_b72_request_when_a_program_reads_it_then_the_exact_line_and_no_argument(tmp_path: Path) -> None:
+def test_request_when_a_program_reads_it_then_the_exact_line_and_no_argument(tmp_path: Path) -> None:
     """NFA-07: the composer never gets a second try at a completion."""
     code = f"open({str(tmp_path / 'got')!r}, 'ab').write(sys.stdin.buffer.read() + repr(sys.argv[1:]).encode())\n"
     assert composed(program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")) == Composed("Tests pass.")
@@ -56,7 +56,7 @@ def test_b72_request_when_a_program_reads_it_then_the_exact_line_and_no_argument
     )
 
 
-def test_b72_request_when_a_name_is_asked_for_then_the_one_so_far_goes_along(tmp_path: Path) -> None:
+def test_request_when_a_name_is_asked_for_then_the_one_so_far_goes_along(tmp_path: Path) -> None:
     code = f"open({str(tmp_path / 'got')!r}, 'ab').write(sys.stdin.buffer.read())\n"
     model = program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")
     got = Composer(model, os.environ, SystemClock(), 30).compose(PI_TURN, "Fix the parser", refresh=True)
@@ -72,7 +72,7 @@ def test_environment_when_the_program_looks_then_the_secrets_of_the_push_are_not
     assert writer.compose(PI_TURN) == Composed("STEWARD_KEPT")
 
 
-def test_b73_request_when_a_text_is_none_then_the_program_is_not_started(tmp_path: Path) -> None:
+def test_request_when_a_text_is_none_then_the_program_is_not_started(tmp_path: Path) -> None:
     assert request(Model("x", "p", "m", "low"), PI_TURN._replace(user="\ud800")) is None
     model = program(tmp_path, f"open({str(tmp_path / 'ran')!r}, 'w')")
     got = Composer(model, {}, SystemClock()).compose(PI_TURN._replace(user="\ud800"))
@@ -110,12 +110,12 @@ def said(**changed: object) -> bytes:
         (b"", 0),
     ],
 )
-def test_b74_answer_when_it_is_not_exactly_one_then_a_failure(data: bytes, status: int) -> None:
+def test_answer_when_it_is_not_exactly_one_then_a_failure(data: bytes, status: int) -> None:
     assert answer(data, status) == Composed(error="invalid helper protocol")
 
 
 @pytest.mark.parametrize("body", ["", " \ufeff", "x" * 181, "月" * 181, "a\nb", "a\tb", "a\u202eb", "# x", "**x**"])
-def test_b74_answer_when_its_body_cannot_be_shown_then_a_failure(body: str) -> None:
+def test_answer_when_its_body_cannot_be_shown_then_a_failure(body: str) -> None:
     assert answer(said(body=body), 0) == Composed(error="invalid compose result")
 
 
@@ -139,7 +139,7 @@ def test_answer_when_it_is_one_then_its_body_or_its_fixed_word() -> None:
         ({"label": 7}, "", True, Composed(error="invalid helper protocol")),
     ],
 )
-def test_b76_answer_when_a_name_is_asked_for_or_not_then_it_comes_only_where_it_may(
+def test_answer_when_a_name_is_asked_for_or_not_then_it_comes_only_where_it_may(
     more: dict[str, object], label: str, refresh: bool, got: Composed
 ) -> None:
     assert answer(said(**more), 0, label, refresh=refresh) == got
@@ -159,7 +159,7 @@ def test_b76_answer_when_a_name_is_asked_for_or_not_then_it_comes_only_where_it_
         "a b \u202ec",
     ],
 )
-def test_b76_answer_when_the_name_is_none_then_a_failure(label: str) -> None:
+def test_answer_when_the_name_is_none_then_a_failure(label: str) -> None:
     assert answer(said(label=label), 0, "Fix the parser", refresh=True) == Composed(error="invalid compose result")
 
 
@@ -201,11 +201,11 @@ def test_body_when_it_has_markup_then_not_plain(body: str) -> None:
     assert not is_body(body)
 
 
-def test_b75_program_when_missing_then_unavailable() -> None:
+def test_program_when_missing_then_unavailable() -> None:
     assert composed(Model("no-such-program-here", "p", "m", "low")) == Composed(error="helper unavailable")
 
 
-def test_b75_program_when_it_hangs_then_it_and_its_children_are_ended(tmp_path: Path) -> None:
+def test_program_when_it_hangs_then_it_and_its_children_are_ended(tmp_path: Path) -> None:
     # A child that holds the pipe open, as the program does: both have to go before the pipe ends.
     model = program(tmp_path, "os.fork()\nimport signal\nsignal.pause()")
     launch = tmp_path / "launch"
@@ -221,7 +221,7 @@ def test_b75_program_when_it_hangs_then_it_and_its_children_are_ended(tmp_path: 
         os.close(holder)
 
 
-def test_b75_composer_when_canceled_then_what_runs_ends_and_nothing_starts(tmp_path: Path) -> None:
+def test_composer_when_canceled_then_what_runs_ends_and_nothing_starts(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "ran")
     code = f"open({str(tmp_path / 'ran')!r}, 'w').close()\nimport signal\nsignal.pause()"
     model = program(tmp_path, code)
@@ -232,7 +232,7 @@ def test_b75_composer_when_canceled_then_what_runs_ends_and_nothing_starts(tmp_p
     with open(tmp_path / "ran", encoding="utf-8") as ran:
         ran.read()  # it has started
     writer.cancel()
-    thread.join(30)
+    thread.join(60)
     assert got == [Composed(error="helper canceled")]
     assert writer.compose(PI_TURN) == Composed(error="helper canceled")
     writer.cancel()

@@ -32,14 +32,14 @@ if TYPE_CHECKING:
         (IDLE._replace(source_event="SubagentStop"), ("silent", "", "unhandled event: SubagentStop")),
     ],
 )
-def test_b57_decide_when_any_row_of_the_table_then_its_outcome_and_exact_reason(
+def test_decide_when_any_row_of_the_table_then_its_outcome_and_exact_reason(
     event: Event, said: tuple[str, str, str]
 ) -> None:
     assert decide(event) == said
 
 
 @pytest.mark.parametrize("said", ["", "still working…", "approve this?", "ERROR"])
-def test_b58_decide_when_the_text_differs_then_nothing_else_does(said: str) -> None:
+def test_decide_when_the_text_differs_then_nothing_else_does(said: str) -> None:
     assert decide(PI_TURN._replace(assistant=said, user=said)) == ("send", "done", "root completion")
 
 
@@ -64,12 +64,12 @@ def test_d5_decide_when_ignored_then_silent_whatever_its_source(event: Event) ->
         ("agent_needs_input", "needs input"),
     ],
 )
-def test_b59_notice_when_an_input_says_nothing_then_what_it_needs(kind: str, body: str) -> None:
+def test_notice_when_an_input_says_nothing_then_what_it_needs(kind: str, body: str) -> None:
     event = ASKED._replace(notification_type=kind, message="")
     assert notice(event, "blocked", "earth:3", "earth").body == body
 
 
-def test_b61_notice_when_a_completion_then_project_and_workspace_name_it() -> None:
+def test_notice_when_a_completion_then_project_and_workspace_name_it() -> None:
     event = PI_TURN._replace(cwd="/home/user/project")
     assert notice(event, "done", "earth:3", "earth") == Notice("project · earth:3", "assistant", "done")
     assert notice(event, "done", "", "earth").title == "project · earth"

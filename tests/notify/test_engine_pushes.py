@@ -32,9 +32,8 @@ from sot_tui.notify import (
     settings,
 )
 from sot_tui.notify.decide import Notice
-from tests.e2e.box import COMMAND
 from tests.notify.pieces import PI_TURN, fields, line
-from tests.notify.running import ACCEPTED, DUPLICATE, Notifyd
+from tests.notify.running import ACCEPTED, DUPLICATE, PATIENT, Notifyd
 from tests.notify.test_quiet import around_now, settings as set_up
 from tests.screens.real import put
 
@@ -46,7 +45,7 @@ if TYPE_CHECKING:
     from tests.notify.ntfy import Ntfy
 
 SOTD = str(Path(sys.executable).with_name("sotd"))
-DEADLINE_SECS = 30.0
+DEADLINE_SECS = 60.0
 OPERATOR = "operator-box"
 
 
@@ -155,7 +154,7 @@ async def test_hook_when_the_engine_serves_then_it_is_sent_once_and_not_by_the_h
         await until_said(one, "the hooks' pushes are taken at")
         payload = {"session_id": "s", "hook_event_name": "Stop", "last_assistant_message": "built", "cwd": "/work/a"}
         hook = await asyncio.create_subprocess_exec(
-            COMMAND, "notify", "--harness", "claude-code", stdin=subprocess.PIPE, env=environ(topic)
+            *PATIENT, "notify", "--harness", "claude-code", stdin=subprocess.PIPE, env=environ(topic)
         )
         await hook.communicate(json.dumps(payload).encode())
         await until(log, "the decision")

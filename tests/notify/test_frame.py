@@ -1,4 +1,4 @@
-"""Valid and invalid requests, and the lines that answer them (tests B12 to B34)."""
+"""Valid and invalid requests, and the lines that answer them."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def spoiled(**changed: object) -> bytes:
     return line(said)
 
 
-def test_b12_frame_when_written_and_read_then_it_is_the_same_and_holds_nothing_else() -> None:
+def test_frame_when_written_and_read_then_it_is_the_same_and_holds_nothing_else() -> None:
     """NFY-01, NFR-11: the old `hook_input` format is rejected."""
     written = frames.encode(Frame(PI_TURN, "earth:3", True))
     assert frames.decode(written) == Frame(PI_TURN, "earth:3", True)
@@ -50,7 +50,7 @@ def test_frame_when_any_legal_shape_then_it_comes_back(event: Event, dry_run: bo
     assert frames.decode(frames.encode(Frame(event, "", dry_run))) == Frame(event, "", dry_run)
 
 
-def test_b13_frame_when_a_further_key_then_rejected() -> None:
+def test_frame_when_a_further_key_then_rejected() -> None:
     """NFR-05, NFR-06: a request may omit `dry_run` and nothing else."""
     refused(line(fields(future=1)))
     assert frames.decode(line(fields(dry_run=False))).dry_run is False
@@ -64,71 +64,71 @@ def test_keys_when_any_is_missing_then_rejected(name: str) -> None:
     refused(line(said))
 
 
-def test_b14_frame_when_workspace_stands_twice_then_rejected() -> None:
+def test_frame_when_workspace_stands_twice_then_rejected() -> None:
     refused(REFERENCE.replace(b'"workspace":"earth:3"', b'"workspace":"earth:3","workspace":"earth:3"'))
 
 
-def test_b15_frame_when_a_case_alias_stands_beside_then_rejected() -> None:
+def test_frame_when_a_case_alias_stands_beside_then_rejected() -> None:
     refused(line(fields(Workspace="earth:3")))
 
 
-def test_b16_event_when_a_key_is_foreign_twice_or_an_alias_then_rejected() -> None:
+def test_event_when_a_key_is_foreign_twice_or_an_alias_then_rejected() -> None:
     refused(spoiled(future=1))
     refused(spoiled(Version=1))
     refused(REFERENCE.replace(b'"version":1', b'"version":1,"version":1'))
 
 
-def test_b17_frame_when_two_objects_on_one_line_then_rejected() -> None:
+def test_frame_when_two_objects_on_one_line_then_rejected() -> None:
     """NFR-01, NFR-10: a line must hold a single JSON object, encoded as UTF-8."""
     refused(REFERENCE[:-1] + REFERENCE)
     refused(REFERENCE[:-1] + REFERENCE[:-1] + b"\n")
 
 
 @pytest.mark.parametrize("data", [b"[]\n", b"null\n", b"1\n", b'""\n', b"\n", b" \n", b"{}\n"])
-def test_b18_frame_when_no_object_with_the_keys_then_rejected(data: bytes) -> None:
+def test_frame_when_no_object_with_the_keys_then_rejected(data: bytes) -> None:
     refused(data)
 
 
 @pytest.mark.parametrize("value", [[], None, "x", 1])
-def test_b09_b19_event_when_it_is_no_object_then_rejected(value: object) -> None:
+def test_event_when_it_is_no_object_then_rejected(value: object) -> None:
     refused(line({"event": value, "workspace": ""}))
 
 
 @pytest.mark.parametrize("name", [*STRINGS, "workspace"])
 @pytest.mark.parametrize("value", [None, 7, True, [], {}])
-def test_b20_string_when_of_another_type_then_rejected(name: str, value: object) -> None:
+def test_string_when_of_another_type_then_rejected(name: str, value: object) -> None:
     """NFR-08: a null or a value of the wrong type is rejected."""
     refused(line(fields(workspace=value)) if name == "workspace" else spoiled(**{name: value}))
 
 
 @pytest.mark.parametrize("value", [None, "false", 0, 1])
-def test_b21_bool_when_of_another_type_then_rejected(value: object) -> None:
+def test_bool_when_of_another_type_then_rejected(value: object) -> None:
     refused(spoiled(goal_active=value))
     refused(line(fields(dry_run=value)))
 
 
 @pytest.mark.parametrize("value", [None, "1", 2, 0, 1.0, True, -1, 10**400])
-def test_b22_version_when_not_the_integer_one_then_rejected(value: object) -> None:
+def test_version_when_not_the_integer_one_then_rejected(value: object) -> None:
     """NFR-08, NFR-12: the request's version is the number in `event.version`."""
     refused(REFERENCE.replace(b'"version":1', b'"version":' + json.dumps(value).encode()[:5000]))
 
 
 @pytest.mark.parametrize("name", ["session_id", "completion_id", "agent_id", "user", "assistant", "message"])
 @pytest.mark.parametrize("half", [r"\ud800", r"\udfff", r"\uD83Dx", r"\ud83dA"])
-def test_b23_string_when_half_a_surrogate_pair_then_rejected(name: str, half: str) -> None:
+def test_string_when_half_a_surrogate_pair_then_rejected(name: str, half: str) -> None:
     """NFR-10: half of an escaped surrogate pair makes a request invalid."""
     said = fields(ASKED if name == "message" else PI_TURN)
     said["event"][name] = "@@"
     refused(line(said).replace(b"@@", half.encode()))
 
 
-def test_b24_completion_id_when_a_whole_pair_then_it_is_the_character() -> None:
+def test_completion_id_when_a_whole_pair_then_it_is_the_character() -> None:
     got = frames.decode(REFERENCE.replace(b"completion-1", rb"pair-\ud83d\ude80"))
     assert got.event.completion_id == "pair-🚀"
 
 
 @pytest.mark.parametrize("workspace", ["w" * 257, "a\nb", "a\udc80"])
-def test_b25_workspace_when_too_long_or_unfit_then_nothing_is_written(workspace: str) -> None:
+def test_workspace_when_too_long_or_unfit_then_nothing_is_written(workspace: str) -> None:
     assert frames.decode(frames.encode(Frame(PI_TURN, "w" * 256))).workspace == "w" * 256
     with pytest.raises(frames.InvalidFrame):
         frames.encode(Frame(PI_TURN, workspace))
@@ -139,7 +139,7 @@ def test_b25_workspace_when_too_long_or_unfit_then_nothing_is_written(workspace:
     ("name", "limit"),
     [("session_id", 256), ("cwd", 4096), ("completion_id", 256), ("agent_id", 256), ("agent_type", 256)],
 )
-def test_b26_metadata_when_at_its_limit_then_accepted_and_one_more_rejected(name: str, limit: int) -> None:
+def test_metadata_when_at_its_limit_then_accepted_and_one_more_rejected(name: str, limit: int) -> None:
     """NFR-19, NFR-20, NFR-21: metadata has byte limits, such as 256 for an id and 4096 for `cwd`."""
     for value in ("x" * limit, "é" * (limit // 2)):
         assert frames.decode(spoiled(**{name: value})).event._asdict()[name] == value
@@ -148,13 +148,13 @@ def test_b26_metadata_when_at_its_limit_then_accepted_and_one_more_rejected(name
         refused(spoiled(**{name: f"a{control}b"}))
 
 
-def test_b26_texts_when_over_the_common_budget_then_rejected() -> None:
+def test_texts_when_over_the_common_budget_then_rejected() -> None:
     assert frames.decode(spoiled(user="u" * 4096, assistant="a" * 4096))
     assert frames.decode(spoiled(user="\n\x07" * 4096, assistant=""))
     refused(spoiled(user="u" * 4097, assistant="a" * 4096))
 
 
-def test_b27_ignored_when_at_its_limits_then_accepted_and_a_longer_message_rejected() -> None:
+def test_ignored_when_at_its_limits_then_accepted_and_a_longer_message_rejected() -> None:
     event = IDLE._replace(source_event="e" * 128, notification_type="n" * 128, message="m" * 160)
     assert frames.decode(line(fields(event))).event == event
     for more in (
@@ -187,7 +187,7 @@ def test_b27_ignored_when_at_its_limits_then_accepted_and_a_longer_message_rejec
         PI_TURN._replace(kind="other"),
     ],
 )
-def test_b28_b29_b30_event_when_its_shape_is_none_then_rejected(event: Event) -> None:
+def test_event_when_its_shape_is_none_then_rejected(event: Event) -> None:
     """NFR-10, NFR-13: a malformed event is neither decoded nor encoded."""
     refused(line(fields(event)))
     with pytest.raises(frames.InvalidFrame):
@@ -209,12 +209,12 @@ def test_ignored_when_the_triple_is_of_no_other_kind_then_accepted(harness: str,
     assert frames.decode(line(fields(event))).event == event
 
 
-def test_b31_completion_when_both_ids_are_empty_then_valid() -> None:
+def test_completion_when_both_ids_are_empty_then_valid() -> None:
     """NFR-22: an event is still valid without a session id or a completion id."""
     assert frames.decode(spoiled(session_id="", completion_id="")).event.completion_id == ""
 
 
-def test_b32_event_when_invalid_then_the_sentence_is_fixed() -> None:
+def test_event_when_invalid_then_the_sentence_is_fixed() -> None:
     with pytest.raises(events.InvalidEvent) as caught:
         events.check(PI_TURN._replace(session_id="SECRET\n"))
     assert caught.value.sentence == "notify: invalid prepared event"
@@ -240,7 +240,7 @@ def test_longest_legal_event_when_encoded_then_it_fits_a_line() -> None:
 
 
 @pytest.mark.parametrize("status", ["accepted", "duplicate", "rejected"])
-def test_b33_ack_when_encoded_then_the_exact_bytes(status: str) -> None:
+def test_ack_when_encoded_then_the_exact_bytes(status: str) -> None:
     """NAK-02: each answer is one JSON line with a version and a status."""
     assert frames.encode_ack(status) == b'{"version":1,"status":"%s"}\n' % status.encode()
     assert frames.decode_ack(frames.encode_ack(status)) == status
@@ -270,7 +270,7 @@ def test_b33_ack_when_encoded_then_the_exact_bytes(status: str) -> None:
         b"",
     ],
 )
-def test_b34_ack_when_anything_else_then_refused(data: bytes) -> None:
+def test_ack_when_anything_else_then_refused(data: bytes) -> None:
     with pytest.raises(frames.InvalidAck) as caught:
         frames.decode_ack(data)
     assert caught.value.sentence == "notify: invalid ack"

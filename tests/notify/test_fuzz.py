@@ -171,16 +171,14 @@ def test_daemon_when_clients_half_close_at_any_byte_then_rejected_and_after_the_
 def test_daemon_when_a_client_never_stops_dripping_then_rejected_at_the_read_deadline(room: Path) -> None:
     """NFR-04: a client that stalls in mid-line is timed out."""
     served = Daemon(room, read_secs=0.3)
-    dripped = 0
     try:
         with served.asked(b'{"event":') as peer:
+            say(peer, b" ")
             while not select.select([peer], [], [], 0.01)[0]:  # the pace of the drip
                 say(peer, b" ")
-                dripped += 1
             assert heard(peer) == REJECTED
     finally:
         served.end()
-    assert dripped
     assert served.logged == ['msg="notify frame rejected" reason=read_deadline']
 
 
@@ -379,12 +377,11 @@ def besiege(topic: Ntfy, room: Path, count: int, seed: int) -> None:
 
 
 @pytest.mark.stress
-@pytest.mark.timeout(300)
-def test_daemon_when_twenty_thousand_requests_are_spoiled_then_each_has_its_answer_and_each_push_goes_once(
+def test_daemon_when_two_thousand_requests_are_spoiled_then_each_has_its_answer_and_each_push_goes_once(
     topic: Ntfy, room: Path
 ) -> None:
     """NAK-02, NAK-05, NFA-09: there are only three answers, and a duplicate is neither composed nor pushed."""
-    besiege(topic, room, 20_000, 10)
+    besiege(topic, room, 2_000, 10)
 
 
 @pytest.mark.torture

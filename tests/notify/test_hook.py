@@ -1,4 +1,4 @@
-"""How a hook's stdin and transcript become one event (tests B44 to B55)."""
+"""How a hook's stdin and transcript become one event."""
 
 from __future__ import annotations
 
@@ -59,22 +59,22 @@ def written(folder: Path, *records: object, end: str = "\n") -> str:
     return str(path)
 
 
-def test_b44_native_stop_when_all_fields_then_parsed_and_unknown_ones_ignored() -> None:
+def test_native_stop_when_all_fields_then_parsed_and_unknown_ones_ignored() -> None:
     said = {**STOP, "transcript_path": "/t", "agent_id": "a", "agent_type": "b", "x": {"session_id": 7, "y": [1]}}
     got = hook.parse(json.dumps(said).encode(), "claude-code")
     assert (got.harness, got.session_id, got.transcript_path, got.agent_type) == ("claude-code", "s1", "/t", "b")
 
 
 @pytest.mark.parametrize("session", ["", ".", "abc/", "sess..evil", "sess/../evil", None])
-def test_b45_session_id_when_it_could_be_a_path_then_refused(session: object) -> None:
+def test_session_id_when_it_could_be_a_path_then_refused(session: object) -> None:
     assert refusal(json.dumps({**STOP, "session_id": session}).encode()) == "invalid session_id"
 
 
-def test_b46_native_when_neither_event_nor_session_then_unsupported() -> None:
+def test_native_when_neither_event_nor_session_then_unsupported() -> None:
     assert refusal(b'{"type":"future-event","thread-id":"thread-1"}') == "unsupported notification type"
 
 
-def test_b47_harness_when_unknown_then_refused() -> None:
+def test_harness_when_unknown_then_refused() -> None:
     with pytest.raises(hook.Unusable, match="unknown harness"):
         hook.known_harness("codex")
     assert refusal(json.dumps({**PI, "harness": "codex"}).encode()) == "unsupported canonical schema"
@@ -83,7 +83,7 @@ def test_b47_harness_when_unknown_then_refused() -> None:
 
 
 @pytest.mark.parametrize("rest", [b'{"session_id":"other"}', b"garbage", b"\xff\xfe", b"\n"])
-def test_b48_stdin_when_more_follows_then_the_first_value_counts(rest: bytes) -> None:
+def test_stdin_when_more_follows_then_the_first_value_counts(rest: bytes) -> None:
     assert hook.parse(json.dumps(STOP).encode() + rest).session_id == "s1"
 
 
@@ -95,41 +95,41 @@ def test_b48_stdin_when_more_follows_then_the_first_value_counts(rest: bytes) ->
         {"hook_event_name": "Stop"},
     ],
 )
-def test_b49_canonical_when_version_harness_or_event_is_wrong_then_refused(changed: dict[str, object]) -> None:
+def test_canonical_when_version_harness_or_event_is_wrong_then_refused(changed: dict[str, object]) -> None:
     refusal(json.dumps({**PI, **changed}).encode())
 
 
 @pytest.mark.parametrize("name", ["schema_version", "harness"])
-def test_b49_canonical_when_half_of_its_marks_is_missing_then_refused(name: str) -> None:
+def test_canonical_when_half_of_its_marks_is_missing_then_refused(name: str) -> None:
     said = json.dumps({key: value for key, value in PI.items() if key != name}).encode()
     assert refusal(said) == "unsupported canonical schema"
 
 
-def test_b50_canonical_when_aliases_follow_then_the_exact_spelling_counts() -> None:
+def test_canonical_when_aliases_follow_then_the_exact_spelling_counts() -> None:
     said = b'{"schema_version":1,"Schema_Version":2,"harness":"pi","Harness":"codex","Session_ID":"x","session_id":"y",'
     got = hook.parse(said + b'"hook_event_name":"TurnComplete","completion_id":"c"}')
     assert (got.harness, got.session_id) == ("pi", "y")
 
 
 @pytest.mark.parametrize("name", ["x", "x" * 256, "é" * 128, "opaque/../completion"])
-def test_b51_pi_completion_id_when_within_its_limit_then_accepted(name: str) -> None:
+def test_pi_completion_id_when_within_its_limit_then_accepted(name: str) -> None:
     assert prepared({**PI, "completion_id": name}).completion_id == name
 
 
 @pytest.mark.parametrize("name", ["", None, 42, "a\nb", "x" * 257, "é" * 127 + "€"])
-def test_b51_pi_completion_id_when_unfit_then_refused(name: object) -> None:
+def test_pi_completion_id_when_unfit_then_refused(name: object) -> None:
     refusal(json.dumps({**PI, "completion_id": name}).encode())
 
 
 @given(st.dictionaries(st.sampled_from([*PI, "agent_id"]), st.one_of(st.text("S" * 3), st.none(), st.integers())))
-def test_b52_refusal_when_any_payload_then_it_holds_nothing_of_it(said: dict[str, object]) -> None:
+def test_refusal_when_any_payload_then_it_holds_nothing_of_it(said: dict[str, object]) -> None:
     for data in (json.dumps({**PI, **said, "message": ["SECRET"]}).encode(), b'{"SECRET"', b'"SECRET"', b""):
         sentence = refusal(data)
         assert "SECRET" not in sentence
         assert len(sentence) <= 100
 
 
-def test_b53_stop_when_the_transcript_names_the_answer_then_that_is_its_id(tmp_path: Path) -> None:
+def test_stop_when_the_transcript_names_the_answer_then_that_is_its_id(tmp_path: Path) -> None:
     """NFR-15: Claude's Stop hook finds the completion id in a single pass over the transcript."""
     said = {**STOP, "completion_id": "of the hook"}
     path = written(tmp_path, user("question"), assistant("answer", "assistant-uuid", "message-id"))
@@ -139,7 +139,7 @@ def test_b53_stop_when_the_transcript_names_the_answer_then_that_is_its_id(tmp_p
     assert prepared({**said, "transcript_path": path}).completion_id == "message-id"
 
 
-def test_b54_stop_when_the_transcript_is_not_reliable_then_the_hooks_own_text_and_no_id(tmp_path: Path) -> None:
+def test_stop_when_the_transcript_is_not_reliable_then_the_hooks_own_text_and_no_id(tmp_path: Path) -> None:
     """NFR-22: an event is still valid without a session id or a completion id."""
     (tmp_path / "empty").write_bytes(b"")
     (tmp_path / "half").write_bytes(b"{")
@@ -154,7 +154,7 @@ def test_b54_stop_when_the_transcript_is_not_reliable_then_the_hooks_own_text_an
         assert (got.completion_id, got.user, got.assistant) == ("", "", "hook text"), name
 
 
-def test_b55_stop_when_a_user_record_comes_last_then_degraded_with_the_hooks_text(tmp_path: Path) -> None:
+def test_stop_when_a_user_record_comes_last_then_degraded_with_the_hooks_text(tmp_path: Path) -> None:
     path = written(tmp_path, user("old"), assistant("old answer"), user("new"))
     got = prepared({**STOP, "transcript_path": path, "last_assistant_message": "new answer"})
     assert (got.completion_id, got.assistant) == ("", "new answer")

@@ -1,4 +1,4 @@
-"""Session labels (tests B76 to B80), with real files and real programs."""
+"""Session labels, with real files and real programs."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def test_digest_when_a_pair_is_named_then_the_references_own(pair: tuple[str, st
     assert digest(*pair) == name
 
 
-def test_b76_first_completion_when_planned_and_finished_then_a_private_record_of_nine_keys(
+def test_first_completion_when_planned_and_finished_then_a_private_record_of_nine_keys(
     base: Path, store: Labels
 ) -> None:
     plan = store.plan(PI_TURN)
@@ -119,7 +119,7 @@ def test_b76_first_completion_when_planned_and_finished_then_a_private_record_of
     assert os.listdir(base / labels.FOLDER) == [SESSION]
 
 
-def test_b76_label_when_the_answer_leaves_it_out_then_it_is_kept_and_counts_as_given(base: Path, store: Labels) -> None:
+def test_label_when_the_answer_leaves_it_out_then_it_is_kept_and_counts_as_given(base: Path, store: Labels) -> None:
     named(store)
     plans = [store.plan(turn(number)) for number in range(2, 6)]
     assert [plan.refresh for plan in plans] == [False, False, False, True]
@@ -231,7 +231,7 @@ def unavailable(base: Path, store: Labels) -> None:
 
 
 @pytest.mark.parametrize("spoil", ["open folder", "linked folder", "linked file", "open file", "folder", "linked base"])
-def test_b79_store_when_it_is_not_private_then_unavailable_and_nothing_modified(
+def test_store_when_it_is_not_private_then_unavailable_and_nothing_modified(
     base: Path, store: Labels, spoil: str
 ) -> None:
     named(store)
@@ -315,7 +315,7 @@ def pushes(base: Path, tmp_path: Path) -> Pushes:
     return Pushes(base, tmp_path, ANSWERING.replace("REQUESTS", repr(str(tmp_path / "requests"))))
 
 
-def test_b77_session_when_nine_exchanges_succeed_then_a_name_is_asked_for_at_one_five_and_nine(pushes: Pushes) -> None:
+def test_session_when_nine_exchanges_succeed_then_a_name_is_asked_for_at_one_five_and_nine(pushes: Pushes) -> None:
     """NFA-07: the composer never gets a second try at a completion."""
     titles = [pushes.tell(turn(number))[0] for number in range(1, 10)]
     assert len(pushes.asked) == 9
@@ -324,7 +324,7 @@ def test_b77_session_when_nine_exchanges_succeed_then_a_name_is_asked_for_at_one
     assert titles == [f"Name given {number} · earth:3" for number in (1, 1, 1, 1, 5, 5, 5, 5, 9)]
 
 
-def test_b78_input_when_its_session_has_a_name_then_it_is_the_title_and_the_file_is_not_touched(
+def test_input_when_its_session_has_a_name_then_it_is_the_title_and_the_file_is_not_touched(
     base: Path, pushes: Pushes
 ) -> None:
     pushes.tell(STOP)
@@ -338,7 +338,7 @@ def test_b78_input_when_its_session_has_a_name_then_it_is_the_title_and_the_file
     assert len(pushes.asked) == 1
 
 
-def test_b79_push_when_the_store_is_not_private_then_it_goes_without_a_name_and_the_log_says_so(
+def test_push_when_the_store_is_not_private_then_it_goes_without_a_name_and_the_log_says_so(
     base: Path, pushes: Pushes
 ) -> None:
     (base / labels.FOLDER).mkdir(parents=True)
@@ -406,13 +406,13 @@ def test_labels_when_no_composer_can_run_then_a_name_that_there_is_still_shows(b
 
 def metadata(*words: str) -> tuple[int, bytes, bytes]:
     ran = subprocess.run(
-        [COMMAND, "session-metadata", *words], capture_output=True, check=False, timeout=50, stdin=subprocess.DEVNULL
+        [COMMAND, "session-metadata", *words], capture_output=True, check=False, timeout=60, stdin=subprocess.DEVNULL
     )
     return ran.returncode, ran.stdout, ran.stderr
 
 
 @pytest.mark.e2e
-def test_b80_session_metadata_when_the_session_is_unknown_then_missing_and_nothing_created(room: Path) -> None:
+def test_session_metadata_when_the_session_is_unknown_then_missing_and_nothing_created(room: Path) -> None:
     before = seen(room)
     said = (
         b'{"version":1,"status":"missing","harness":"pi","session_id":"session-1","label":"","completion_id":"",'

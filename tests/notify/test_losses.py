@@ -16,9 +16,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.e2e.box import COMMAND
 from tests.notify.pieces import PI_TURN, fields, line
-from tests.notify.running import ACCEPTED, DEADLINE_SECS, DUPLICATE, REJECTED, Notifyd, heard, say
+from tests.notify.running import ACCEPTED, DEADLINE_SECS, DUPLICATE, PATIENT, REJECTED, Notifyd, heard, say
 from tests.notify.test_server import Daemon
 
 if TYPE_CHECKING:
@@ -214,7 +213,7 @@ def test_duplicate_when_the_answer_is_lost_then_hook_and_daemon_both_push(topic:
         environ = {**os.environ, "STEWARD_NTFY_URL": topic.url, "TMUX_PANE": ""}
         try:
             subprocess.run(
-                [COMMAND, "notify"], input=json.dumps(said).encode(), env=environ, timeout=DEADLINE_SECS, check=True
+                [*PATIENT, "notify"], input=json.dumps(said).encode(), env=environ, timeout=DEADLINE_SECS, check=True
             )
             thread.join()
         finally:

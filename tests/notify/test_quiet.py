@@ -33,7 +33,7 @@ NIGHT = Hours(22 * 60, 7 * 60, blocked_passes=False)
 NOON = Hours(12 * 60, 13 * 60, blocked_passes=True)
 TURN = Notice("a · box", "built", DONE)
 NEED = Notice("b · box", "Allow it?", BLOCKED)
-DEADLINE_SECS = 30
+DEADLINE_SECS = 60
 
 
 def settings(text: str) -> None:

@@ -1,4 +1,4 @@
-"""The sender (tests B42, B43, B65 to B70): a real server, real requests, and the decision log."""
+"""The sender: a real server, real requests, and the decision log."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def test_send_when_delivered_then_the_words_stand_in_body_and_headers(topic: Ntf
         ),
     ],
 )
-def test_b59_b61_push_when_an_event_is_sent_then_its_words_and_urgency_reach_the_topic(
+def test_push_when_an_event_is_sent_then_its_words_and_urgency_reach_the_topic(
     topic: Ntfy, tmp_path: Path, event: Event, title: str, body: str, priority: str, tags: str
 ) -> None:
     sends = sender(topic)
@@ -87,9 +87,7 @@ def test_b59_b61_push_when_an_event_is_sent_then_its_words_and_urgency_reach_the
     assert (got.headers["priority"], got.headers["tags"]) == (priority, tags)
 
 
-def test_b64_push_when_a_composed_body_is_long_then_it_fits_and_ends_in_an_ellipsis(
-    topic: Ntfy, tmp_path: Path
-) -> None:
+def test_push_when_a_composed_body_is_long_then_it_fits_and_ends_in_an_ellipsis(topic: Ntfy, tmp_path: Path) -> None:
     sends = sender(topic)
     over = channel(tmp_path, send=lambda notice: sends.send(notice).delivered, words=lambda _: Words(body="完" * 100))
     assert delivery.deliver(over, Frame(PI_TURN, ""))
@@ -97,7 +95,7 @@ def test_b64_push_when_a_composed_body_is_long_then_it_fits_and_ends_in_an_ellip
     assert len(topic.bodies[0].encode()) <= 200
 
 
-def test_b65_send_when_the_connection_breaks_twice_then_two_attempts_and_no_secret_in_the_log(
+def test_send_when_the_connection_breaks_twice_then_two_attempts_and_no_secret_in_the_log(
     topic: Ntfy, tmp_path: Path
 ) -> None:
     """NFA-09: the log is free of payloads, prompts, secrets and unfiltered error text."""
@@ -129,7 +127,7 @@ def test_b65_send_when_the_connection_breaks_twice_then_two_attempts_and_no_secr
         ([429], 429, 1),
     ],
 )
-def test_b66_send_when_the_server_answers_then_only_its_own_faults_are_tried_once_more(
+def test_send_when_the_server_answers_then_only_its_own_faults_are_tried_once_more(
     topic: Ntfy, script: list[int], status: int, requests: int
 ) -> None:
     """NFA-08: a failed HTTP request is retried a limited number of times."""
@@ -141,7 +139,7 @@ def test_b66_send_when_the_server_answers_then_only_its_own_faults_are_tried_onc
     assert {got.path for got in topic.got} == {"/topic"}
 
 
-def test_b67_send_when_a_token_is_set_then_it_is_the_bearer_else_there_is_none(topic: Ntfy) -> None:
+def test_send_when_a_token_is_set_then_it_is_the_bearer_else_there_is_none(topic: Ntfy) -> None:
     sender(topic, token="tk_1").send(NOTICE)
     sender(topic).send(NOTICE)
     Sender(Target(topic.url.replace("//", "//us%40er:pw@"), ""), "", JumpingClock()).send(NOTICE)
@@ -174,16 +172,19 @@ def test_send_when_the_patience_asked_for_is_longer_than_a_delivery_then_nothing
 
 
 @pytest.mark.parametrize(
-    "url", ["http://127.0.0.1:1/x", "ftp://h/x", "nonsense", "http://", "http://h:x/", "http://a b/"]
+    "url", ["http://127.0.0.1:{port}/x", "ftp://h/x", "nonsense", "http://", "http://h:x/", "http://a b/"]
 )
 def test_send_when_the_address_leads_nowhere_then_not_delivered(url: str) -> None:
-    assert Sender(Target(url, ""), "", JumpingClock()).send(NOTICE) == Sent(delivered=False)
+    with socket.socket() as deaf:
+        deaf.bind(("127.0.0.1", 0))
+        url = url.format(port=deaf.getsockname()[1])
+        assert Sender(Target(url, ""), "", JumpingClock()).send(NOTICE) == Sent(delivered=False)
 
 
 def test_send_when_the_server_stays_mute_then_each_attempt_ends_in_its_time(
     topic: Ntfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(senders, "ATTEMPT_SECS", 0.1)
+    monkeypatch.setattr(senders, "ATTEMPT_SECS", 4.0)
     topic.script = [-1, 200]
     assert sender(topic).send(NOTICE) == Sent(delivered=True, status=200)
     assert len(topic.got) == 2
@@ -210,11 +211,11 @@ def test_send_when_the_server_drips_its_answer_then_the_attempt_ends_all_the_sam
         thread.start()
         url = f"http://127.0.0.1:{listener.getsockname()[1]}/"
         assert Sender(Target(url, ""), "", JumpingClock()).send(NOTICE) == Sent(delivered=False)
-        thread.join(10)
+        thread.join(60)
         assert not thread.is_alive()
 
 
-def test_b68_target_when_a_file_holds_the_address_then_it_is_trimmed_and_disabled_wins(tmp_path: Path) -> None:
+def test_target_when_a_file_holds_the_address_then_it_is_trimmed_and_disabled_wins(tmp_path: Path) -> None:
     (tmp_path / "url").write_text(" https://h/t\n")
     (tmp_path / "token").write_text("tk\n")
     files = {"STEWARD_NTFY_URL_FILE": f"{tmp_path}/url", "STEWARD_NTFY_TOKEN_FILE": f"{tmp_path}/token"}
@@ -227,13 +228,13 @@ def test_b68_target_when_a_file_holds_the_address_then_it_is_trimmed_and_disable
     assert settings.target(home, {"CC_TOOLS_NTFY_URL": "x", "STEWARD_NTFY_URL": ""}) is None
 
 
-def test_b43_state_base_when_the_state_home_is_set_then_below_it() -> None:
+def test_state_base_when_the_state_home_is_set_then_below_it() -> None:
     assert settings.state_base({"XDG_STATE_HOME": "/state", "HOME": "/h"}) == "/state/steward/notify"
     assert settings.state_base({"HOME": "/h"}) == "/h/.local/state/steward/notify"
     assert settings.state_base({}).endswith("/steward/notify")
 
 
-def test_b01_b02_socket_path_when_the_runtime_folder_is_set_or_not_then_the_shared_rule() -> None:
+def test_socket_path_when_the_runtime_folder_is_set_or_not_then_the_shared_rule() -> None:
     assert settings.socket_path({"XDG_RUNTIME_DIR": "/run/user/1000"}) == "/run/user/1000/steward/notifyd.sock"
     for environ in ({"XDG_RUNTIME_DIR": ""}, {}):
         assert settings.socket_path(environ) == f"/tmp/steward-{os.getuid()}/notifyd.sock"
@@ -253,7 +254,7 @@ def test_workspace_when_the_multiplexer_answers_or_not_then_its_words_or_none(
     assert settings.workspace({"TMUX_PANE": "%1", "PATH": str(tmp_path)}) == "earth:3"
 
 
-def test_b69_log_when_there_is_no_completion_then_its_keys_are_absent(tmp_path: Path) -> None:
+def test_log_when_there_is_no_completion_then_its_keys_are_absent(tmp_path: Path) -> None:
     delivery.deliver(channel(tmp_path), Frame(ASKED, ""))
     delivery.deliver(channel(tmp_path), Frame(ENDED, ""))
     asked, ended = logged(tmp_path)
@@ -293,7 +294,7 @@ def test_log_when_a_completion_is_sent_then_its_composition_is_told(
     assert (line["composition_outcome"], line.get("composition_error")) == (outcome, error)
 
 
-def test_b62_log_when_a_goal_is_active_then_silent_without_an_id(tmp_path: Path) -> None:
+def test_log_when_a_goal_is_active_then_silent_without_an_id(tmp_path: Path) -> None:
     sent: list[Notice] = []
     event = STOP._replace(goal_active=True, completion_id="")
     assert delivery.deliver(channel(tmp_path, send=sent.append), Frame(event, ""))
@@ -303,7 +304,7 @@ def test_b62_log_when_a_goal_is_active_then_silent_without_an_id(tmp_path: Path)
     assert not sent
 
 
-def test_b62_stop_when_a_goal_is_active_and_the_hook_has_a_stale_id_then_silent_without_one(tmp_path: Path) -> None:
+def test_stop_when_a_goal_is_active_and_the_hook_has_a_stale_id_then_silent_without_one(tmp_path: Path) -> None:
     goal = {"type": "attachment", "attachment": {"type": "goal_status", "sentinel": True}}
     (tmp_path / "transcript").write_text(json.dumps(goal) + "\n{")
     said = {"hook_event_name": "Stop", "session_id": "s", "completion_id": "stale", "last_assistant_message": "x"}
@@ -334,7 +335,7 @@ def test_log_when_it_cannot_be_written_then_one_line_of_narration_and_the_push_g
     assert warned == ["steward: decision log append failed"]
 
 
-def test_b70_log_when_it_grows_then_rotated_once_and_no_line_of_many_writers_is_torn(tmp_path: Path) -> None:
+def test_log_when_it_grows_then_rotated_once_and_no_line_of_many_writers_is_torn(tmp_path: Path) -> None:
     home = home_here()
     for _ in range(5):
         assert decision_log.append(home, str(tmp_path), PI_TURN, Entry("send", "r", body="b" * 1_500_000))

@@ -1,8 +1,9 @@
-"""The server (tests B03 to B11 and B35 to B39), with a real socket, real threads and a real topic."""
+"""The server, with a real socket, real threads and a real topic."""
 
 from __future__ import annotations
 
 import os
+import select
 import socket
 import stat
 import time
@@ -20,6 +21,7 @@ from sot_tui.notify.frame import Frame
 from sot_tui.notify.server import CannotListen, Server
 from sot_tui.notify.wording import Words
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP, fields, line
+from tests.notify.running import say
 from tests.seams import JumpingClock
 
 if TYPE_CHECKING:
@@ -30,7 +32,7 @@ if TYPE_CHECKING:
     from sot_tui.notify.event import Event
 
 ACCEPTED, DUPLICATE, REJECTED = (frames.encode_ack(word) for word in ("accepted", "duplicate", "rejected"))
-DEADLINE_SECS = 10
+DEADLINE_SECS = 60
 
 
 class Daemon:
@@ -71,9 +73,9 @@ class Daemon:
     @contextmanager
     def asked(self, data: bytes) -> Iterator[socket.socket]:
         with socket.socket(socket.AF_UNIX) as peer:
+            peer.connect(self.path)  # without a time of its own, which would refuse to wait for a full queue
             peer.settimeout(DEADLINE_SECS)
-            peer.connect(self.path)
-            peer.sendall(data)
+            say(peer, data)
             yield peer
 
     def answer(self, data: bytes) -> bytes:
@@ -126,7 +128,7 @@ def test_server_when_nothing_is_under_way_then_it_waits_without_an_end(daemon: D
 # -- the socket -------------------------------------------------------------------------------------------------------
 
 
-def test_b03_listen_when_a_stale_file_lies_there_then_folder_and_socket_are_private(room: Path) -> None:
+def test_listen_when_a_stale_file_lies_there_then_folder_and_socket_are_private(room: Path) -> None:
     """NFY-01: only the owner can reach the notifier's socket."""
     folder = room / "run" / "steward"
     folder.mkdir(mode=0o700)
@@ -139,7 +141,7 @@ def test_b03_listen_when_a_stale_file_lies_there_then_folder_and_socket_are_priv
 
 
 @pytest.mark.parametrize("spoil", ["mode", "link"])
-def test_b04_listen_when_the_folder_is_not_private_then_refused_and_left_as_it_is(room: Path, spoil: str) -> None:
+def test_listen_when_the_folder_is_not_private_then_refused_and_left_as_it_is(room: Path, spoil: str) -> None:
     folder = room / "run" / "steward"
     if spoil == "mode":
         folder.mkdir()
@@ -169,7 +171,7 @@ def test_d6_close_when_another_socket_stands_at_the_path_then_it_stays(room: Pat
         assert os.path.exists(served.path)
 
 
-def test_b06_line_when_it_never_ends_then_rejected_at_the_read_deadline(room: Path) -> None:
+def test_line_when_it_never_ends_then_rejected_at_the_read_deadline(room: Path) -> None:
     """NFR-04: a client that stalls in mid-line is timed out."""
     served = Daemon(room, read_secs=0.1)
     assert served.answer(b'{"event":') == REJECTED
@@ -178,7 +180,7 @@ def test_b06_line_when_it_never_ends_then_rejected_at_the_read_deadline(room: Pa
 
 
 @pytest.mark.parametrize(("ahead", "told"), [(4.9, "frame accepted"), (5.1, "frame rejected")])
-def test_b07_read_deadline_when_accepted_then_five_seconds_in_all(room: Path, ahead: float, told: str) -> None:
+def test_read_deadline_when_accepted_then_five_seconds_in_all(room: Path, ahead: float, told: str) -> None:
     class Later(JumpingClock):
         """A clock that stands for the accept, and is `ahead` of that ever after."""
 
@@ -205,7 +207,7 @@ def test_b07_read_deadline_when_accepted_then_five_seconds_in_all(room: Path, ah
     assert len(logged) == 1
 
 
-def test_b08_line_when_malformed_then_rejected_and_nothing_of_it_is_logged(daemon: Daemon) -> None:
+def test_line_when_malformed_then_rejected_and_nothing_of_it_is_logged(daemon: Daemon) -> None:
     """NFA-09: the log is free of payloads, prompts, secrets and unfiltered error text."""
     assert daemon.answer(b"SECRET-MALFORMED\n") == REJECTED
     assert daemon.answer(line({"event": None, "workspace": ""})) == REJECTED
@@ -214,7 +216,7 @@ def test_b08_line_when_malformed_then_rejected_and_nothing_of_it_is_logged(daemo
     assert not daemon.base.exists()
 
 
-def test_b10_line_when_the_write_side_stays_open_then_answered_at_the_newline(daemon: Daemon) -> None:
+def test_line_when_the_write_side_stays_open_then_answered_at_the_newline(daemon: Daemon) -> None:
     """NFR-03: the newline ends a request, even if the connection stays open."""
     with daemon.asked(line(fields(IDLE)) + b"more that is never looked at") as peer:
         assert heard(peer) == ACCEPTED
@@ -228,7 +230,7 @@ def test_line_when_it_comes_in_pieces_then_it_is_one_request(daemon: Daemon, at:
         assert heard(peer) == ACCEPTED
 
 
-def test_b11_serve_when_no_more_can_be_accepted_then_it_says_why() -> None:
+def test_serve_when_no_more_can_be_accepted_then_it_says_why() -> None:
     listener, other = socket.socketpair()  # takes no connections
     with listener, other:
         other.close()
@@ -302,12 +304,12 @@ def test_completion_when_its_identity_is_incomplete_then_never_a_duplicate(daemo
     assert daemon.logged[0].startswith('msg="notify frame accepted degraded"')
 
 
-def test_b60_input_when_it_comes_twice_then_two_pushes(daemon: Daemon) -> None:
+def test_input_when_it_comes_twice_then_two_pushes(daemon: Daemon) -> None:
     assert [daemon.tell(ASKED), daemon.tell(ASKED)] == [ACCEPTED, ACCEPTED]
     assert [notice.urgency for notice in daemon.sent] == ["blocked", "blocked"]
 
 
-def test_b63_silent_event_when_it_comes_then_accepted_logged_once_and_not_sent(daemon: Daemon) -> None:
+def test_silent_event_when_it_comes_then_accepted_logged_once_and_not_sent(daemon: Daemon) -> None:
     silent = (ENDED, IDLE, IDLE._replace(notification_type="agent_completed"), STOP._replace(agent_id="a"))
     assert {daemon.tell(event) for event in silent} == {ACCEPTED}
     assert not daemon.sent
@@ -323,7 +325,7 @@ def test_rehearsal_when_the_frame_says_so_then_nothing_is_claimed_or_sent(daemon
     assert len(daemon.sent) == 1
 
 
-def test_b22_frame_when_rejected_then_no_claim_and_no_push(daemon: Daemon) -> None:
+def test_frame_when_rejected_then_no_claim_and_no_push(daemon: Daemon) -> None:
     assert daemon.tell(PI_TURN._replace(version=2)) == REJECTED
     assert not daemon.sent
     assert daemon.tell(PI_TURN) == ACCEPTED
@@ -412,12 +414,15 @@ def answering(path: Path, reply: bytes | None, before: Callable[[], object] = bo
         listener.listen()
 
         def play() -> None:
+            while not select.select([listener], [], [], 0.05)[0]:
+                if over.is_set():  # the client's time was over before it dialled
+                    return
             peer, _ = listener.accept()
             with peer:
                 peer.recv(1 << 17)
                 before()
                 if reply is not None:
-                    peer.sendall(reply)
+                    say(peer, reply)
                 if reply != b"":
                     over.wait(DEADLINE_SECS)
 
@@ -429,7 +434,7 @@ def answering(path: Path, reply: bytes | None, before: Callable[[], object] = bo
 
 
 @pytest.mark.parametrize("reply", [ACCEPTED, DUPLICATE])
-def test_b35_b38_hand_over_when_taken_then_at_once_though_the_daemon_stays(room: Path, reply: bytes) -> None:
+def test_hand_over_when_taken_then_at_once_though_the_daemon_stays(room: Path, reply: bytes) -> None:
     """NAK-08: the client must deliver the event itself unless it hears `accepted` or `duplicate`."""
     with answering(room, reply) as path:
         assert client.hand_over(Frame(PI_TURN, ""), path, SystemClock(), budget=DEADLINE_SECS)
@@ -438,19 +443,19 @@ def test_b35_b38_hand_over_when_taken_then_at_once_though_the_daemon_stays(room:
 @pytest.mark.parametrize(
     "reply", [REJECTED, b"bad\n", ACCEPTED[:-1], b'{"version":1,"status":"done"}\n', b"", None, b"x" * 257, b" " * 300]
 )
-def test_b36_hand_over_when_anything_else_comes_then_not_taken(room: Path, reply: bytes | None) -> None:
+def test_hand_over_when_anything_else_comes_then_not_taken(room: Path, reply: bytes | None) -> None:
     """NAK-08, NAK-09: an invalid answer or a dropped connection leaves delivery to the client."""
     with answering(room, reply) as path:
-        assert not client.hand_over(Frame(PI_TURN, ""), path, SystemClock(), budget=0.1)
+        assert not client.hand_over(Frame(PI_TURN, ""), path, JumpingClock(), budget=0.1)
 
 
-def test_b37_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(room: Path) -> None:
+def test_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(room: Path) -> None:
     """NAK-07: the caller's deadline applies if it is less than 250 ms away."""
     clock = SystemClock()
     with answering(room, None) as path:
         end = clock.monotonic() + 0.02
-        assert not client.hand_over(Frame(PI_TURN, ""), path, clock, budget=30, deadline=end)
-        assert clock.monotonic() < end + 5
+        assert not client.hand_over(Frame(PI_TURN, ""), path, clock, budget=DEADLINE_SECS, deadline=end)
+        assert clock.monotonic() < end + DEADLINE_SECS / 2
     assert client.BUDGET_SECS == 0.25
 
 

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from tests.notify.ntfy import Ntfy
 
 SOTD = str(Path(sys.executable).with_name("sotd"))
-DEADLINE_SECS = 30.0
+DEADLINE_SECS = 60.0
 SECRET, TOKEN = "SECRET-topic", "SECRET-token"
 
 

@@ -5,11 +5,13 @@ from __future__ import annotations
 import json
 import os
 import subprocess
+import tempfile
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from sot_tui import cli
 from sot_tui.comm.home import home_here
 from sot_tui.notify import (
     decision_log,
@@ -25,9 +27,8 @@ from sot_tui.notify.decision_outcome import Came, Decided
 from sot_tui.setup.checks import notifier_checks
 from sot_tui.setup.checks.finding import Level
 from sot_tui.setup.checks.notifier_checks import Notifier
-from tests.e2e.box import COMMAND
 from tests.notify.pieces import PI_TURN, fields, line
-from tests.notify.running import ACCEPTED, Notifyd
+from tests.notify.running import ACCEPTED, PATIENT, Notifyd
 from tests.notify.test_quiet import around_now, base, settings, until
 
 if TYPE_CHECKING:
@@ -40,9 +41,19 @@ SOMEBODY = NOBODY._replace(sender=True)
 
 
 def ran(*words: str, **more: str) -> str:
-    return subprocess.run(
-        [COMMAND, *words], env={**os.environ, **more}, capture_output=True, text=True, check=False, timeout=50
-    ).stdout
+    """Return what a command prints, run in this process with more in its environment."""
+    with pytest.MonkeyPatch.context() as patch, tempfile.TemporaryFile("w+", encoding="utf-8") as out:
+        for name, value in more.items():
+            patch.setenv(name, value)
+        ours = os.dup(1)
+        try:
+            os.dup2(out.fileno(), 1)
+            cli.main(list(words))
+        finally:
+            os.dup2(ours, 1)
+            os.close(ours)
+        out.seek(0)
+        return out.read()
 
 
 def info(**more: str) -> dict[str, Any]:
@@ -136,11 +147,11 @@ WITHIN = {**TURN, "agent_id": "a"}
 
 def hooked(payload: dict[str, str], *words: str, **more: str) -> None:
     subprocess.run(
-        [COMMAND, "notify", "--harness", "claude-code", *words],
+        [*PATIENT, "notify", "--harness", "claude-code", *words],
         input=json.dumps(payload).encode(),
         env={**os.environ, **more},
         check=True,
-        timeout=50,
+        timeout=60,
     )
 
 

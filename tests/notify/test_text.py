@@ -24,7 +24,7 @@ from sot_tui.notify import text
         ("u" * 9000, "a" * 100, (8092, 100)),
     ],
 )
-def test_b56_shared_when_texts_are_long_then_each_keeps_the_tail_of_its_budget(
+def test_shared_when_texts_are_long_then_each_keeps_the_tail_of_its_budget(
     user: str, assistant: str, kept: tuple[int, int]
 ) -> None:
     """NFR-17: each text is guaranteed 4096 bytes and may use whatever the other leaves."""
@@ -147,7 +147,7 @@ def test_tail_when_text_is_too_long_then_an_ellipsis_and_its_end(said: str, limi
     assert text.tail(said, limit) == shown
 
 
-def test_b64_head_when_a_composed_body_is_long_then_it_fits_and_ends_in_an_ellipsis() -> None:
+def test_head_when_a_composed_body_is_long_then_it_fits_and_ends_in_an_ellipsis() -> None:
     got = text.head("完" * 100, text.COMPOSED_BYTES)
     assert text.size(got) <= 200
     assert got.endswith("…")

@@ -19,6 +19,7 @@ from sot_tui.notify import sender as senders
 from sot_tui.notify.decide import Notice
 from sot_tui.notify.sender import Sender, Sent
 from sot_tui.notify.settings import Target
+from tests.notify.test_quiet import until
 from tests.seams import JumpingClock
 
 if TYPE_CHECKING:
@@ -55,13 +56,13 @@ class Server:
 def playing(*scenes: Callable[[Server, socket.socket], None]) -> Iterator[Server]:
     with socket.create_server(("127.0.0.1", 0)) as listener:
         server = Server(listener)
-        listener.settimeout(30)
+        listener.settimeout(60)
 
         def play() -> None:
             for scene in scenes:
                 peer, _ = listener.accept()
                 with peer:
-                    peer.settimeout(30)
+                    peer.settimeout(60)
                     try:
                         scene(server, peer)
                     except (BrokenPipeError, ConnectionResetError):
@@ -166,7 +167,7 @@ def test_send_when_the_answers_body_never_ends_then_its_first_line_counts() -> N
 
     with playing(never_ends) as server:
         assert send(server) == (DELIVERED, [])
-        assert heard_enough.wait(30)
+        assert heard_enough.wait(60)
 
 
 def test_send_when_the_answer_comes_late_or_byte_by_byte_but_in_time_then_delivered() -> None:
@@ -210,11 +211,12 @@ def test_send_when_held_for_most_of_its_time_then_what_is_left_bounds_its_attemp
     topic: Ntfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A delivery ends within eleven seconds, wherever it stalls."""
-    monkeypatch.setattr(senders, "TOTAL_SECS", 0.5)
+    monkeypatch.setattr(senders, "TOTAL_SECS", 4.0)
+    monkeypatch.setattr(senders, "ATTEMPT_SECS", 50.0)
     topic.go.clear()
     clock = SystemClock()
     began = time.monotonic()
     assert Sender(Target(topic.url, ""), "", clock).send(NOTICE) == Sent(delivered=False)
-    # An attempt alone may take five seconds, and there are two of them.
     assert time.monotonic() - began < senders.ATTEMPT_SECS
+    until(lambda: topic.got, "the request")
     assert len(topic.got) == 1

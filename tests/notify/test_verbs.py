@@ -1,4 +1,4 @@
-"""The notifier's commands as real processes (tests B05, B35 to B42 and B47)."""
+"""The notifier's commands as real processes."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
@@ -33,7 +34,7 @@ STOP = {"hook_event_name": "Stop", "session_id": "s1", "cwd": "/w/project", "las
 def notify(*words: str, said: object = STOP, url: str = "", **more: str) -> tuple[int, str, str]:
     env = {**os.environ, "STEWARD_NTFY_URL": url, "TMUX_PANE": "", **more}
     data = said if isinstance(said, bytes) else json.dumps(said).encode()
-    ran = subprocess.run([COMMAND, "notify", *words], input=data, capture_output=True, env=env, timeout=50, check=False)
+    ran = subprocess.run([COMMAND, "notify", *words], input=data, capture_output=True, env=env, timeout=60, check=False)
     return ran.returncode, ran.stdout.decode(), ran.stderr.decode()
 
 
@@ -64,6 +65,7 @@ def serving(url: str, *words: str, **more: str) -> Iterator[subprocess.Popen[byt
                     peer.sendall(b"\n")
                     assert peer.recv(100) == frames.encode_ack("rejected")
                     break
+            time.sleep(0.01)
         yield process
     finally:
         process.kill()
@@ -73,7 +75,7 @@ def serving(url: str, *words: str, **more: str) -> Iterator[subprocess.Popen[byt
 # -- the hook's command -----------------------------------------------------------------------------------------------
 
 
-def test_b41_notify_when_there_is_no_daemon_then_one_push_from_here(room: Path, topic: Ntfy) -> None:
+def test_notify_when_there_is_no_daemon_then_one_push_from_here(room: Path, topic: Ntfy) -> None:
     """NFA-02, NFA-07: with no daemon to reach, the hook sends the push itself, once."""
     said = {**STOP, "transcript_path": str(transcript(room, "scanned answer"))}
     helper = composing(room, f'echo x > "{room}/composed"')
@@ -87,7 +89,7 @@ def test_b41_notify_when_there_is_no_daemon_then_one_push_from_here(room: Path, 
     assert not (room / "state" / "steward" / "notify" / "session-labels").exists()
 
 
-def test_b35_notify_when_the_daemon_takes_the_event_then_nothing_is_sent_from_here(room: Path, topic: Ntfy) -> None:
+def test_notify_when_the_daemon_takes_the_event_then_nothing_is_sent_from_here(room: Path, topic: Ntfy) -> None:
     served = Daemon(room)
     try:
         # Twice the same: accepted, then duplicate.
@@ -102,7 +104,7 @@ def test_b35_notify_when_the_daemon_takes_the_event_then_nothing_is_sent_from_he
     assert len(served.sent) <= 1
 
 
-def test_b36_b39_notify_when_the_daemon_rejects_after_the_transcript_is_gone_then_the_captured_text(
+def test_notify_when_the_daemon_rejects_after_the_transcript_is_gone_then_the_captured_text(
     room: Path, topic: Ntfy
 ) -> None:
     """NFR-14, NFR-16, NAK-09, NAK-10: the event is built once, whichever side ends up delivering it."""
@@ -120,7 +122,7 @@ def test_b36_b39_notify_when_the_daemon_rejects_after_the_transcript_is_gone_the
     [b"bad\n", frames.encode_ack("accepted")[:-1], b'{"version":1,"status":"done"}\n', b"", None],
     ids=["bad", "truncated", "unknown", "disconnect", "silence"],
 )
-def test_b36_notify_when_the_daemon_does_not_take_the_event_then_exactly_one_push_from_here(
+def test_notify_when_the_daemon_does_not_take_the_event_then_exactly_one_push_from_here(
     room: Path, topic: Ntfy, reply: bytes | None
 ) -> None:
     """NAK-09: after a failed handover the hook pushes once, without the composer."""
@@ -131,7 +133,7 @@ def test_b36_notify_when_the_daemon_does_not_take_the_event_then_exactly_one_pus
     assert topic.bodies == ["hook text"]
 
 
-def test_b41_notify_when_it_is_a_rehearsal_then_one_line_and_nothing_sent(room: Path, topic: Ntfy) -> None:
+def test_notify_when_it_is_a_rehearsal_then_one_line_and_nothing_sent(room: Path, topic: Ntfy) -> None:
     helper = composing(room, f'echo x > "{room}/composed"')
     code, out, err = notify("--dry-run", url=topic.url, STEWARD_HELPER_BIN=helper)
     assert (code, err) == (0, "")
@@ -156,15 +158,15 @@ def test_notify_when_it_tells_of_a_permission_then_the_session_s_facts_stay_as_t
     assert home.disk.read_up_to(home.registry, 1 << 20) == before
 
 
-def test_b40_notify_when_the_payload_is_an_argument_then_it_says_so_and_ends_well() -> None:
+def test_notify_when_the_payload_is_an_argument_then_it_says_so_and_ends_well() -> None:
     code, out, err = notify("--dry-run", json.dumps(STOP))
     assert (code, out, err) == (0, "", "steward notify: does not accept positional arguments\n")
 
 
-def test_b42_notify_when_nobody_is_configured_then_it_says_so_and_reads_nothing() -> None:
+def test_notify_when_nobody_is_configured_then_it_says_so_and_reads_nothing() -> None:
     read, write = os.pipe()  # an stdin that never ends
     try:
-        ran = subprocess.run([COMMAND, "notify", "x"], stdin=read, capture_output=True, timeout=50, check=False)
+        ran = subprocess.run([COMMAND, "notify", "x"], stdin=read, capture_output=True, timeout=60, check=False)
     finally:
         os.close(read)
         os.close(write)
@@ -180,7 +182,7 @@ def test_b42_notify_when_nobody_is_configured_then_it_says_so_and_reads_nothing(
         ([], {**STOP, "cwd": "a\nb"}, "invalid event"),
     ],
 )
-def test_b47_notify_when_the_payload_is_unusable_then_a_fixed_sentence_and_a_good_end(
+def test_notify_when_the_payload_is_unusable_then_a_fixed_sentence_and_a_good_end(
     words: list[str], said: object, sentence: str
 ) -> None:
     assert notify("--dry-run", *words, said=said) == (0, "", f"steward notify: {sentence}\n")
@@ -206,15 +208,15 @@ def test_notify_test_when_asked_for_then_it_says_what_the_server_answered(topic:
     assert notify("test")[0] == 1
 
 
-def test_notify_when_a_daemon_took_the_event_then_what_sends_was_never_loaded(room: Path) -> None:
+def test_notify_when_a_daemon_took_the_event_then_what_sends_was_never_loaded(room: Path, topic: Ntfy) -> None:
     """The hook imports neither asyncio nor third-party code, and no HTTP client when the daemon sends."""
     served = Daemon(room)
     code = (
         "import sys, io, os; from sot_tui.notify import client; client.BUDGET_SECS; "
-        "client.hand_over.__defaults__ = (20.0, None); "
+        "client.hand_over.__defaults__ = (60.0, None); "
         "from sot_tui.cli import main; main(['notify']); print(*sys.modules)"
     )
-    env = {**os.environ, "STEWARD_NTFY_URL": "http://127.0.0.1:1/x"}
+    env = {**os.environ, "STEWARD_NTFY_URL": topic.url}
     try:
         ran = subprocess.run(
             [sys.executable, "-c", code], input=json.dumps(STOP), capture_output=True, text=True, env=env, check=True
@@ -237,7 +239,7 @@ def test_notifyd_when_told_to_stop_then_it_ends_well_and_its_socket_is_gone(room
                 peer.sendall(line(fields(PI_TURN)))
                 assert peer.recv(100) == frames.encode_ack("accepted")
                 process.send_signal(number)
-                _, err = process.communicate(timeout=50)
+                _, err = process.communicate(timeout=60)
             assert process.returncode == 0
             assert b'msg="notify frame accepted" harness="pi" session_id="session-1"' in err
             assert not (room / "run" / "steward" / "notifyd.sock").exists()
@@ -251,7 +253,7 @@ def test_notifyd_when_it_is_killed_after_the_answer_then_that_push_is_lost_and_a
     for is_killed in (True, False):
         topic.script = [-1] if is_killed else []
         with serving(topic.url) as process, socket.socket(socket.AF_UNIX) as peer:
-            peer.settimeout(50)
+            peer.settimeout(60)
             peer.connect(str(room / "run" / "steward" / "notifyd.sock"))
             peer.sendall(line(fields(PI_TURN)))
             assert peer.recv(100) == frames.encode_ack("accepted")
@@ -292,14 +294,14 @@ def test_notifyd_when_told_to_stop_while_a_program_composes_then_the_captured_te
     os.mkfifo(room / "started")
     helper = composing(room, f'echo > "{room}/started"; exec sleep 1000')
     with serving(topic.url, STEWARD_HELPER_BIN=helper) as process, socket.socket(socket.AF_UNIX) as peer:
-        peer.settimeout(50)
+        peer.settimeout(60)
         peer.connect(str(room / "run" / "steward" / "notifyd.sock"))
         peer.sendall(line(fields(PI_TURN)))
         assert peer.recv(100) == frames.encode_ack("accepted")
         assert (room / "started").read_text() == "\n"
         process.terminate()
         assert peer.recv(100) == b""
-        process.communicate(timeout=50)
+        process.communicate(timeout=60)
     assert process.returncode == 0
     assert topic.bodies == ["assistant"]
     assert logged(room)[0]["composition_error"] == "helper canceled"
@@ -308,19 +310,19 @@ def test_notifyd_when_told_to_stop_while_a_program_composes_then_the_captured_te
 def test_d6_notifyd_when_one_runs_already_then_the_second_refuses(room: Path, topic: Ntfy) -> None:
     with serving(topic.url):
         env = {**os.environ, "STEWARD_NTFY_URL": topic.url}
-        second = subprocess.run([COMMAND, "notifyd"], capture_output=True, env=env, timeout=50, check=False)
+        second = subprocess.run([COMMAND, "notifyd"], capture_output=True, env=env, timeout=60, check=False)
         assert (second.returncode, second.stderr) == (1, b"steward notifyd: another notifyd is running\n")
         assert (room / "run" / "steward" / "notifyd.sock").exists()
 
 
-def test_b42_notifyd_when_nobody_is_configured_then_it_does_not_start() -> None:
-    ran = subprocess.run([COMMAND, "notifyd"], capture_output=True, timeout=50, check=False)
+def test_notifyd_when_nobody_is_configured_then_it_does_not_start() -> None:
+    ran = subprocess.run([COMMAND, "notifyd"], capture_output=True, timeout=60, check=False)
     assert (ran.returncode, ran.stderr) == (1, b"steward notifyd: no ntfy URL configured\n")
-    ran = subprocess.run([COMMAND, "notifyd", "--harness", "pi"], capture_output=True, timeout=50, check=False)
+    ran = subprocess.run([COMMAND, "notifyd", "--harness", "pi"], capture_output=True, timeout=60, check=False)
     assert ran.returncode == 2
 
 
-def test_b05_d7_notifyd_when_a_socket_is_passed_on_then_it_is_served_and_never_removed(room: Path, topic: Ntfy) -> None:
+def test_d7_notifyd_when_a_socket_is_passed_on_then_it_is_served_and_never_removed(room: Path, topic: Ntfy) -> None:
     path = room / "passed.sock"
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(str(path))
@@ -337,13 +339,13 @@ def test_b05_d7_notifyd_when_a_socket_is_passed_on_then_it_is_served_and_never_r
             stderr=subprocess.PIPE,
         )
         with socket.socket(socket.AF_UNIX) as peer:
-            peer.settimeout(50)
+            peer.settimeout(60)
             peer.connect(str(path))
             peer.sendall(line(fields(PI_TURN)))
             assert peer.recv(100) == frames.encode_ack("accepted")
             assert peer.recv(100) == b""
         process.terminate()
-        process.communicate(timeout=50)
+        process.communicate(timeout=60)
     assert process.returncode == 0
     assert topic.bodies == ["assistant"]
     assert path.exists()
@@ -358,6 +360,6 @@ def test_notifyd_when_it_rehearses_then_it_prints_and_sends_nothing(room: Path, 
             peer.recv(100)
             assert peer.recv(100) == b""
         process.terminate()
-        out, _ = process.communicate(timeout=50)
+        out, _ = process.communicate(timeout=60)
     assert out.decode() == "DRY RUN: [done] project · earth:3 — assistant\n"
     assert not topic.got
