@@ -11,7 +11,6 @@ from sot_tui.engine.client import NotLive
 from sot_tui.engine.control.server import Server, Site
 from sot_tui.fleet.values import Fleet
 from sot_tui.session import ancestry
-from tests.caller import DEADLINE_S
 from tests.rowbook import RowBook
 
 if TYPE_CHECKING:
@@ -21,6 +20,8 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import Command
     from sot_tui.engine.mail.filer import Offers
     from sot_tui.engine.ops.request import Rows
+
+DEADLINE_S = 60.0
 
 
 class Desk:

@@ -11,6 +11,8 @@ from __future__ import annotations
 import base64
 import json
 import os
+import signal
+import socket
 import subprocess
 import sys
 import time
@@ -20,11 +22,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.clock import stamp
-from tests.caller import DEADLINE_S
+from tests.caller import hello, request
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+DEADLINE_S = 60.0
 _BIN = os.path.dirname(sys.executable)
 _NET = "10.77.0"
 _APART = ("unshare", "--net", "--uts", "--mount", "--pid", "--fork", "--kill-child")
@@ -111,7 +114,7 @@ class Box:
         )
         (ssh / "ssh_config").write_text(
             f"IdentityFile {self.rig.key}\nIdentitiesOnly yes\nUserKnownHostsFile {ssh}/known\n"
-            "StrictHostKeyChecking yes\n",
+            "StrictHostKeyChecking yes\nKexAlgorithms curve25519-sha256\n",  # the default costs far more CPU
             encoding="ascii",
         )
         self.first = subprocess.Popen(
@@ -182,16 +185,22 @@ class Box:
     def run(self, *words: str, **more: Any) -> tuple[int, str, str]:
         """Run a command there; return its exit code, and what it said."""
         process = self.start(*words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **more)
-        out, err = process.communicate(timeout=50)
+        out, err = process.communicate(timeout=60)
         assert b"Traceback" not in out + err, out + err
         return process.returncode, out.decode(), err.decode()
 
     def ask(self, op: str, **payload: object) -> dict[str, Any]:
         """Ask this box's own daemon, over its bridge; return what it answers."""
-        hello = {"client_id": "test", "protocol": 3, "host": self.name, "os_user": f"uid:{os.geteuid()}", "role": "cli"}
+        greeting = {
+            "client_id": "test",
+            "protocol": 3,
+            "host": self.name,
+            "os_user": f"uid:{os.geteuid()}",
+            "role": "cli",
+        }
         frames = [
             {"v": 1, "id": n, "kind": "req", "op": o, "payload": p}
-            for n, o, p in ((1, "hello", hello), (2, op, payload))
+            for n, o, p in ((1, "hello", greeting), (2, op, payload))
         ]
         bridge = self.start("sotd", "stdio-bridge", stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         assert bridge.stdin is not None
@@ -202,9 +211,29 @@ class Box:
             said["payload"] for said in map(json.loads, iter(bridge.stdout.readline, b"")) if said["id"] == 2
         )
         bridge.stdin.close()
-        bridge.wait(timeout=30)
+        bridge.wait(timeout=60)
         bridge.stdout.close()
         return answer
+
+    def query(self, op: str, **payload: object) -> dict[str, Any]:
+        """Ask this box's daemon at its socket, which starts no process."""
+        with socket.socket(socket.AF_UNIX) as one:
+            one.settimeout(DEADLINE_S)
+            one.connect(str(self.path(f"{self.env['XDG_RUNTIME_DIR']}/sot/sessions/sot.sock")))
+            one.sendall(hello(host=self.name) + request(op, payload))
+            with one.makefile("rb") as lines:
+                return dict(next(said["payload"] for said in map(json.loads, lines) if said["op"] == op))
+
+    def linked(self) -> set[str]:
+        """Return the boxes that are linked to this one."""
+        return set(self.query("version.query")["links"]["linked"])
+
+    def kill_ssh(self, daemon: subprocess.Popen[bytes]) -> None:
+        """Kill the ssh that carries a daemon's link."""
+        pid = _child_of(daemon)
+        children = Path(f"/proc/{pid}/task/{pid}/children").read_text(encoding="ascii").split()
+        (ssh,) = (child for child in children if Path(f"/proc/{child}/comm").read_bytes() == b"ssh\n")
+        os.kill(int(ssh), signal.SIGKILL)
 
     def row(self, project: str) -> str:
         """Start a row with a shell in it, whose session joins; return the row's id."""
@@ -222,7 +251,7 @@ class Box:
 
     def phase(self, row: str) -> str:
         """Return where a row's run stands."""
-        rows = self.ask("workspace.list")["workspaces"]
+        rows = self.query("workspace.list")["workspaces"]
         return next(str(one["phase"]) for one in rows if one["workspace_id"] == row)
 
     def type(self, row: str, words: str) -> None:
@@ -348,12 +377,31 @@ class Rig:
                 box.end()
 
 
-def until(fact: Callable[[], object], what: str, seconds: float = DEADLINE_S) -> None:
+def until(fact: Callable[[], object], what: str, seconds: float = DEADLINE_S, pause: float = 0.05) -> None:
     """Wait for a fact."""
     end = time.monotonic() + seconds
     while not fact():
         assert time.monotonic() < end, f"never: {what}"
-        time.sleep(0.05)
+        time.sleep(pause)
+
+
+def until_filed(send: Callable[[str], str], inbox: Callable[[], list[str]]) -> None:
+    """Send until a message is filed, and hold each answer to the inbox.
+
+    Each try has words of its own: one that was not answered in time may be filed all the same.
+    """
+    answers: dict[str, str] = {}
+
+    def is_filed() -> bool:
+        words = f"after {len(answers)}"
+        answers[words] = send(words)
+        return answers[words].startswith("filed -> ")
+
+    until(is_filed, "mail goes through again", 2 * DEADLINE_S, pause=0.5)
+    there = inbox()
+    for words, said in answers.items():
+        allowed = {0, 1} if "did not answer" in said else {int(said.startswith("filed -> "))}
+        assert there.count(words) in allowed, (answers, there)
 
 
 def _child_of(process: subprocess.Popen[Any]) -> int:

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from tests.boxes.rig import Box, Rig
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(180)]
+pytestmark = pytest.mark.e2e
 
 TOPOLOGY = """
 hub = "hub"

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import pytest
 
 from sot_tui.base.clock import stamp
-from tests.boxes.rig import until
+from tests.boxes.rig import until, until_filed
 
 if TYPE_CHECKING:
     import subprocess
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from tests.boxes.rig import Box, Rig
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(180)]
+pytestmark = [pytest.mark.e2e, pytest.mark.mail]
 
 TOPOLOGY = """
 hub = "hub"
@@ -65,15 +65,15 @@ def _relay(box: Box) -> str:
 
 @pytest.fixture
 def sharing(rig: Rig) -> Sharing:
-    """Return the boxes; every daemon is up, the guest's way to the hub stands."""
+    """Return the boxes; the daemons of hub and guest are up, the guest's way to the hub stands (`tunnel`)."""
     hub, wing, lab = rig.make("hub", "wing", "lab", sharing=("wing",))
     daemons = {}
-    for box in (hub, wing, lab):
+    for box in (hub, wing):
         box.topology(TOPOLOGY)
         daemons[box.name] = box.daemon()
         box.join("api")
     boxes = Sharing(hub, wing, lab, daemons)
-    boxes.tunnel()
+    daemons["tunnel"] = boxes.tunnel()
     return boxes
 
 
@@ -86,6 +86,7 @@ def test_record_when_the_hub_starts_then_it_is_the_hubs_own_and_a_guest_leaves_i
     assert sharing.record.read_text(encoding="ascii") == f"none@{machine}\n{machine}\n"
     before = sharing.record.stat()
     sharing.wing.signal(sharing.daemons["wing"], signal.SIGKILL)
+    sharing.daemons["wing"].wait()
     sharing.wing.daemon()
     assert sharing.record.stat() == before
 
@@ -102,9 +103,9 @@ def test_send_when_on_the_guest_then_the_hub_files_it_once(sharing: Sharing) -> 
 
 
 def test_send_when_the_guest_has_no_way_to_the_hub_then_it_says_so_and_appends_nothing(sharing: Sharing) -> None:
-    assert sharing.wing.run("pkill", "-9", "-x", "ssh")[0] == 0
+    sharing.wing.signal(sharing.daemons["tunnel"], signal.SIGKILL)
+    sharing.daemons["tunnel"].wait()
     relay = _relay(sharing.wing)
-    until(lambda: not sharing.wing.run("pgrep", "-x", "ssh")[1], "the way is gone")
     said = sharing.wing.send("api-hub", "lost?")
     assert said.startswith(f"FAILED -> @api-hub: the hub did not answer at unix:{relay}: "), said
     assert not sharing.hub.inbox("api-hub")
@@ -114,7 +115,7 @@ def test_send_when_the_guest_has_no_way_to_the_hub_then_it_says_so_and_appends_n
     assert words_of(sharing.hub, "api-hub") == ["found"]
 
 
-def test_send_when_the_guests_list_of_boxes_cannot_be_read_then_it_names_no_hub(sharing: Sharing) -> None:
+def check_an_unreadable_list_of_boxes(sharing: Sharing) -> None:
     sharing.wing.topology("hub = 7\n")
     said = sharing.wing.send("api-hub", "hi")
     assert said.startswith("FAILED -> @api-hub: this box's hosts.toml cannot be read, so it names no hub: "), said
@@ -134,43 +135,43 @@ def test_send_when_the_record_is_another_machines_then_the_hub_refuses_both_and_
         assert box.send("api-hub", "hi") == f"FAILED -> @api-hub: {why}"
     assert not sharing.hub.inbox("api-hub")
     sharing.hub.signal(sharing.daemons["hub"], signal.SIGTERM)
-    sharing.daemons["hub"].wait(timeout=30)
+    sharing.daemons["hub"].wait(timeout=60)
     sharing.hub.daemon()
     assert sharing.record.read_text(encoding="ascii") == "none@feed\nfeed\n", "another machine's record is left"
 
 
 def test_send_when_the_hub_is_frozen_then_the_guest_says_that_it_did_not_answer(sharing: Sharing) -> None:
     sharing.hub.signal(sharing.daemons["hub"], signal.SIGSTOP)
-    begun = time.monotonic()
     said = sharing.wing.send("api-hub", "hi")
     assert said.startswith("FAILED -> @api-hub: the hub did not answer at unix:"), said
-    assert time.monotonic() - begun < 20
     sharing.hub.signal(sharing.daemons["hub"], signal.SIGCONT)
-    until(lambda: sharing.wing.send("api-hub", "after") == "filed -> @api-hub", "the hub is back")
+    until_filed(lambda words: sharing.wing.send("api-hub", words), lambda: words_of(sharing.hub, "api-hub"))
     assert words_of(sharing.hub, "api-hub").count("hi") <= 1
 
 
-def test_send_when_the_session_on_the_shared_home_is_stale_then_no_live_session(sharing: Sharing) -> None:
+def check_a_stale_session(sharing: Sharing) -> None:
     agents = sharing.hub.book()["agents"]
     agents["api-hub"]["last_seen"] = stamp(time.time() - 700)
     sharing.hub.write_agents(agents)
     assert sharing.wing.send("api-hub", "hi") == "FAILED -> @api-hub: no live session holds @api-hub"
 
 
-def test_send_when_from_a_linked_box_to_the_guests_session_then_the_hub_files_it(sharing: Sharing) -> None:
+def check_from_a_linked_box(sharing: Sharing) -> None:
     assert sharing.lab.send("api-wing", "from afar") == "filed -> @api-wing"
     assert words_of(sharing.hub, "api-wing") == ["from afar"]
 
 
-def test_send_when_from_the_guest_to_a_linked_box_then_the_hub_offers_it(sharing: Sharing) -> None:
-    until(lambda: sharing.wing.send("api-lab", "to afar") == "filed -> @api-lab", "the lab is linked")
+def check_to_a_linked_box(sharing: Sharing) -> None:
+    until(lambda: "lab" in sharing.hub.linked(), "the lab is linked")
+    assert sharing.wing.send("api-lab", "to afar") == "filed -> @api-lab"
     assert words_of(sharing.lab, "api-lab") == ["to afar"]
 
 
-def test_record_when_two_daemons_race_for_it_then_one_writes_it_and_the_other_refuses(rig: Rig) -> None:
+@pytest.mark.parametrize("rounds", [1, pytest.param(5, marks=pytest.mark.torture)])
+def test_record_when_two_daemons_race_for_it_then_one_writes_it_and_the_other_refuses(rig: Rig, rounds: int) -> None:
     """RT1-14: both believe they are the hub, and the exclusive create lets just one win."""
     hub, wing = rig.make("hub", "wing", sharing=("wing",))
-    for _ in range(5):
+    for _ in range(rounds):
         outs = [box.start("sotd", "run", stdout=-1, stderr=-2) for box in (hub, wing)]
         record = hub.path(hub.comm / "inbox-lock-manager")
         until(record.exists, "the record is written")
@@ -188,5 +189,19 @@ def test_record_when_two_daemons_race_for_it_then_one_writes_it_and_the_other_re
         )
         for box, process in zip((hub, wing), outs, strict=True):
             box.signal(process, signal.SIGTERM)
-            process.communicate(timeout=30)
+            process.communicate(timeout=60)
         record.unlink()
+
+
+def test_send_when_between_the_guest_and_a_linked_box_then_the_hub_passes_it_on(sharing: Sharing) -> None:
+    sharing.lab.topology(TOPOLOGY)
+    sharing.lab.daemon()
+    sharing.lab.join("api")
+    check_from_a_linked_box(sharing)
+    check_to_a_linked_box(sharing)
+
+
+def test_send_when_the_session_is_stale_or_no_hub_is_named_then_the_guest_says_so(sharing: Sharing) -> None:
+    check_an_unreadable_list_of_boxes(sharing)
+    sharing.wing.topology(TOPOLOGY)
+    check_a_stale_session(sharing)

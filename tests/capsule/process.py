@@ -22,7 +22,7 @@ from sot_tui.engine.rows import lane_wire, voyage
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-DEADLINE_S = 20.0
+DEADLINE_S = 60.0
 LOOK_S = 0.02
 
 

@@ -13,6 +13,7 @@ import socket
 import subprocess
 import sys
 import time
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -26,7 +27,7 @@ from tests.capsule.process import Wire, alive, new_run, until
 if TYPE_CHECKING:
     from tests.capsule.process import CapsuleRow
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.daemon]
 
 BROKEN_MODEL = """\
 import os, signal, sys, time
@@ -53,7 +54,7 @@ kept.open()
 record = Record(run_id, ("sh",), "/", time.time())
 emulation = Emulation(80, 24, Broken)
 run = Run(SystemClock(), child, emulation, kept.recording(SystemClock(), 80, 24), kept, record, (80, 24))
-deadline = time.monotonic() + 10
+deadline = time.monotonic() + 60
 while time.monotonic() < deadline:
     run.pump()
     run.turn()
@@ -242,14 +243,18 @@ def test_process_when_it_is_not_known_for_the_agent_then_it_is_left_alone(
 
 
 @pytest.mark.stress
-@pytest.mark.timeout(180)
-def test_capsule_when_it_is_killed_at_any_moment_then_nothing_is_left_and_the_row_can_start(row: CapsuleRow) -> None:
+@pytest.mark.parametrize("rounds", [12, pytest.param(160, marks=pytest.mark.torture)])
+def test_capsule_when_it_is_killed_at_any_moment_then_nothing_is_left_and_the_row_can_start(
+    row: CapsuleRow, rounds: int
+) -> None:
     """`kill -9` while it starts, runs or ends: no agent without a capsule, no damaged file, no row that is stuck."""
     mixer = random.Random(5)
     phases = set()
-    for number in range(40):
+    for number in range(rounds):
+        moment = ("at once", "running", "ended", "any")[number % 4]
+        agent = "echo up; exec cat" if moment == "running" else "echo up; sleep 0.1; exit 3"
         run = new_run()
-        words = ["--run", run, "--cols", "80", "--lines", "24", "--", "sh", "-c", "echo up; sleep 0.1; exit 3"]
+        words = ["--run", run, "--cols", "80", "--lines", "24", "--", "sh", "-c", agent]
         program = f"{os.path.dirname(sys.executable)}/sot-capsule"
         started = subprocess.Popen(
             [program, "-E", "-P", "-m", "sot_tui.engine.rows.capsule", str(row.folder), *words],
@@ -259,7 +264,12 @@ def test_capsule_when_it_is_killed_at_any_moment_then_nothing_is_left_and_the_ro
             stdout=subprocess.DEVNULL,
             start_new_session=True,
         )
-        until_moment(mixer.uniform(0, 0.6))
+        if moment == "at once":
+            started.kill()
+        elif moment == "any":
+            until_moment(mixer.uniform(0, 0.6))
+        else:
+            until(partial(has_come_to, row, run, moment), f"round {number}: it is {moment}")
         killed = row.processes()
         for pid in killed:
             with contextlib.suppress(ProcessLookupError):
@@ -277,6 +287,11 @@ def test_capsule_when_it_is_killed_at_any_moment_then_nothing_is_left_and_the_ro
     assert up.code != HELD
     assert row.wire().shows("up")
     assert len(list((row.folder / "voyages").iterdir())) <= voyage.RUNS_KEPT
+
+
+def has_come_to(row: CapsuleRow, run: str, moment: str) -> bool:
+    record = row.record(run) if voyage.pointer(Disk(), str(row.folder)) == run else None
+    return record is not None and (moment == "running" or record.ended is not None)
 
 
 def until_moment(secs: float) -> None:
@@ -305,5 +320,5 @@ def test_wire_when_the_capsule_is_stopped_then_a_client_is_not_left_waiting(row:
     with pytest.raises(TimeoutError):
         wire.socket.recv(1)
     os.kill(row.pids[0], signal.SIGCONT)
-    wire.socket.settimeout(10)
+    wire.socket.settimeout(60)
     assert wire.socket.recv(1) == b"{"

@@ -134,7 +134,7 @@ def as_nobody(work: Callable[[], bytes]) -> bytes:
 def spoken(path: str) -> bytes:
     """Say hello at a path; return what comes back."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
-        connection.settimeout(10)
+        connection.settimeout(60)
         connection.connect(path)
         with contextlib.suppress(BrokenPipeError):
             connection.sendall(lane_wire.line({"id": 1, "op": "status"}))
@@ -235,12 +235,12 @@ def test_viewer_when_it_does_not_read_then_it_is_dropped_and_never_makes_anyone_
     before = resident(row.pids[0])
     for number in range(20):
         wire.type(f"{number} is typed\n")
-        wire.shows(f"{number} is typed", 2)
+        wire.shows(f"{number} is typed")
     assert resident(row.pids[0]) - before < 4096
-    bad.socket.settimeout(lane_server.STALL_SECS + 10)
+    bad.socket.settimeout(lane_server.STALL_SECS + 60)
     read = 0
     with contextlib.suppress(ConnectionError):
-        until(lambda: descriptors(row.pids[0]) < 13, "it was dropped", lane_server.STALL_SECS + 10)
+        until(lambda: descriptors(row.pids[0]) < 13, "it was dropped", lane_server.STALL_SECS + 60)
         while data := bad.socket.recv(65536):
             read += len(data)
     assert read < 2_000_000
@@ -289,7 +289,7 @@ async def see(lane: Lane, words: str) -> Any:
     """Wait until a row shows some words, by its notices of changes alone."""
     changed = asyncio.Event()
     lane.on_changed(changed.set)
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(60):
         while words not in shown(snapshot := await lane.snapshot()):
             await changed.wait()
             changed.clear()
@@ -376,7 +376,7 @@ async def test_client_when_the_run_ends_then_it_is_told(row: CapsuleRow) -> None
         poked = asyncio.Event()
         lane.on_closed(poked.set)
         assert await lane.end("enough") == ""
-        async with asyncio.timeout(20):
+        async with asyncio.timeout(60):
             await lane.closed.wait()
         assert lane.has_ended
         assert poked.is_set()
@@ -388,7 +388,7 @@ async def test_client_when_the_capsule_is_killed_then_it_is_gone_and_has_not_end
     shell(row)
     async with lane_to(row) as lane:
         os.kill(row.pids[0], 9)
-        async with asyncio.timeout(20):
+        async with asyncio.timeout(60):
             await lane.closed.wait()
         assert not lane.has_ended
         with pytest.raises(LaneGone):

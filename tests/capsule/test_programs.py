@@ -19,7 +19,7 @@ from tests.oracles import AFRESH, Tmux, seen
 if TYPE_CHECKING:
     from tests.capsule.process import CapsuleRow, Wire
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.e2e
 
 TEXTUAL = """\
 from textual.app import App

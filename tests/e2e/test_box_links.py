@@ -22,13 +22,14 @@ import pytest
 from sot_tui.base.clock import stamp
 from sot_tui.comm.home import Home
 from sot_tui.comm.mounts import lock_identity
+from tests.boxes.rig import until_filed
 from tests.caller import hello, request
-from tests.e2e.test_sotd import SOTD, heard, until
+from tests.e2e.test_sotd import SOTD, asked, heard, until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.e2e
 
 COMMAND = str(Path(sys.executable).with_name("sot-tui"))
 BOXES = """\
@@ -39,7 +40,7 @@ daemon = true
 daemon = true
 frontend = true
 """
-SSH = """#!{python} -I
+SSH = """#!{python} -IS
 import json, os, sys
 if "-G" in sys.argv:
     sys.exit(255)
@@ -93,7 +94,7 @@ class There:
 
     def run(self, *words: str) -> tuple[int, str, str]:
         process = self.start(*words)
-        out, err = process.communicate(timeout=50)
+        out, err = process.communicate(timeout=60)
         assert "Traceback" not in err, err
         return process.returncode, out, err
 
@@ -117,7 +118,7 @@ class There:
         )
         self.daemon = one
         assert one.stderr is not None
-        assert select.select([one.stderr], [], [], 30)[0], "it said nothing"
+        assert select.select([one.stderr], [], [], 60)[0], "it said nothing"
         said = one.stderr.readline().decode()
         assert said.startswith("sotd: serving "), said
         return one
@@ -129,7 +130,7 @@ class There:
         one.send_signal(signal.SIGCONT)
         one.send_signal(signal.SIGTERM)
         try:
-            one.communicate(timeout=20)
+            one.communicate(timeout=60)
         except subprocess.TimeoutExpired:
             one.kill()
             one.communicate()
@@ -152,6 +153,10 @@ class There:
     def log(self) -> str:
         path = self.own / "state" / "sot" / "sotd.log"
         return path.read_text() if path.exists() else ""
+
+    def links(self) -> Any:
+        """Return how its daemon's links stand."""
+        return asked(self.own / "run/sot/sessions/sot.sock", "version.query", {})["links"]
 
     def doctor(self, what: str) -> list[dict[str, Any]]:
         found = json.loads(self.run("doctor", "--json")[1])["findings"]
@@ -180,7 +185,7 @@ class Two:
         self.until_linked()
 
     def until_linked(self) -> None:
-        until(lambda: "; not linked: " not in self.hub.send("nobody-moon", "are you there?"), "the lab is linked")
+        until(lambda: self.lab.links()["up"] and self.hub.links()["linked"] == ["lab"], "the lab is linked")
 
 
 @pytest.fixture
@@ -203,8 +208,8 @@ def test_send_when_the_boxes_are_linked_then_each_reaches_the_other_and_the_line
     code, out, _ = boxes.lab.run("poll")
     assert code == 0
     assert "there: ‘two" in out
-    assert "the link to hub stands" in boxes.lab.log()
-    assert "the box lab is linked" in boxes.hub.log()
+    until(lambda: "the link to hub stands" in boxes.lab.log(), "it is in the log")
+    until(lambda: "the box lab is linked" in boxes.hub.log(), "it is in the log")
 
 
 def test_request_when_the_scripts_bytes_come_through_a_real_bridge_then_the_hub_files_it_or_a_link_does(
@@ -225,7 +230,7 @@ def test_request_when_the_scripts_bytes_come_through_a_real_bridge_then_the_hub_
                 assert heard(bridge, "comm.file") == answer
             finally:
                 bridge.stdin.close()
-            assert bridge.wait(20) == 0
+            assert bridge.wait(60) == 0
         assert box.inbox(to) == ["build is green"]
 
 
@@ -250,7 +255,7 @@ def test_send_when_the_inbox_over_there_is_held_then_its_words_and_no_other_answ
     fcntl.flock(lock, fcntl.LOCK_EX)
     held = boxes.hub.start("send", "@api-lab", "held")
     assert boxes.hub.send("free-lab", "passes") == "filed -> @free-lab"
-    out, err = held.communicate(timeout=30)
+    out, err = held.communicate(timeout=60)
     os.close(lock)
     words = "FAILED -> @api-lab: the inbox lock for @api-lab was held for 2s — nothing was appended"
     assert (out + err).strip() == words
@@ -270,9 +275,8 @@ def test_send_when_the_linked_daemon_stands_still_then_it_may_still_be_filed_and
     assert not boxes.lab.inbox("api-lab")
     assert boxes.lab.send("api-hub", "still") == "filed -> @api-hub", "what goes to the hub needs no link"
     boxes.lab.daemon.send_signal(signal.SIGCONT)
-    until(lambda: boxes.hub.send("api-lab", "after") == "filed -> @api-lab", "it is linked again")
+    until_filed(lambda words: boxes.hub.send("api-lab", words), lambda: boxes.lab.inbox("api-lab"))
     assert boxes.lab.inbox("api-lab").count("late") <= 1
-    assert boxes.lab.inbox("api-lab").count("after") == 1
 
 
 def test_send_when_the_link_is_lost_then_the_box_is_named_and_it_comes_back(boxes: Two) -> None:
@@ -280,7 +284,8 @@ def test_send_when_the_link_is_lost_then_the_box_is_named_and_it_comes_back(boxe
     boxes.serve()
     boxes.lab.end()
     nobody = "FAILED -> @api-lab: no linked box knows that handle: api-lab; not linked: lab"
-    until(lambda: boxes.hub.send("api-lab", "lost") == nobody, "the lab is not linked any more")
+    until(lambda: not boxes.hub.links()["linked"], "the lab is not linked any more")
+    assert boxes.hub.send("api-lab", "lost") == nobody
     assert boxes.lab.send("ghost-moon", "hi").endswith("; not linked: lab")
     assert not boxes.lab.inbox("api-lab")
     boxes.lab.serve()
@@ -299,7 +304,7 @@ def test_link_when_the_hub_is_killed_and_comes_again_then_so_does_the_link(boxes
     boxes.hub.serve()
     boxes.until_linked()
     assert boxes.hub.send("api-lab", "back") == "filed -> @api-lab"
-    assert "link: it works again" in boxes.lab.log()
+    until(lambda: "link: it works again" in boxes.lab.log(), "it is in the log")
 
 
 def test_link_when_ssh_fails_then_its_last_words_are_in_the_log_and_it_is_tried_until_it_stands(boxes: Two) -> None:
@@ -333,8 +338,9 @@ def test_doctor_when_the_link_stands_or_not_then_both_boxes_say_so_and_what_to_d
     boxes.hub.fault.write_text("me@hub: Permission denied (publickey).")
     boxes.hub.end()
     boxes.hub.serve()
-    until(lambda: "Permission denied" in boxes.lab.doctor("link")[0]["fact"], "the lab knows why")
+    until(lambda: "Permission denied" in boxes.lab.links()["why"], "the lab knows why")
     found = told(boxes.lab, "link", "FAULT")
+    assert "Permission denied" in found["fact"]
     assert found["step"].startswith("ssh -o BatchMode=yes -- hub 'PATH=")
     assert found["step"].endswith("; sotd stdio-bridge </dev/null'")
     found = told(boxes.hub, "links", "warn")

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from tests.e2e.box import Box
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.e2e
 
 COMMAND = str(Path(sys.executable).with_name("sot-tui"))
 AGENT = f"""\
@@ -142,7 +142,7 @@ def test_handle_when_the_daemon_was_killed_then_the_row_has_it_still_and_a_newer
     assert held["held_by_row"] == web
     # What a row declared outlives the daemon's own end, too.
     daemons.started[-1].send_signal(signal.SIGTERM)
-    assert daemons.started[-1].wait(20) == 0
+    assert daemons.started[-1].wait(60) == 0
     daemons.serve()
     assert {row["workspace_id"]: row["agent_handle"] for row in rows(daemons)} == {docs: "", web: "docs-box"}
     assert json.loads((box.comm / "registry.json").read_text())["agents"]["docs-box"]["workspace_id"] == web
@@ -174,7 +174,7 @@ def test_person_s_command_when_a_row_s_session_asks_for_it_then_it_is_refused(da
         "from tests.caller import hello, request\n"
         "one = socket.socket(socket.AF_UNIX); one.connect(os.environ['SOT_SOCKET'])\n"
         "ask = request('tui.do', {'command': 'clear_done', 'fields': {'handle': 'docs-box'}})\n"
-        "one.sendall(hello(host='box') + ask); one.settimeout(10)\n"
+        "one.sendall(hello(host='box') + ask); one.settimeout(60)\n"
         "data = b''\n"
         "while b'tui.do' not in data: data += one.recv(65536)\n"
         "print(data.decode())\n"

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.e2e
 
 SOTD = str(Path(sys.executable).with_name("sotd"))
-DEADLINE_S = 20.0
+DEADLINE_S = 60.0
 """How long anything is waited for; it comes in a second."""
 BOXES = """\
 hub = "hub"
@@ -510,7 +510,7 @@ def test_bridge_when_a_shell_script_has_its_one_exchange_then_the_answer_is_foun
         stdout=subprocess.PIPE,
         stderr=subprocess.DEVNULL,
         check=False,
-        timeout=30,
+        timeout=60,
     )
     assert ran.stdout == b'{"v":1,"id":1,"kind":"res","op":"comm.file","payload":{"ok":true}}\n'
     assert json.loads(daemons.box.sent.splitlines()[-1])["msg"] == said["text"]
@@ -564,7 +564,7 @@ def test_bridge_when_another_account_listens_then_not_a_byte_is_sent(box: Box) -
         "import os, socket, sys\n"
         "os.setgid(65534); os.setuid(65534)\n"
         "one = socket.socket(socket.AF_UNIX); one.bind(sys.argv[1]); one.listen(1); print('up', flush=True)\n"
-        "took, _ = one.accept(); took.settimeout(10); print(took.recv(100))\n"
+        "took, _ = one.accept(); took.settimeout(60); print(took.recv(100))\n"
     )
     path = folder / "s"
     words = [sys.executable, "-I", "-c", program, str(path)]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import time
 from typing import TYPE_CHECKING
 
 import pytest
@@ -66,6 +67,7 @@ def test_reclaim_when_two_prove_the_death_at_once_then_one_acts_and_the_other_wa
 def holder_waits_for(one: Actor, other: Actor, home: Home) -> bool:
     """Wait until the lock names one of the two; tell whether it is the first."""
     while True:
+        time.sleep(0.01)  # between two looks
         holder = holder_of(home)
         if holder in {str(one.pid), str(other.pid)}:
             return holder == str(one.pid)

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterator
     from contextlib import AbstractAsyncContextManager
 
-DEADLINE_S = 20.0
+DEADLINE_S = 60.0
 AGENT = Path(__file__).with_name("scripted_agent.py")
 
 

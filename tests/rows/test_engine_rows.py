@@ -89,6 +89,7 @@ async def test_engine_when_a_stamp_fails_then_the_log_says_so_with_the_handles(
     monkeypatch.setenv("SOT_SELF_HOST", "box")
     project = comm_home.parent / "api"
     project.mkdir()
+    monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "1")
     (comm_home / ".registry.lock").write_text("nobody's record")
     async with Engine(Home(str(comm_home)), os.environ) as engine:
         await until(lambda: engine.rows is not None)

@@ -17,6 +17,7 @@ import sys
 import threading
 import time
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -32,7 +33,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.daemon
 
-DEADLINE_S = 40.0
+DEADLINE_S = 60.0
 ORDERS = [order for count in (1, 2, 3) for order in itertools.permutations(("daemon", "capsule", "agent"), count)]
 """Every order in which one, two or all three of them are killed."""
 AGENT = """\
@@ -158,17 +159,17 @@ def check(daemon: Daemon, before: dict[str, str], untouched: set[str]) -> None:
 
     until(settled, "every row stands as its record says")
     for row, run in before.items():
-        living = daemon.capsules(row)
-        over = daemon.end_of(row, run) is not None
-        assert len(living) == (0 if over else 1), (row, living)
+        if daemon.end_of(row, run) is None:
+            assert len(daemon.capsules(row)) == 1, row
+        else:  # a capsule records the end before it goes
+            until(partial(lambda ended: not daemon.capsules(ended), row), f"the capsule of {row} is gone")
         assert (row not in untouched) or daemon.run_of(row) == run
-    assert zombies_of(daemon.process.pid) == []
+    until(lambda: not zombies_of(daemon.process.pid), "the daemon has reaped its children")
     files = {path.stem for path in (daemon.folder / "config/sot/workspaces-box").glob("*.toml")}
     assert len(files) == len(before)
 
 
 @pytest.mark.stress
-@pytest.mark.timeout(180)
 def test_row_when_daemon_capsule_and_agent_are_killed_in_every_order_then_what_should_live_lives(
     daemon: Daemon, comm_home: Path
 ) -> None:
@@ -200,7 +201,6 @@ def test_row_when_daemon_capsule_and_agent_are_killed_in_every_order_then_what_s
 
 
 @pytest.mark.stress
-@pytest.mark.timeout(180)
 def test_row_when_killed_while_it_starts_or_ends_then_stands_as_its_record_says(daemon: Daemon) -> None:
     starting = [daemon.make(f"silent-{victim}") for victim in ("capsule", "agent")]
     for row, at in zip(starting, (0, 1), strict=True):

@@ -59,7 +59,7 @@ async def text(rows: Rows, row: Row) -> str:
 
 
 async def shows(rows: Rows, row: Row, words: str) -> None:
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(60):
         while words not in await text(rows, row):  # noqa: ASYNC110  (asked of another process)
             await asyncio.sleep(0.05)
 
@@ -305,7 +305,7 @@ async def test_agent_when_killed_then_the_row_says_by_what(supervised: Supervise
     async with supervised() as rows:
         row = await made(rows, project)
         os.kill(agent_of(capsules(row)[0]), signal.SIGKILL)
-        await until(lambda: now(rows).phase is Phase.ENDED, 4)
+        await until(lambda: now(rows).phase is Phase.ENDED)
         assert now(rows).ended == "it was ended by signal 9"
 
 

@@ -129,7 +129,7 @@ async def test_paste_when_it_is_longer_than_a_lane_takes_then_it_arrives_whole(r
     assert any(text[at - 1 : at + 1] == "\r\n" for at in range(PASTE_CHARS, len(text), PASTE_CHARS)), "a cut between"
     assert await lane.paste(text) == ""
     wanted = b"\x1b[200~" + text.replace("\r\n", "\r").encode() + b"\x1b[201~"
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(60):
         while file.stat().st_size < len(wanted):  # noqa: ASYNC110  (a file of another process)
             await asyncio.sleep(0.01)
     assert file.read_bytes() == wanted

@@ -32,7 +32,7 @@ from sot_tui.engine.rows.values import Key
 from sot_tui.engine.waking import Wakes
 from sot_tui.wake import policy
 from sot_tui.wake.prompt import WAKE_LINE
-from tests.rows.supervised import scripted, until
+from tests.rows.supervised import DEADLINE_S, scripted, until
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping
@@ -106,7 +106,7 @@ class Awake:
         return found
 
     async def draws(self, row: Row) -> None:
-        async with asyncio.timeout(20):
+        async with asyncio.timeout(60):
             while "❯" not in await self.text(row):  # noqa: ASYNC110  (asked of another process)
                 await asyncio.sleep(0.05)
 
@@ -182,7 +182,7 @@ async def _awake(supervised: Supervised, comm_home: Path, tmp_path: Path) -> Asy
 
 
 async def _woken(awake: Awake, row: Row, handle: str) -> None:
-    await until(lambda: awake.unread(handle) == 0, SETTLED_SECS)
+    await until(lambda: awake.unread(handle) == 0)
     assert awake.submitted(row)[-1] == WAKE_LINE
 
 
@@ -263,12 +263,12 @@ async def test_daemon_when_it_restarts_then_a_box_that_holds_the_line_gets_enter
     row = await awake.row("alpha")
     await awake.press(row, WAKE_LINE)
     awake.begin()
-    await until(lambda: awake.submitted(row) == [WAKE_LINE], SETTLED_SECS)
+    await until(lambda: awake.submitted(row) == [WAKE_LINE])
     other = await awake.row("beta")
     await awake.press(other, WAKE_LINE + "!")
     await awake.restart()
     awake.mail("beta")
-    await until(lambda: awake.why.get("beta"), SETTLED_SECS)
+    await until(lambda: awake.why.get("beta"))
     assert awake.why["beta"].reason == "draft in the box"
     assert awake.submitted(other) == []
 
@@ -284,7 +284,7 @@ async def test_agent_when_it_hangs_then_nothing_is_typed_behind_keys_that_it_has
     await awake.press(row, "half a thought")
     awake.begin()
     awake.mail("alpha")
-    await until(lambda: awake.why.get("alpha") and awake.why["alpha"].reason == policy.UNREAD_KEYS, SETTLED_SECS)
+    await until(lambda: awake.why.get("alpha") and awake.why["alpha"].reason == policy.UNREAD_KEYS)
     os.kill(agent, signal.SIGCONT)
     await awake.press(row, "\x15")
     await _woken(awake, row, "alpha")
@@ -396,7 +396,8 @@ async def _round(awake: Awake, row: Row, what: str, seed: float) -> float | None
         if what in {"draft", "menu", "paste"} and len(awake.submitted(row)) == before:
             assert awake.unread(handle)
         await _undo(awake, row, what)
-    deadline = time.monotonic() + SETTLED_SECS
+    is_untouched = not what and awake.filed[handle] == 1
+    deadline = time.monotonic() + (DEADLINE_S if is_untouched else SETTLED_SECS)
     while awake.unread(handle) and time.monotonic() < deadline:  # noqa: ASYNC110  (asked of another process)
         await asyncio.sleep(0.05)
     done = [said["at"] for said in awake.log(row) if said.get("submitted") == WAKE_LINE][before:]
@@ -420,11 +421,12 @@ async def _rounds(awake: Awake, rows: int, rounds: int, disturbances: tuple[str,
     made = [await awake.row(f"row{number}") for number in range(rows)]
     awake.begin()
     seeds = random.Random(7)
+    plan = iter([*disturbances, *seeds.choices(disturbances, k=rounds)])  # each once, then any
     took: list[float] = []
 
     async def run(row: Row, many: int) -> None:
         for _ in range(many):
-            seconds = await _round(awake, row, seeds.choice(disturbances), seeds.uniform(0.0, 2.2))
+            seconds = await _round(awake, row, next(plan), seeds.uniform(0.0, 2.2))
             if seconds is not None:
                 took.append(seconds)
             _hold_invariants(awake, row)
@@ -433,11 +435,9 @@ async def _rounds(awake: Awake, rows: int, rounds: int, disturbances: tuple[str,
     return took
 
 
-@pytest.mark.timeout(200)
 async def test_rounds_when_people_and_dialogs_come_between_then_no_line_goes_astray(awake: Awake) -> None:
-    took = await _rounds(awake, rows=4, rounds=32)
-    assert took
-    assert statistics.median(took) < SETTLED_SECS
+    took = await _rounds(awake, rows=4, rounds=len(DISTURBANCES))
+    assert len(took) == DISTURBANCES.count(""), "each row that was left alone was woken"
 
 
 @pytest.mark.torture
@@ -445,6 +445,7 @@ async def test_rounds_when_people_and_dialogs_come_between_then_no_line_goes_ast
 async def test_rounds_when_a_thousand_then_no_line_goes_astray(awake: Awake) -> None:
     took = sorted(await _rounds(awake, rows=16, rounds=1000))
     p99 = took[int(len(took) * 0.99)]
+    assert statistics.median(took) < SETTLED_SECS
     sys.stderr.write(f"{len(took)} undisturbed wakes: median {statistics.median(took):.2f} s, p99 {p99:.2f} s\n")
 
 

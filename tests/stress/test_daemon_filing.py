@@ -19,13 +19,13 @@ from sot_tui.base.clock import stamp
 from sot_tui.comm.home import Home, ensure_home
 from tests.caller import hello, request
 
-pytestmark = [pytest.mark.mail, pytest.mark.stress, pytest.mark.timeout(90)]
+pytestmark = [pytest.mark.mail, pytest.mark.stress]
 
 SOTD = str(Path(sys.executable).with_name("sotd"))
 CLIENTS, HANDLES, DEATHS = 8, 3, 4
 FILED_EACH = 60
 """Messages that are filed between two deaths, and some more each time."""
-DEADLINE_S = 20.0
+DEADLINE_S = 60.0
 
 
 class Filing(threading.Thread):
@@ -45,7 +45,7 @@ class Filing(threading.Thread):
             said = {"from": f"c{self.number}", "to": f"h{self.tried % HANDLES}", "text": text}
             try:
                 with socket.socket(socket.AF_UNIX) as one:
-                    one.settimeout(10)
+                    one.settimeout(60)
                     one.connect(self.path)
                     one.sendall(hello(host="box") + request("comm.file", said))
                     with one.makefile("rb") as lines:
@@ -105,9 +105,9 @@ def test_filed_when_the_daemon_is_killed_at_any_moment_then_every_ok_is_kept_onc
     finally:
         over.set()
         for client in clients:
-            client.join(20)
+            client.join(60)
         daemon.send_signal(signal.SIGTERM)
-        assert daemon.wait(20) == 0
+        assert daemon.wait(60) == 0
         assert daemon.stderr is not None
         daemon.stderr.close()
     there: Counter[str] = Counter()

@@ -388,7 +388,7 @@ class Box:
     def _check_registry(self) -> None:
         """See that the next write goes through, whoever died with the lock, and that each row has its entry."""
         put(Path(self.home.path), peer_box={"state": "idle"})
-        until(lambda: not os.path.lexists(self.home.lock), "the registry lock is free", 5.0)
+        until(lambda: not os.path.lexists(self.home.lock), "the registry lock is free")
         book = json.loads(Path(self.home.registry).read_bytes())
         assert book["protocol_version"] == 1
         bound = {name: entry["workspace_id"] for name, entry in book["agents"].items() if entry.get("workspace_id")}
@@ -397,8 +397,8 @@ class Box:
     def _check_processes(self) -> None:
         """See that nothing runs but the daemon, a capsule for each row, and its agent."""
         wanted = {self.daemon.process.pid, *(pid for one in self.alive.values() for pid in (one.capsule, one.agent))}
-        until(lambda: self._processes().keys() == wanted, f"only {wanted} are left", 10.0)
-        assert zombies_of(self.daemon.process.pid) == []
+        until(lambda: self._processes().keys() == wanted, f"only {wanted} are left")
+        until(lambda: not zombies_of(self.daemon.process.pid), "the daemon has reaped its children")
         for handle, living in self.alive.items():
             self._check_descriptors("capsule", living.capsule, f"the capsule of @{handle}")
         self._check_descriptors("daemon", self.daemon.process.pid, "the daemon")
@@ -408,7 +408,7 @@ class Box:
             return os.listdir(f"/proc/{pid}/fd")
 
         at_first = self.descriptors.setdefault(kind, len(held()))
-        until(lambda: len(held()) <= at_first + FILES, f"{who} has no more than {at_first} descriptors again", 10.0)
+        until(lambda: len(held()) <= at_first + FILES, f"{who} has no more than {at_first} descriptors again")
 
     def _processes(self) -> dict[int, str]:
         """Return every process that was started on this box."""
@@ -470,7 +470,7 @@ def box(comm_home: Path, tmp_path: Path) -> Iterator[Box]:
 @pytest.mark.parametrize(
     ("rounds", "seconds"),
     [
-        pytest.param(3, 0.0, marks=pytest.mark.timeout(200), id="a moment"),
+        pytest.param(3, 0.0, id="a moment"),
         pytest.param(0, 600.0, marks=[pytest.mark.torture, pytest.mark.timeout(1200)], id="ten minutes"),
     ],
 )

@@ -13,7 +13,7 @@ import pytest
 COMMAND = str(Path(sys.executable).with_name("sot-tui"))
 SESSIONS = 40
 
-pytestmark = [pytest.mark.stress, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.stress
 
 
 def start(folder: Path) -> subprocess.Popen[bytes]:

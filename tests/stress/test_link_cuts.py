@@ -28,7 +28,7 @@ from tests.unit.test_link import Kept, kept, put_in_the_place_of_ssh
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
-pytestmark = [pytest.mark.mail, pytest.mark.stress, pytest.mark.timeout(180)]
+pytestmark = [pytest.mark.mail, pytest.mark.stress]
 
 AT_ONCE, CUTS = 16, 25
 LAB = """\

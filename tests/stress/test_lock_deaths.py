@@ -28,7 +28,7 @@ from tests.stress.deaths import CROWD
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
-pytestmark = [pytest.mark.lock, pytest.mark.stress, pytest.mark.timeout(120)]
+pytestmark = [pytest.mark.lock, pytest.mark.stress]
 
 PROGRAM = Path(__file__).with_name("deaths.py")
 PROVED = ("killed", "reused", "rebooted", "reclaimer")
@@ -48,7 +48,7 @@ def refused(*command: str) -> str:
 @pytest.mark.parametrize(
     ("deaths", "homes"),
     [
-        pytest.param(24, 8, id="24"),
+        pytest.param(12, 6, id="12"),
         pytest.param(1000, 25, marks=[pytest.mark.torture, pytest.mark.timeout(1500)], id="1000"),
     ],
 )

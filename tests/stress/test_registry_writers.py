@@ -13,9 +13,9 @@ from pathlib import Path
 import pytest
 
 from sot_tui.comm.home import Home, ensure_home
-from tests.actors import Actor, proving_home
+from tests.actors import proving_home
 
-pytestmark = [pytest.mark.lock, pytest.mark.stress, pytest.mark.timeout(120)]
+pytestmark = [pytest.mark.lock, pytest.mark.stress]
 
 PROGRAM = Path(__file__).with_name("writers.py")
 # On two cores forty writers wait for one another for longer than the bound of one.
@@ -31,11 +31,13 @@ def test_writers_when_forty_add_an_entry_at_once_then_forty_entries_stand(tmp_pa
     home = Home(str(tmp_path / "comm"))
     ensure_home(home)
     with ExitStack() as stack:
-        actors = [stack.enter_context(Actor(home, (), **PATIENT)) for _ in range(40)]
-        for number, actor in enumerate(actors):
-            actor.tells(do="write", wait="RULED", name=f"p{number}")
-        assert all(actor.hears()["written"] for actor in actors)
-    assert set(book(home)) == {f"p{number}" for number in range(40)}
+        commands = [[sys.executable, "-P", str(PROGRAM), home.path, f"p{number}", "1"] for number in range(40)]
+        writers = [
+            stack.enter_context(subprocess.Popen(words, stdout=subprocess.PIPE, env={**os.environ, **PATIENT}))
+            for words in commands
+        ]
+        assert [writer.communicate()[0] for writer in writers] == [b"1\n"] * 40
+    assert book(home) == {"all": {"n": 40}} | {f"p{number}": {"n": 1} for number in range(40)}
     assert sorted(os.listdir(home.path)) == ["inbox", "read", "registry.json", "self"]
 
 

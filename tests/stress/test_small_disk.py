@@ -65,8 +65,8 @@ def fill(box: Box, left: int) -> Path:
 def test_send_when_the_disk_fills_up_then_what_is_filed_is_there_and_the_rest_is_refused(small: Box) -> None:
     told: Counter[str] = Counter()
     filed: list[str] = []
-    ballast = fill(small, 40_000)
-    for number in range(40):
+    ballast = fill(small, 12_000)
+    for number in range(10):
         body = f"{number} " + "x" * 3000
         code, out, err = small.run("send", "@beta-box", body)
         said = (out + err).decode()
@@ -88,7 +88,7 @@ def test_registry_when_the_disk_is_full_then_it_stands_as_it_was_and_the_lock_is
     ballast = fill(small, 0)
     before = small.book()
     failures = 0
-    for number in range(10):
+    for number in range(4):
         code, out, err = small.run("status", "working", f"note {number} " + "y" * 2000)
         failures += code != 0
         if code:

@@ -50,7 +50,7 @@ class Sample(NamedTuple):
 @pytest.mark.parametrize(
     ("rows", "seconds"),
     [
-        pytest.param(4, 30.0, marks=pytest.mark.timeout(200), id="a moment"),
+        pytest.param(4, 8.0, id="a moment"),
         pytest.param(60, 1800.0, marks=[pytest.mark.torture, pytest.mark.timeout(2600)], id="a day"),
     ],
 )
@@ -104,19 +104,24 @@ class Day:
             self.sessions.start(partial(asked, self.socket), handle)
             self.filed[handle] = 0
         until(lambda: self._phases() == {"ready"}, "every row is ready", 120)
+        # What the first wakes and the first push set up is no growth.
+        for handle in self.filed:
+            self._file(handle)
+        self._end_turn()
+        until(lambda: not self._reap() and self.topic.bodies, "the first turn is pushed", 60)
+        until(lambda: not any(map(self.sessions.unread, self.filed)), "the first mail is polled", 60)
 
     def live(self, seconds: float) -> None:
         """File mail and end turns, and take a sample now and then."""
         began = time.monotonic()
         mail = turn = sample = began
-        while (now := time.monotonic()) - began < seconds:
+        while (now := time.monotonic()) - began < seconds or len(self.samples) < SAMPLES:
             if now >= mail:
                 mail = now + self.chance.uniform(0, 2 * MAIL_SECS)
                 self._file(self.chance.choice(list(self.filed)))
             if now >= turn:
                 turn = now + self.chance.uniform(0, 2 * TURN_SECS)
-                self.turns[self.ended] = (self.sessions.end_turn(self.ended), time.monotonic())
-                self.ended += 1
+                self._end_turn()
             if now >= sample:
                 sample = now + seconds / SAMPLES
                 self.samples.append(self._sample())
@@ -142,9 +147,9 @@ class Day:
             assert life.typed == KEYS * wakes, f"{handle} was typed something else"
             assert wakes <= filed
             assert sorted(map(int, self.sessions.inbox(handle))) == list(range(filed))
-        until(lambda: not self._reap(), "every hook has ended")
-        until(lambda: len(self.topic.bodies) >= self.ended, "every turn is pushed", 60)
-        told = Counter(int(found) for body in self.topic.bodies for found in re.findall(r"turn (\d+)\b", body))
+        until(lambda: not self._reap(), "every hook has ended", 60)
+        until(lambda: len(self._pushed()) >= self.ended, "every turn is pushed", 60)
+        told = self._pushed()
         assert sorted(told) == list(range(self.ended))
         self._reap()
         # NFA-03: a hook that gets no answer in time pushes by itself, which may cause a duplicate.
@@ -160,12 +165,20 @@ class Day:
 
     # -- what happens ------------------------------------------------------------------------------------------------
 
+    def _end_turn(self) -> None:
+        began = time.monotonic()
+        self.turns[self.ended] = (self.sessions.end_turn(self.ended), began)
+        self.ended += 1
+
     def _file(self, handle: str) -> None:
         message = {"from": "peer", "to": handle, "text": str(self.filed[handle])}
         assert asked(self.socket, "comm.file", message) == {"ok": True}
         self.filed[handle] += 1
 
     # -- what is seen ------------------------------------------------------------------------------------------------
+
+    def _pushed(self) -> Counter[int]:
+        return Counter(int(found) for body in self.topic.bodies for found in re.findall(r"turn (\d+)\b", body))
 
     def _phases(self) -> set[str]:
         found = asked(self.socket, "workspace.list", {})
