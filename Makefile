@@ -43,8 +43,8 @@ demo: $(STAMP) ## open the dashboard on eight sessions at work, in a folder of i
 test: $(STAMP) ## run every test but the torture ones, on all cores (minutes)
 	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
 
-fast: $(STAMP) ## run what one runs between edits: no stress, no end-to-end
-	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q --snapshot-warn-unused -m "not (stress or e2e or torture or live)"
+fast: $(STAMP) ## run what one runs between edits: the unit tests and the contract's rules (under a minute)
+	$(BIN)/python -m pytest -n $$(( $(WORKERS) / 2 )) --dist worksteal -q tests/unit tests/contract
 
 check: $(STAMP) ## lint, format, types, arrows, circles, weight, clauses, dependencies
 	$(BIN)/ruff check

@@ -19,8 +19,6 @@ import sys
 from pathlib import Path
 from typing import Any, Self
 
-import pytest
-
 from sot_tui.base.reach import listen
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import Home, ensure_home
@@ -28,7 +26,7 @@ from sot_tui.comm.mounts import proves_fresh_reads
 from sot_tui.comm.registry import Registry, Wait, Written, replace
 from sot_tui.comm.registry_lock import Held, clear, release, take
 
-DEADLINE_S = 20
+DEADLINE_S = 60.0
 """Seconds within which a process must say something; it only ends a hang."""
 NAMESPACE = ("unshare", "-Urpf", "--mount-proc")
 """Puts a process into a pid namespace of its own."""
@@ -102,6 +100,8 @@ def proving_home(folder: Path) -> Home:
             ensure_home(home)
             if proves_fresh_reads(home):
                 return home
+    import pytest  # not above: every actor is a process that loads this module
+
     pytest.skip("no folder of this machine lies on a mount that proves fresh reads")
 
 

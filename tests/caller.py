@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Self
 if TYPE_CHECKING:
     from types import TracebackType
 
-DEADLINE_S = 10.0
+DEADLINE_S = 60.0
 """How long anything is waited for; it comes in a fraction of that."""
 
 

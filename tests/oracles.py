@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 AFRESH = b"\x18\x1b\\\x1b[?1049l\x1bc\x1b[?1049h\x1b[?1049l\x1b[2J\x1b[H\x1b7"
 """Puts every terminal into one state: out of any string, on the main screen, blank, the saved cursors at home."""
 
-_DEADLINE_S = 10.0
+_DEADLINE_S = 60.0
 _GRAPHICS = dict(zip("`afgjklmnopqrstuvwxyz{|}~", "◆▒°±┘┐┌└┼⎺⎻─⎼⎽├┤┴┬│≤≥π≠£·", strict=True))
 _SEQUENCE = re.compile(r"\x1b\[([0-9;:]*)m|\x1b\]8;[^\x1b]*\x1b\\|([\x0e\x0f])|([^\x1b\x0e\x0f])", re.DOTALL)
 

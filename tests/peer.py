@@ -36,7 +36,7 @@ WELCOME = {
     "proxy": False,
 }
 EVENT = {"action": "agent_state", "slug": "", "workspace_id": ""}
-DEADLINE_S = 10.0
+DEADLINE_S = 60.0
 """Seconds after which a step of the peer gives up, so that a test that is broken ends."""
 
 

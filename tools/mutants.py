@@ -46,19 +46,19 @@ HANGING_SECS, HANGING_TIMES = 10.0, 6.0
 SECONDS = 240.0
 """The same for what runs in processes of its own."""
 PROCESS = {
-    "sot_tui/wire/bridge.py": ("tests/e2e/test_wire_process.py", "tests/e2e/test_sotd.py"),
+    "sot_tui/wire/bridge.py": ("tests/e2e/verbs/test_wire_process.py", "tests/e2e/test_sotd.py"),
     **{
-        str(path.relative_to(ROOT)): ("tests/e2e/test_json.py", "tests/e2e/test_verbs_process.py")
+        str(path.relative_to(ROOT)): ("tests/e2e/verbs/test_json.py", "tests/e2e/verbs/test_verbs_process.py")
         for path in ROOT.glob("sot_tui/setup/checks/*.py")
     },
-    "sot_tui/fleet/look.py": ("tests/e2e/test_verbs_process.py", "tests/e2e/test_json.py"),
-    "sot_tui/base/disk.py": ("tests/unit/test_mount_watch.py", "tests/e2e/test_flushes.py"),
-    "sot_tui/wire/endpoints.py": ("tests/unit/test_endpoints.py",),
+    "sot_tui/fleet/look.py": ("tests/e2e/verbs/test_verbs_process.py", "tests/e2e/verbs/test_json.py"),
+    "sot_tui/base/disk.py": ("tests/unit/comm/test_mount_watch.py", "tests/e2e/verbs/test_flushes.py"),
+    "sot_tui/wire/endpoints.py": ("tests/unit/wire/test_endpoints.py",),
     # What is run when the module is read passes in no test.
     "sot_tui/comm/registry_lock.py": (
-        "tests/unit/test_registry_lock.py::test_turn_when_forked_inside_then_the_child_has_its_own",
+        "tests/unit/comm/test_registry_lock.py::test_turn_when_forked_inside_then_the_child_has_its_own",
     ),
-    "sot_tui/base/text.py": ("tests/unit/test_text.py",),
+    "sot_tui/base/text.py": ("tests/unit/base/test_text.py",),
 }
 """What notices the guards of a file in processes of its own, and is tried on what the quick tests have not noticed."""
 ACCEPTED = ROOT / "docs" / "mutants.toml"

@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 ROOT = Path(__file__).parents[1]
-UNIT = "tests/unit/test_wake_policy.py"
-RECORDED = "tests/unit/test_wake_recordings.py"
+UNIT = "tests/unit/wake/test_wake_policy.py"
+RECORDED = "tests/unit/wake/test_wake_recordings.py"
 FAULTS = "tests/faults/test"
 
 
@@ -32,24 +32,24 @@ class Mutation(NamedTuple):
 
 
 def _lock(what: str, was: str, now: str, test: str = "test_registry_lock.py") -> Mutation:
-    return Mutation(what, "sot_tui/comm/registry_lock.py", was, now, f"tests/unit/{test}")
+    return Mutation(what, "sot_tui/comm/registry_lock.py", was, now, f"tests/unit/comm/{test}")
 
 
 def _proof(what: str, was: str, now: str) -> Mutation:
-    return Mutation(what, "sot_tui/base/proof.py", was, now, "tests/unit/test_proof.py")
+    return Mutation(what, "sot_tui/base/proof.py", was, now, "tests/unit/base/test_proof.py")
 
 
 def _registry(what: str, was: str, now: str) -> Mutation:
-    tests = f"tests/unit/test_registry.py {FAULTS}_registry_faults.py"
+    tests = f"tests/unit/comm/test_registry.py {FAULTS}_registry_faults.py"
     return Mutation(what, "sot_tui/comm/registry.py", was, now, tests)
 
 
 def _inbox(what: str, was: str, now: str) -> Mutation:
-    return Mutation(what, "sot_tui/comm/inbox.py", was, now, f"tests/unit/test_inbox.py {FAULTS}_inbox_faults.py")
+    return Mutation(what, "sot_tui/comm/inbox.py", was, now, f"tests/unit/comm/test_inbox.py {FAULTS}_inbox_faults.py")
 
 
 def _comm(file: str, what: str, was: str, now: str, room: str = "comm") -> Mutation:
-    return Mutation(what, f"sot_tui/{room}/{file}.py", was, now, f"tests/unit/test_{file}.py")
+    return Mutation(what, f"sot_tui/{room}/{file}.py", was, now, f"tests/unit/{room}/test_{file}.py")
 
 
 def _claims(what: str, was: str, now: str) -> Mutation:
@@ -121,9 +121,9 @@ MUTATIONS = (
     _comm("frames", "broadcast copies count", 'found.get("to") == handle', 'found.get("to") in (handle, "")'),
     Mutation("bare none matches", "sot_tui/comm/mounts.py", "record.manager == own != NO_MANAGER",
              "record.manager == own",
-             "tests/unit/test_lock_manager.py"),
+             "tests/unit/comm/test_lock_manager.py"),
     Mutation("another machine's record is replaced", "sot_tui/comm/mounts.py",
-             "elif record.writer and record.writer == _writer(home):", "elif True:", "tests/unit/test_lock_manager.py"),
+             "elif record.writer and record.writer == _writer(home):", "elif True:", "tests/unit/comm/test_lock_manager.py"),
     _comm("routes", "a stale session gets mail", "if not registry.is_live(entry, home.clock.now()):", "if False:",
           "session"),
     _claims("a completion is claimed twice", "if key in self._held:", "if False:"),

@@ -34,7 +34,7 @@ from sot_tui.screens import alerts, places, themes
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.desk import Desk
 from sot_tui.screens.dialogs.palette import Everything
-from sot_tui.screens.early_client import ComingClient
+from sot_tui.screens.early_client import EarlyClient
 from sot_tui.screens.event_reader import EventLog
 from sot_tui.screens.glyphs import AsciiSigns
 from sot_tui.screens.list.nav import NavScreen
@@ -298,7 +298,7 @@ def main(*, readonly: bool = False) -> int:
 
 async def _dashboard(*, readonly: bool) -> int:
     home, config = home_here(), settings.read(os.environ)
-    client = ComingClient(Fleet(home=home.path), home.clock)
+    client = EarlyClient(Fleet(home=home.path), home.clock)
     app = SotApp(
         client,
         theme=config.of("theme"),
@@ -338,7 +338,7 @@ async def _leave_with_terminal(app: SotApp) -> None:
         app.exit()
 
 
-async def _host(home: Home, app: SotApp, client: ComingClient, ended: asyncio.Event, *, readonly: bool) -> str:
+async def _host(home: Home, app: SotApp, client: EarlyClient, ended: asyncio.Event, *, readonly: bool) -> str:
     """Load the engine when the first frame stands, and sit at it until the app has ended; return what is to be told."""
     await app.shown.wait()
     try:

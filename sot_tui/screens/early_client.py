@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class ComingClient:
+class EarlyClient:
     """The client of an engine that is still to come."""
 
     def __init__(self, fleet: Fleet, clock: Clock) -> None:

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 PLACES = {
     "row": ("terminal.row", "RowScreen"),
-    "remote row": ("terminal.remote_row", "FarPlace"),
+    "remote row": ("terminal.remote_row", "RemoteRowScreen"),
     "mail": ("messages.mail", "MailScreen"),
     "search": ("messages.mail_search", "SearchScreen"),
     "threads": ("messages.mail_search", "ThreadsScreen"),

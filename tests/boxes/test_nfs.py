@@ -2,7 +2,7 @@
 
 Where the kernel has no NFS, or none may be exported here, these tests are skipped in its own words; what NFS does to a
 file (ESTALE after an open, empty reads, a LINK answered twice) is then held by the seam alone (tests/faults,
-tests/unit/test_registry_lock.py).
+tests/unit/comm/test_registry_lock.py).
 """
 
 from __future__ import annotations

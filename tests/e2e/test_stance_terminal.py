@@ -13,7 +13,7 @@ from sot_tui.comm.home import Home
 from sot_tui.wire import daemon_lock
 from tests.e2e.terminal import Terminal
 from tests.screens.real import put
-from tests.unit.test_hosting import everything
+from tests.unit.engine.test_hosting import everything
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

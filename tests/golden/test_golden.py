@@ -96,10 +96,10 @@ def test_verdicts_when_read_then_each_case_the_contract_does_not_bear_out_is_dec
     undecided = {case["id"] for case in cases if verdicts.is_undecided(case)}
     assert undecided <= set(verdicts.table()) <= {case["id"] for case in cases}
     clauses = re.findall(r"^\| ([A-Z0-9]+-\d+) \|", (DOCS / "clauses.md").read_text("utf-8"), re.MULTILINE)
-    records = [path.name[:4] for path in (DOCS / "decisions").glob("*.md")]
+    records = [path.name[:4] for path in (DOCS / "decisions").rglob("*.md")]
     for name, verdict in verdicts.table().items():
         assert verdict.decided_by, name
         assert set(verdict.decided_by) <= {*clauses, *records}, name
         if name not in undecided:  # it is said to agree, and cannot be right
-            (record,) = (DOCS / "decisions").glob(f"{verdict.decided_by[0]}-*.md")
+            (record,) = (DOCS / "decisions").rglob(f"{verdict.decided_by[0]}-*.md")
             assert f"`{name}`" in record.read_text(encoding="utf-8")

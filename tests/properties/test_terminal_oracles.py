@@ -15,7 +15,7 @@ import pytest
 from sot_tui.wake.terminal import Terminal
 from tests.mixes import COLUMNS, KINDS, LINES, MEANT, mix
 from tests.oracles import AFRESH, Ghostty, Seen, Tmux, seen, text
-from tests.unit.test_terminal_recordings import FOLDER, INDEX
+from tests.unit.wake.test_terminal_recordings import FOLDER, INDEX
 
 CUT_BY_TMUX = "👨\u200d👩\u200d👧\u200d👦"
 """tmux keeps 21 bytes of a cell, so it is no oracle for a line that holds this."""

@@ -34,7 +34,7 @@ from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.messages.mail_search import SearchScreen
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import NOW, FakeClient, agents, entry, fleet
-from tests.unit.test_show import HOSTILE
+from tests.unit.screens.test_show import HOSTILE
 
 if TYPE_CHECKING:
     from textual.pilot import Pilot

@@ -16,7 +16,7 @@ from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import FREE, FakeClient, fleet
 from tests.screens.real import Opened, hold_lock, joined, kill, put
-from tests.unit.test_proc_locks import _READER, _WRITER, Locker
+from tests.unit.fleet.test_proc_locks import _READER, _WRITER, Locker
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

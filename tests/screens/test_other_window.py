@@ -14,7 +14,7 @@ from sot_tui.fleet.values import LockPhase, Stance
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import RecoverDialog
 from tests.screens.real import Opened, entry, hold_lock, kill, put
-from tests.unit.test_clients import DONE, engine_at, environ, served
+from tests.unit.engine.test_clients import DONE, engine_at, environ, served
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

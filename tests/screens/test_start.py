@@ -13,7 +13,7 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.engine.client import ClearDone, Outcome
 from sot_tui.fleet.values import Fleet, Reading
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.early_client import ComingClient
+from sot_tui.screens.early_client import EarlyClient
 from tests.screens.fleets import FakeClient, fleet
 
 BEHIND = ("sot_tui.engine.service", "sot_tui.screens.messages.mail", "sot_tui.screens.messages.compose", "watchfiles")
@@ -29,11 +29,11 @@ def test_app_when_loaded_then_neither_the_engine_nor_another_screen_is() -> None
 
 
 @pytest.fixture
-def coming() -> ComingClient:
-    return ComingClient(Fleet(home="/home/me/.sot-comm"), SystemClock())
+def coming() -> EarlyClient:
+    return EarlyClient(Fleet(home="/home/me/.sot-comm"), SystemClock())
 
 
-async def test_frame_when_no_engine_has_come_then_says_that_it_is_reading(coming: ComingClient) -> None:
+async def test_frame_when_no_engine_has_come_then_says_that_it_is_reading(coming: EarlyClient) -> None:
     app = SotApp(coming)
     async with app.run_test(size=(100, 30)) as pilot:
         await pilot.pause()
@@ -44,7 +44,7 @@ async def test_frame_when_no_engine_has_come_then_says_that_it_is_reading(coming
         assert "MyRepo-box" in "".join(line.text for line in app.screen._compositor.render_strips())
 
 
-async def test_command_when_no_engine_has_come_then_waits_for_it(coming: ComingClient) -> None:
+async def test_command_when_no_engine_has_come_then_waits_for_it(coming: EarlyClient) -> None:
     asked = asyncio.create_task(coming.do(ClearDone("anna")))
     await asyncio.sleep(0)
     assert not asked.done()
@@ -56,7 +56,7 @@ async def test_command_when_no_engine_has_come_then_waits_for_it(coming: ComingC
     assert coming.now() == engine.now()
 
 
-async def test_command_when_the_engine_cannot_begin_then_fails_with_its_reason(coming: ComingClient) -> None:
+async def test_command_when_the_engine_cannot_begin_then_fails_with_its_reason(coming: EarlyClient) -> None:
     asked = asyncio.create_task(coming.do(ClearDone("anna")))
     await asyncio.sleep(0)
     coming.fail(ValueError("no host"))
@@ -65,7 +65,7 @@ async def test_command_when_the_engine_cannot_begin_then_fails_with_its_reason(c
 
 
 async def test_listener_when_the_engine_comes_and_changes_then_is_called_until_it_ends() -> None:
-    coming = ComingClient(Fleet(), SystemClock())
+    coming = EarlyClient(Fleet(), SystemClock())
     calls: list[Fleet] = []
     unlisten = coming.listen(lambda: calls.append(coming.fleet))
     engine = FakeClient(fleet())

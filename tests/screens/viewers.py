@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.client import History, Key, Snapshot
 from sot_tui.engine.rows.lane import LaneStatus
 from sot_tui.wake.terminal import Terminal
-from tests.unit.test_terminal_recordings import FOLDER
+from tests.unit.wake.test_terminal_recordings import FOLDER
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable

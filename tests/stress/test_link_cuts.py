@@ -23,7 +23,7 @@ import pytest
 from tests.caller import burst
 from tests.contract.test_daemon_sentences import boxes, home_at, live
 from tests.daemons import daemon
-from tests.unit.test_link import Kept, kept, put_in_the_place_of_ssh
+from tests.unit.engine.test_link import Kept, kept, put_in_the_place_of_ssh
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home

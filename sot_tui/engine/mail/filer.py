@@ -5,7 +5,7 @@ The lock record is reread for each filing, and we append only if its first line 
 the reply (RT1-23). What the hub offered over the link is filed only for a handle of this very box, and goes no further.
 `ok` means that the line is flushed. Every step that can block runs in a thread of its own, so one held inbox lock
 delays no other answer. What comes for an inbox while lines are being filed there waits, and then goes in together: one
-lock, one write, one flush, and each is answered after it (docs/decisions/0035). A filing that comes to its turn too
+lock, one write, one flush, and each is answered after it (decision 0035). A filing that comes to its turn too
 late for its sender to hear of it appends nothing.
 """
 

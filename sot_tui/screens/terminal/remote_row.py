@@ -29,7 +29,7 @@ AGAIN_SECS = 2.0
 """Between an answer and the next question."""
 
 
-class FarPlace(Place[None]):
+class RemoteRowScreen(Place[None]):
     """What one row of another box shows."""
 
     WHERE = Where.FAR

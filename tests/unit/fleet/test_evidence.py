@@ -1,0 +1,176 @@
+"""What the evidence comes to: the table of cases, and whole recorded sessions."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+from hypothesis import given, strategies as st
+
+from sot_tui import cli
+from sot_tui.agents import catalog, own_files, report, signs
+from sot_tui.agents.report import Part, Report
+from sot_tui.agents.sessions.links import Link
+from sot_tui.base.clock import stamp
+from sot_tui.base.disk import Disk
+from sot_tui.fleet import entries
+from sot_tui.fleet.evidence import Evidence, main_turn, weigh
+from sot_tui.fleet.values import Fleet, RowSeen, State
+from sot_tui.notify import unhooked_needs
+
+SESSIONS = Path(__file__).parents[2] / "data" / "sessions"
+REPORTS = json.loads((SESSIONS / "reports.json").read_text())
+NOW = 10_000.0
+DIALOG = Report("blocked", "Bash command", "screen", 1)
+HELPER = Part("a", "working", "Read on", 1)
+BUILD, SERVER = Part("b", "working", "make", NOW - 599, True), Part("b", "working", "serve", NOW - 600, True)
+UNSURE = Report("working", "ls", "session file", unsure=True)
+
+
+def said(state, words="", *parts):
+    return Report(state, words, "report", NOW - 9, parts=parts)
+
+
+def facts(**fields):
+    return entries.agent("h", fields)
+
+
+CASES = [
+    (Evidence(facts(floor="user"), report=said("blocked"), ended="exit 3"), "ended: exit 3 (process)"),
+    (Evidence(report=said("blocked", "approve Bash: ls"), screen=DIALOG), "blocked: approve Bash: ls (report)"),
+    (Evidence(report=said("blocked"), screen=DIALOG), "blocked: Bash command (report)"),
+    (Evidence(report=said("done"), screen=DIALOG), "blocked: Bash command (screen)"),
+    (Evidence(report=said("error", "", Part("a", "blocked", "may I?", 1))), "blocked: may I? (report)"),
+    (Evidence(report=said("blocked", "which?", HELPER)), "blocked: which? (report)"),
+    (Evidence(facts(done=True), report=said("error", "400", HELPER)), "error: 400 (report)"),
+    (Evidence(facts(dialog="old"), report=said("working", "Testing")), "working: Testing (report)"),
+    (Evidence(facts(floor="user", note="index"), report=said("working")), "working: index (report)"),
+    (Evidence(facts(done=True), report=said("done", "", HELPER)), "working: Read on (report)"),
+    (Evidence(facts(done=True), report=said("done", "", BUILD)), "working: make (report)"),
+    (
+        Evidence(facts(done=True, note="up"), report=said("done", "", SERVER)),
+        "done: up · still running: serve (report)",
+    ),
+    (Evidence(facts(floor="user", dialog="old"), report=said("idle")), "idle:  (report)"),
+    (Evidence(facts(state="idle"), report=said("done")), "idle:  (report)"),
+    (Evidence(facts(done=True), report=said("idle")), "done:  (report)"),
+    (Evidence(report=said("done")), "done:  (report)"),
+    (Evidence(facts(question="q?", waiting="CI"), report=said("done")), "blocked: q? (report)"),
+    (Evidence(facts(question="q?", waiting="CI"), Link(asked="q?"), report=said("idle")), "waiting: CI (report)"),
+    (Evidence(written=UNSURE, report=said("idle")), "idle:  (report)"),
+    (Evidence(facts(floor="user"), written=UNSURE), "working: running, or asking to run: ls (session file)"),
+    (Evidence(facts(dialog="Allow?"), written=UNSURE), "blocked: Allow? (registry)"),
+    (Evidence(facts(floor="user"), Link(gone=True)), "ended: its session has ended (process)"),
+    (Evidence(facts(question="q?"), Link(gone=True)), "blocked: q? (registry)"),
+    (Evidence(facts(floor="user"), Link(gone=True), running="", in_row=True), "shell: at its prompt (process)"),
+    (Evidence(facts(waiting="CI"), running=""), "waiting: CI (registry)"),
+    (Evidence(running="vim"), "shell: running vim (process)"),
+    (Evidence(), "no signal: no status reported yet (none)"),
+]
+
+
+@pytest.mark.parametrize(("known", "line"), CASES, ids=[line for _, line in CASES])
+def test_evidence_when_weighed_then_the_first_that_fits_decides(known, line):
+    found = weigh(known, NOW)
+    assert f"{found.state.value}: {found.summary} ({found.source})" == line
+
+
+@pytest.mark.parametrize("name", REPORTS)
+def test_session_when_replayed_then_each_moment_has_the_reported_state_and_words(name, capsys):
+    assert cli.main(["screen", str(SESSIONS / name), "--every", "--json"]) == 0
+    printed = [json.loads(line) for line in capsys.readouterr().out.splitlines()]
+    by_moment, standing = {round(line["at"], 3): line for line in printed}, {}
+    for one in REPORTS[name]:
+        standing[one.get("id")] = one
+        states = {key: last["state"] for key, last in standing.items() if last["state"] != "clear"}
+        first = next((state for state in ("blocked", "error", "working") if state in states.values()), None)
+        wanted = (
+            first or states.get(None, "no signal"),
+            standing.get(None, {}).get("msg", ""),
+            "report" if states else "none",
+        )
+        line = by_moment[one["at"]]
+        assert (line["state"], line["says"], line["evidence"]) == wanted, one
+    assert not [line["at"] for line in printed if line["wake"] != "no" and line["state"] in {"blocked", "working"}]
+
+
+def told(*texts):
+    found = signs.NO_SIGNS
+    for text in texts:
+        found = signs.after(found, *(text if isinstance(text, tuple) else ("report", text)), NOW)
+    return found
+
+
+def test_command_when_it_alone_still_runs_then_it_is_work_for_ten_minutes_and_holds_no_wake_back():
+    found = signs.meaning(
+        told("state=working:id=by15vslu7", "state=working:app=claude-code:msg=MSBzaGVsbCBzdGlsbCBydW5uaW5n")
+    )
+    assert [weigh(Evidence(report=found), NOW + age).state for age in (599, 600)] == [State.WORKING, State.DONE]
+    assert main_turn(found) is State.DONE
+
+
+@pytest.mark.parametrize(
+    ("texts", "agent", "state"),
+    [
+        ([("title", "✋  Action Required (api)")], "gemini", "blocked"),
+        ([("title", "✦  Working… (api)")], "gemini", "working"),
+        ([("title", "✦  Working… (api)")], "claude", ""),
+        ([("progress", "3")], "copilot", "working"),
+        ([("progress", "3"), ("progress", "0")], "copilot", "idle"),
+        (["state=working", ("title", "[ ! ] Action Required")], "codex", "working"),
+        (["state=working", "state=dancing"], "codex", "working"),
+        (["state=working", "state=blocked:id=a", "state=clear"], "codex", ""),
+    ],
+)
+def test_signs_when_read_by_an_agents_table_then_they_mean_this(texts, agent, state):
+    found = signs.meaning(told(*texts), catalog.SHIPPED[agent])
+    assert (found.state, found.parts) == (state, ())
+
+
+@given(st.lists(st.tuples(st.sampled_from([*report.STATES, "clear"]), st.text(), st.text()), max_size=60))
+def test_reports_when_of_any_text_then_they_stay_within_bounds_and_cross_whole(fields):
+    found = told(*(f"state={state}:id={name}:msg={words * 500}" for state, name, words in fields))
+    assert len(found.report.says) <= report.WORDS_LIMIT
+    assert len(found.report.parts) <= report.PARTS_LIMIT
+    assert signs.from_json(json.loads(json.dumps(found))) == found
+
+
+@pytest.mark.parametrize(
+    ("agent", "reported", "ended_ago", "pushed"),
+    [
+        ("codex", said("blocked"), 0, True),
+        ("codex", said("blocked")._replace(since=NOW - 1), 0, False),
+        ("claude", said("blocked"), 0, False),
+        ("claude", said("done"), 9, False),
+        ("claude", said("done", "", SERVER), 590, True),
+        ("claude", said("done", "", SERVER._replace(since=1.0)), 9, False),
+    ],
+)
+def test_need_when_no_hook_has_pushed_it_then_the_engine_does(agent, reported, ended_ago, pushed):
+    entry = facts(host="box", workspace_id="r", done=True, status_at=stamp(NOW - ended_ago))
+    fleet = Fleet(
+        host="box", agents={"h": entry}, rows={"r": RowSeen("r", "r", "r", "/", agent, "ready", report=reported)}
+    )
+    assert len(list(unhooked_needs.pushes(fleet, "box", NOW, lambda: True))) == pushed
+
+
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        ("woken = true", "the key 'woken' is not known"),
+        ('progam = "x"', "perhaps 'program' is meant"),
+        ('start = "--fast"', "start must be a list of strings"),
+        ('program = ""', "program must not be empty"),
+        ('[titles]\nbusy = "x"', "the states are idle, working"),
+        ('[titles]\nidle = "("', "no regular expression for idle"),
+        ('[environment]\n"A=B" = "x"', "cannot set 'A=B'"),
+        ("name = ", "Invalid value"),
+    ],
+)
+def test_own_file_when_it_has_a_fault_then_one_sentence_names_it_and_nothing_of_it_is_used(tmp_path, text, words):
+    (tmp_path / "sot/agents").mkdir(parents=True)
+    (tmp_path / "sot/agents/codex.toml").write_text(text)
+    known = own_files.read(Disk(), {"XDG_CONFIG_HOME": str(tmp_path)})
+    assert words in known.faults["codex"]
+    assert known.tables == catalog.SHIPPED
