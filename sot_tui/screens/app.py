@@ -191,6 +191,8 @@ class SotApp(App[None]):
 
     async def on_event(self, event: Event) -> None:
         """Let a key that may move the focus do so before the next is passed on, so that none overtakes another."""
+        if isinstance(event, Key) and not self.screen_stack:
+            return  # it was typed while the dashboard closed
         field = self.focused if isinstance(event, Key) and not event.is_forwarded else None
         await super().on_event(event)
         if isinstance(field, Field) and isinstance(event, Key) and event.key in field.keys:
