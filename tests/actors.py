@@ -102,7 +102,7 @@ def proving_home(folder: Path) -> Home:
                 return home
     import pytest  # not above: every actor is a process that loads this module
 
-    pytest.skip("no folder of this machine lies on a mount that proves fresh reads")
+    return pytest.skip("no folder of this machine lies on a mount that proves fresh reads")
 
 
 def _say(**words: object) -> None:

@@ -43,7 +43,7 @@ def pytest_collection_finish():
     """Keep the collector off ten thousand tests and their modules: a pass over them stalls a test for seconds."""
     gc.collect()
     gc.freeze()
-    gc.set_threshold(50_000, 5, 5)
+    gc.set_threshold(300_000, 3, 5)
 
 
 @pytest.fixture(autouse=True)
@@ -72,3 +72,11 @@ def _away_from_home(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
 def comm_home(_away_from_home: Path) -> Path:
     """Return where the comm home of this test is; nothing is there until something makes it."""
     return _away_from_home / "comm"
+
+
+@pytest.fixture
+def tmp_path() -> Iterator[Path]:
+    """Return a folder that goes with its test; pytest's own stay, and a later run takes minutes to remove them."""
+    folder = Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-test-")))
+    yield folder
+    shutil.rmtree(folder, ignore_errors=True)

@@ -35,6 +35,8 @@ class Call(NamedTuple):
 
     tool: str
     arguments: dict[str, Any]
+    beside: Call | None = None
+    """Another that Claude calls in the same message."""
 
 
 class StandIn:
@@ -178,13 +180,14 @@ def _claude(said: dict[str, Any], call: Call | None, *, is_long: bool = False) -
     ]
 
 
-def _claude_call(call: Call) -> list[dict[str, Any]]:
+def _claude_call(call: Call, index: int = 1) -> list[dict[str, Any]]:
     used = {"type": "tool_use", "id": f"toolu_{uuid.uuid4().hex}", "name": call.tool, "input": {}}
     given = {"type": "input_json_delta", "partial_json": json.dumps(call.arguments)}
     return [
-        {"type": "content_block_start", "index": 1, "content_block": used},
-        {"type": "content_block_delta", "index": 1, "delta": given},
-        {"type": "content_block_stop", "index": 1},
+        {"type": "content_block_start", "index": index, "content_block": used},
+        {"type": "content_block_delta", "index": index, "delta": given},
+        {"type": "content_block_stop", "index": index},
+        *(_claude_call(call.beside, index + 1) if call.beside else []),
     ]
 
 

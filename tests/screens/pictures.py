@@ -10,6 +10,7 @@ from textual.widgets import Input, TextArea
 
 from sot_tui.screens.app import SotApp
 from tests.screens.fleets import FakeClient
+from tests.screens.pilot import settle
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -44,7 +45,7 @@ async def opened(
         laid_out(client)
     app = SotApp(client, theme=theme, signs=signs)
     async with app.run_test(size=size) as pilot:
-        await pilot.pause()
+        await settle()
         await pilot.press(*keys)
         yield pilot
 

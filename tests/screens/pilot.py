@@ -14,18 +14,21 @@ import time
 import pytest
 import textual.app
 import textual.pilot
+from textual._compositor import Compositor
 from textual._context import active_app
+from textual.css.model import RuleSet
 from textual.css.stylesheet import Stylesheet
 
 from sot_tui.engine.executors import Executor, Pool
 
-MOST_ROUNDS = 2_000
+MOST_ROUNDS = 400
 """Rounds of the loop after which an app is taken for one that never rests, such as one that shows a flood."""
 ANSWER_SECS = 0.5
 """A thread that has been at its work for longer waits for something, such as a lock, and is not waited for."""
 STEP_SECS = 0.03
 _asked_at = []
 _parsed = {}
+_paint = Compositor.render_update
 
 
 @pytest.fixture(autouse=True)
@@ -35,8 +38,15 @@ def patient_pilot(monkeypatch):
     monkeypatch.setattr(textual.pilot, "wait_for_idle", settle)
     monkeypatch.setattr(textual.pilot.Pilot, "pause", _pause)
     monkeypatch.setattr(Stylesheet, "_parse_rules", _once(Stylesheet._parse_rules))
+    monkeypatch.setattr(RuleSet, "__hash__", object.__hash__)  # the same by identity, and not in Python
+    monkeypatch.setattr(Compositor, "render_update", _paint_later)
     for threads in (Executor, Pool):
         monkeypatch.setattr(threads, "run", _watched(threads.run))
+
+
+def _paint_later(compositor, full=False, **how):
+    """Skip the frames between two pauses, as a slow terminal does: what is to be painted adds up."""
+    return _paint(compositor, full, **how) if full else None
 
 
 def _once(parse):
@@ -61,23 +71,25 @@ def _watched(run):
     return watched
 
 
-async def _pause(_pilot, delay=None):
+async def _pause(pilot, delay=None):
     """Let the app rest for so long; the time in which it works or is stalled does not count."""
     await settle()
     for _ in range(math.ceil((delay or 0) / STEP_SECS)):
         await asyncio.sleep(min(delay, STEP_SECS))
         await settle()
+    if pilot.app.is_running and pilot.app.screen_stack:
+        _paint(pilot.app.screen._compositor, screen_stack=pilot.app._background_screens)
 
 
 async def settle(*_):
-    """Return when all is painted, and all others in this loop wait for a person, a timer or another process."""
+    """Return when all is laid out, and all others in this loop wait for a person, a timer or another process."""
     app, ready = active_app.get(), asyncio.get_running_loop()._ready
     for _round in range(MOST_ROUNDS):
         await asyncio.sleep(0)
         if ready:
             continue
         if _asked_at and time.monotonic() < _asked_at[-1] + ANSWER_SECS:
-            await asyncio.sleep(0.005)
+            await asyncio.sleep(0.01)
             continue
         if not app.is_running or not app.screen_stack:
             return

@@ -128,7 +128,7 @@ async def test_dialog_when_another_writer_is_first_then_says_so(comm_home: Path)
         kill(hold_lock(home))
         dialog = await open_dialog(opened)
         await opened.until(lambda: dialog.query_one("#recover-go", Button).display)
-        await asyncio.to_thread(registry.touch, home, "anna", registry.Wait.HEARTBEAT)
+        await asyncio.to_thread(registry.touch, home, "anna", registry.Wait.RULED)
         await opened.until(lambda: "another writer cleared it: the registry lock is free" in flat(opened))
         assert not dialog.query_one("#recover-go", Button).display
         await opened.pilot.press("enter")
@@ -149,7 +149,7 @@ async def test_dialog_when_another_process_holds_the_lock_meanwhile_then_says_so
             assert (comm_home / ".registry.lock").exists()
         finally:
             kill(holder)
-        await asyncio.to_thread(registry.touch, home, "anna", registry.Wait.HEARTBEAT)
+        await asyncio.to_thread(registry.touch, home, "anna", registry.Wait.RULED)
         await opened.until(lambda: "another writer cleared it: the registry lock is free" in flat(opened))
 
 

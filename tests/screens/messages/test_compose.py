@@ -644,5 +644,5 @@ async def test_keys_when_they_come_fast_after_a_slash_then_they_are_searched_for
         for key in ("slash", "h", "i", "t", "enter", "j"):
             opened.app.post_message(Key(key, key if len(key) == 1 else "/" if key == "slash" else None))
         await opened.until(lambda: len(index(opened).keys) == 2 and isinstance(opened.app.screen, SearchScreen))
+        await opened.until(lambda: index(opened).has_focus)
         assert opened.app.screen.query_one("#search-words", Input).value == "hit"
-        assert index(opened).has_focus

@@ -111,7 +111,7 @@ async def test_search_when_the_words_change_while_it_goes_on_then_only_the_new_h
     client = FakeClient(fleet())
 
     async def found(command: Search) -> Found:
-        await asyncio.sleep(0.005)
+        await asyncio.sleep(0.05)
         asked = len(client.asked)
         if command.words == ("old",):
             return Found((letter(asked, "Docs-box", "old", 9, inbox="Docs-box"),), Spot(("Docs-box",), asked))
@@ -138,7 +138,7 @@ async def test_search_when_it_goes_on_in_parts_then_hits_come_in_and_leaving_end
     parts = [0]
 
     async def more(_: Search) -> Found:
-        await asyncio.sleep(0.01)
+        await asyncio.sleep(0.05)
         parts[0] += 1
         one = letter(parts[0], "Docs-box", f"hit {parts[0]}", 100 - parts[0], inbox="Docs-box")
         return Found((one,), Spot(("Docs-box", "Notes-box"), 5, seen=parts[0]))

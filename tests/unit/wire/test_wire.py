@@ -227,7 +227,7 @@ def test_ask_when_the_endpoint_cannot_be_dialled_then_nobody_is(endpoint: str) -
 
 @pytest.mark.parametrize(
     ("said", "seconds"),
-    [({}, 60.0), ({"SEND_TIMEOUT": "3"}, 3.0), ({"SOT_SEND_TIMEOUT": "4", "SEND_TIMEOUT": "3"}, 4.0)],
+    [({}, 10.0), ({"SEND_TIMEOUT": "3"}, 3.0), ({"SOT_SEND_TIMEOUT": "4", "SEND_TIMEOUT": "3"}, 4.0)],
 )
 def test_window_when_a_variable_sets_it_then_so(said: dict[str, str], seconds: float) -> None:
     assert wire.window(said) == seconds
