@@ -186,6 +186,7 @@ class Demo:
             for process in processes:
                 if process.poll() is None and ask_again is not None:
                     ask_again(process)
+        asyncio.run(self._end_rows())  # one that was just starting did not listen yet
         shutil.rmtree(self.folder, ignore_errors=True)
 
 

@@ -96,8 +96,8 @@ def test_row_of_another_box_when_viewed_then_its_box_is_asked_and_clears_its_don
     dashboard.press("Escape")
     dashboard.until(lambda: dashboard.says("api-hub"), "the nav is back")
     dashboard.press("d")
-    dashboard.press("c")
-    dashboard.until(lambda: dashboard.says("to "), "another key is answered meanwhile")
+    dashboard.press("l")
+    dashboard.until(lambda: dashboard.says("look again"), "another key is answered meanwhile")
     dashboard.press("Escape")
     dashboard.until(lambda: dashboard.says("its box clears it; the daemon on wing did not answer"), "and so is this")
     assert state(hub, "shop-wing") == "done"

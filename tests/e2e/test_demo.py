@@ -165,7 +165,7 @@ def check_end(run: Run, number: signal.Signals) -> None:
         "the demo is over; its rows and all it made are gone\n",
         "",
     )
-    assert run.processes() == []
+    until(lambda: not run.processes(), "what was killed is gone")
     assert not run.folder.exists()
 
 

@@ -203,13 +203,14 @@ def test_row_when_daemon_capsule_and_agent_are_killed_in_every_order_then_what_s
 @pytest.mark.stress
 def test_row_when_killed_while_it_starts_or_ends_then_stands_as_its_record_says(daemon: Daemon) -> None:
     starting = [daemon.make(f"silent-{victim}") for victim in ("capsule", "agent")]
+    before = {row: daemon.run_of(row) for row in starting}
     for row, at in zip(starting, (0, 1), strict=True):
         (capsule,) = daemon.capsules(row)
         assert daemon.phases()[row] == "starting"
         kill((capsule, child_of(capsule))[at])
     ending = [daemon.make(f"stubborn-{victim}") for victim in ("daemon", "capsule", "agent")]
     until(lambda: all(daemon.phases()[row] == "ready" for row in ending), "the others are ready")
-    before = {row: daemon.run_of(row) for row in starting + ending}
+    before |= {row: daemon.run_of(row) for row in ending}
     pids = {row: (capsule, child_of(capsule)) for row in ending for capsule in daemon.capsules(row)}
     asked = [threading.Thread(target=_destroyed, args=(daemon, row), daemon=True) for row in ending]
     for one in asked:
@@ -221,7 +222,7 @@ def test_row_when_killed_while_it_starts_or_ends_then_stands_as_its_record_says(
     for one in asked:
         one.join()
     daemon.start()
-    check(daemon, before, set())
+    check(daemon, before, {ending[0]})  # its capsule may not have heard of the end
 
 
 def _destroyed(daemon: Daemon, row: str) -> None:

@@ -47,6 +47,8 @@ async def opened(
     async with app.run_test(size=size) as pilot:
         await settle()
         await pilot.press(*keys)
+        if client.viewers:
+            await pilot.pause(0.3)  # a terminal is asked for its picture again once it has its size
         yield pilot
 
 
@@ -57,6 +59,7 @@ def check(pilot: Pilot[None], svg: SnapshotAssertion, txt: SnapshotAssertion) ->
         blinking.cursor_blink = False
         if isinstance(blinking, TextArea):
             blinking._line_cache.clear()  # it takes a line that was painted without the cursor for one that needs none
+    picture = pilot.app.export_screenshot(simplify=True)  # first: it paints what lies below a dialog
     lines = (strip.text.rstrip() for strip in pilot.app.screen._compositor.render_strips())
     assert "\n".join(lines) + "\n" == txt
-    assert pilot.app.export_screenshot(simplify=True) == svg
+    assert picture == svg

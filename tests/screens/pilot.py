@@ -18,6 +18,7 @@ from textual._compositor import Compositor
 from textual._context import active_app
 from textual.css.model import RuleSet
 from textual.css.stylesheet import Stylesheet
+from textual.widgets import Button
 
 from sot_tui.engine.executors import Executor, Pool
 
@@ -40,6 +41,7 @@ def patient_pilot(monkeypatch):
     monkeypatch.setattr(Stylesheet, "_parse_rules", _once(Stylesheet._parse_rules))
     monkeypatch.setattr(RuleSet, "__hash__", object.__hash__)  # the same by identity, and not in Python
     monkeypatch.setattr(Compositor, "render_update", _paint_later)
+    monkeypatch.setattr(Button, "_start_active_affect", lambda _: None)  # meanwhile it would take no second click
     for threads in (Executor, Pool):
         monkeypatch.setattr(threads, "run", _watched(threads.run))
 

@@ -9,6 +9,8 @@ import sys
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, NamedTuple
 
+from textual.css.query import NoMatches
+
 from sot_tui.base.clock import stamp
 from sot_tui.comm import registry
 from sot_tui.comm.home import Home, ensure_home
@@ -37,6 +39,13 @@ _HOLDER = (
     "held = registry_lock.take(Home(sys.argv[1]), registry_lock.Wait.RULED); "
     "print(type(held).__name__, flush=True); time.sleep(600)"
 )
+
+
+def _holds(fact: Callable[[], object]) -> object:
+    try:
+        return fact()
+    except NoMatches:  # a screen is there before its pieces are
+        return False
 
 
 class Opened(NamedTuple):
@@ -79,10 +88,10 @@ class Opened(NamedTuple):
         """Wait until a fact holds; say what the screen shows when it never does."""
         loop = asyncio.get_running_loop()
         deadline = loop.time() + DEADLINE_SECS
-        while not fact():
+        while not _holds(fact):
             if loop.time() > deadline:
                 raise AssertionError(f"it never came: {what or fact}\n{self.screen_text()}\n{self.fleet}")
-            await asyncio.sleep(0.02)
+            await asyncio.sleep(0.03)
         await self.pilot.pause()
 
     async def click_line(self, handle: str, times: int = 1) -> None:
