@@ -370,7 +370,7 @@ async def test_mail_when_the_inbox_is_another_one_then_all_of_it_is_looked_at(co
         for number in range(40):
             mail(home, f"old {number}")
         await until(lambda: one.fleet.mail_of(OPERATOR).total == 40, "all are counted")
-        await until(lambda: book(home)["mail"][OPERATOR][-1:] and book(home)["mail"][OPERATOR][-1][0] == 40, "a look")
+        await until(lambda: (book(home).get("mail", {}).get(OPERATOR) or [[0]])[-1][0] == 40, "a look")
         await until(lambda: book(home)["waiting"] == [], "all are settled")
     told = len(topic.got)
     os.unlink(home.inbox(OPERATOR))

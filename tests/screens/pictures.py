@@ -59,7 +59,6 @@ def check(pilot: Pilot[None], svg: SnapshotAssertion, txt: SnapshotAssertion) ->
         blinking.cursor_blink = False
         if isinstance(blinking, TextArea):
             blinking._line_cache.clear()  # it takes a line that was painted without the cursor for one that needs none
-    picture = pilot.app.export_screenshot(simplify=True)  # first: it paints what lies below a dialog
     lines = (strip.text.rstrip() for strip in pilot.app.screen._compositor.render_strips())
     assert "\n".join(lines) + "\n" == txt
-    assert picture == svg
+    assert pilot.app.export_screenshot(simplify=True) == svg

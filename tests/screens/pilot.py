@@ -33,14 +33,15 @@ _paint = Compositor.render_update
 
 
 @pytest.fixture(autouse=True)
-def patient_pilot(monkeypatch):
+def patient_pilot(monkeypatch, request):
     """Make every pilot wait for facts, and parse a style sheet once for each theme and not for each app."""
     monkeypatch.setattr(textual.app, "wait_for_idle", settle)
     monkeypatch.setattr(textual.pilot, "wait_for_idle", settle)
     monkeypatch.setattr(textual.pilot.Pilot, "pause", _pause)
     monkeypatch.setattr(Stylesheet, "_parse_rules", _once(Stylesheet._parse_rules))
     monkeypatch.setattr(RuleSet, "__hash__", object.__hash__)  # the same by identity, and not in Python
-    monkeypatch.setattr(Compositor, "render_update", _paint_later)
+    if "svg" not in request.fixturenames:  # a picture is of every frame painted over the last
+        monkeypatch.setattr(Compositor, "render_update", _paint_later)
     monkeypatch.setattr(Button, "_start_active_affect", lambda _: None)  # meanwhile it would take no second click
     for threads in (Executor, Pool):
         monkeypatch.setattr(threads, "run", _watched(threads.run))
