@@ -11,6 +11,7 @@ from __future__ import annotations
 import json
 import os
 import select
+import signal
 import socket
 import stat
 from collections import deque
@@ -261,7 +262,7 @@ class Server:
         self._lock = Lock()
         self._handlers: set[Thread] = set()
         self._is_listening = self._is_quiet = False
-        self._stopping = False
+        self._stopping = self._hears_signals = False
         self._woken, self._wake = socket.socketpair()
         for end in (self._woken, self._wake):
             end.setblocking(False)
@@ -271,6 +272,13 @@ class Server:
         """Accept nothing any more; safe to call from a signal's handler and from any thread."""
         self._stopping = True
         self._rouse()
+
+    def stop_at(self, *signals: int) -> None:
+        """Stop at these signals. Any thread may get one, and its handler runs only once the main thread is awake."""
+        signal.set_wakeup_fd(self._wake.fileno(), warn_on_full_buffer=False)
+        self._hears_signals = True
+        for number in signals:
+            signal.signal(number, lambda *_: self.stop())
 
     def serve(self, listener: socket.socket) -> str:
         """Serve until `stop`, then drain; return an empty string, or why no more could be accepted."""
@@ -285,6 +293,8 @@ class Server:
         if self._is_listening:
             self._poll.unregister(listener)
         self._drain()
+        if self._hears_signals:
+            signal.set_wakeup_fd(-1)
         self._woken.close()
         self._wake.close()
         return fault

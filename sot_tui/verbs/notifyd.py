@@ -60,8 +60,7 @@ def _serve(home: Home, base: str, target: Target | None) -> int:
     gate = quiet_queue.gate_of(home, os.environ, base)
     served = delivery.served(home, os.environ, base, host, send, gate, say=say, warn=tell)
     serving = server.Server(served.channel, tell, cancel=served.cancel)
-    for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, lambda *_: serving.stop())
+    serving.stop_at(signal.SIGTERM, signal.SIGINT)
     try:
         listening = server.listen(home, os.environ, settings.socket_path(os.environ))
     except server.CannotListen as error:
