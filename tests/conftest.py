@@ -43,7 +43,14 @@ def pytest_collection_finish():
     """Keep the collector off ten thousand tests and their modules: a pass over them stalls a test for seconds."""
     gc.collect()
     gc.freeze()
-    gc.set_threshold(300_000, 3, 5)
+    gc.set_threshold(3_000_000, 2, 2)
+
+
+def pytest_runtest_logfinish():
+    """Collect between tests, where a pause runs into nobody's deadline."""
+    young, passes, _ = gc.get_count()
+    if young > 200_000:
+        gc.collect(2 if passes >= 12 else 0)
 
 
 @pytest.fixture(autouse=True)
