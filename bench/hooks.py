@@ -19,6 +19,7 @@ _SESSION = "bench"
 _HOOKS: tuple[tuple[str, dict[str, object]], ...] = (
     ("prompt", {"prompt": "numbers please"}),
     ("heartbeat", {"tool_name": "Bash", "tool_input": {"command": "ls"}, "tool_response": "x" * 10_000}),
+    ("after-tool", {"session_id": _SESSION, "tool_name": "Bash", "tool_input": {"command": "ls"}}),
     ("blocked", {"tool_use_id": "t", "tool_input": {"questions": [{"question": "which?"}]}}),
     ("subagent", {"tool_name": "Bash", "agent_id": "a", "tool_input": {"command": "comm-poll.sh"}}),
     ("stop", {"stop_hook_active": False, "last_assistant_message": "SITREP: done"}),

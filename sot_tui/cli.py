@@ -17,6 +17,9 @@ VERBS = {
     "poll": "show the mail past the read cursor, then move it",
     "list": "show every handle, live or stale, and what it does",
     "explain": "say why a handle is shown as it is",
+    "needs": "show what waits for you, whole, with its answers",
+    "answer": "answer one of them",
+    "away": "say that you are away, or back",
     "status": "say what this session does",
     "leave": "give the handle back, or remove an orphan's entry",
     "relay": "send by way of the hub",
@@ -140,6 +143,11 @@ def _run(words: list[str]) -> int:
         module = __import__(module_of(verb), fromlist=["main"])
         if verb not in ELSEWHERE and ask(words[1:], module.USAGE):
             return 0
+        if verb != "hook" and os.environ.get("CODEX_THREAD_ID"):
+            from sot_tui.comm.home import home_here
+            from sot_tui.session.codex_thread import before_verb
+
+            before_verb(home_here(), os.environ, verb)
         return int(module.main(words[1:]))
     if verb in {"-h", "--help", "help"}:
         say(_HELP.format(verbs="\n".join(f"  {name:<16} {what}" for name, what in VERBS.items())))
@@ -156,7 +164,7 @@ def _run(words: list[str]) -> int:
 
 def module_of(verb: str) -> str:
     """Return the name of the module that is the verb."""
-    return ELSEWHERE.get(verb, f"sot_tui.verbs.{verb.replace('-', '_')}")
+    return ELSEWHERE.get(verb, f"sot_tui.verbs.{verb.replace('worktree-', 'worktree.').replace('-', '_')}")
 
 
 def _dashboard(*, readonly: bool) -> int:

@@ -81,6 +81,10 @@ class Machine:
     def listed(self):
         return json.loads(self.run("list", "--json"))
 
+    def asked(self):
+        """Return the needs that wait at a door."""
+        return [need for need in self.ask("tui.needs").get("needs", []) if need["door"] in {"hook", "server"}]
+
     def entry(self, handle="Api-box"):
         return json.loads((self.folder / "comm" / "registry.json").read_text())["agents"].get(handle, {})
 
@@ -116,6 +120,17 @@ class Running:
         self.shows(words[-20:])
         time.sleep(0.3)  # to agents an Enter right behind a text is a line of a paste
         self.type("\r")
+
+    def asks(self, words=""):
+        """Return its request with these words, once that waits at a door."""
+        return until(lambda: [need for need in self.machine.asked() if words in need["text"]], self.text)[0]
+
+    def reply(self, words, label):
+        """Give the first answer with this in its label, as a person does who has no dashboard."""
+        need = self.asks(words)
+        numbers = [one["number"] for one in need["answers"] if label in one["label"]]
+        assert numbers, need
+        return self.machine.run("answer", need["id"], str(numbers[0]))
 
     def becomes(self, state, words="", **keys):
         """Return its line of the list, once that says so."""
@@ -167,12 +182,13 @@ class InRow(Running):
 class InTerminal(Running):
     def __init__(self, machine, command):
         self.machine = machine
+        self._socket = machine.folder / f"plain{len(list(machine.folder.glob('plain*')))}"
         self.tmux(
             "-f", "/dev/null", "new-session", "-d", "-x", "110", "-y", "35", "-c", machine.project, f"{command}; cat"
         )
 
     def tmux(self, *words):
-        command = ["tmux", "-u", "-S", self.machine.folder / "plain", *words]
+        command = ["tmux", "-u", "-S", self._socket, *words]
         return subprocess.run(command, capture_output=True, text=True, check=True).stdout
 
     def line(self):

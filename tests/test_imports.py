@@ -15,6 +15,7 @@ from typing import NamedTuple
 import pytest
 
 import sot_tui
+from sot_tui import cli
 
 PACKAGE = Path(sot_tui.__file__).parent
 
@@ -59,8 +60,7 @@ def _modules(room: str) -> list[str]:
 
 
 def _verbs() -> list[str]:
-    paths = sorted((PACKAGE / "verbs").glob("*.py"))
-    return [path.stem.replace("_", "-") for path in paths if not path.stem.startswith("_")]
+    return sorted(cli.VERBS.keys() - cli.ELSEWHERE.keys())
 
 
 def _check(loaded: list[str], weight: Weight) -> None:
@@ -111,7 +111,7 @@ def test_verb_when_run_through_the_door_then_the_whole_run_stays_light(verb: str
     assert "Traceback" not in ran.stderr
     names = [line.rpartition("|")[2].strip() for line in ran.stderr.splitlines() if line.startswith("import time:")]
     ours = names[names.index("sot_tui") :]  # what stands before it, the interpreter loads for itself
-    assert f"sot_tui.verbs.{verb.replace('-', '_')}" in ours
+    assert cli.module_of(verb) in ours
     _check(ours, ROOMS["verbs"]._replace(never=HEAVY))
 
 

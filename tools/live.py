@@ -31,7 +31,7 @@ def main(words: list[str]) -> int:
     """Return pytest's exit code; 1 when a pinned agent is not to be had."""
     pinned = "--pinned" in words
     folder = Path(sys.prefix, "agents-pinned" if pinned else "agents-newest")
-    tables = [catalog.SHIPPED[key] for key in (catalog.HOOKED if pinned else KNOWN)]
+    tables = [catalog.SHIPPED[key] for key in KNOWN if not pinned or catalog.SHIPPED[key] in catalog.IN_CONTRACT]
     if shutil.which("npm"):
         packages = [f"{table.package}@{KNOWN[table.key] if pinned else 'latest'}" for table in tables]
         subprocess.run(

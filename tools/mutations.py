@@ -35,6 +35,10 @@ def _lock(what: str, was: str, now: str, test: str = "test_registry_lock.py") ->
     return Mutation(what, "sot_tui/comm/registry_lock.py", was, now, f"tests/unit/comm/{test}")
 
 
+def _door(what: str, file: str, was: str, now: str, test: str) -> Mutation:
+    return Mutation(f"doors: {what}", f"sot_tui/{file}.py", was, now, f"tests/doors -k {test}")
+
+
 def _proof(what: str, was: str, now: str) -> Mutation:
     return Mutation(what, "sot_tui/base/proof.py", was, now, "tests/unit/base/test_proof.py")
 
@@ -210,6 +214,14 @@ MUTATIONS = (
     Mutation("no veto at all, recorded", "sot_tui/wake/policy.py",
              "    if work:\n        return no(", "    if False:\n        return no(",
              f"{RECORDED} -k a_turn_is_at_work"),
+    _door("any agent answers", "session/person", "if any(_runs(words, table) for words in chain):", "if False:",
+          "no_persons"),
+    _door("an orphan answers", "session/person", "if _is_left_behind(pid) else", "if False else", "no_persons"),
+    _door("a row types into a dialog", "engine/ops/rows", "if seen and (seen.report.asks or seen.screen.asks) and",
+          "if False and", "has_no_door"),
+    _door("any listener is the engine", "wire/door", 'one.kind == "FLOCK" and one.writes', "True", "false_engine"),
+    _door("a request for another session", "engine/doors/hook_door", " and one.pid in above", "", "another_session"),
+    _door("a bell in a turn", "verbs/hook", "rang and not bell.has(bells.TURN) and", "rang and", "in_a_turn"),
 )  # fmt: skip
 
 

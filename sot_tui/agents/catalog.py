@@ -19,10 +19,13 @@ DEFAULT, SHELL = claude.TABLE, shell.TABLE
 """What is meant where no agent is named, and what a row without an agent runs."""
 
 HOOKED = {key: table for key, table in SHIPPED.items() if table.hooks}
-"""Those whose hooks we install. They alone count in the walk of a process's ancestors."""
+"""Those whose hooks we install."""
+
+IN_CONTRACT = (claude.TABLE, codex.TABLE)
+"""Those that the protocol knows. They alone count in the mail's walk of a process's ancestors."""
 
 _SHELLS = frozenset({"sh", "ash", "bash", "csh", "dash", "elvish", "fish", "ksh", "mksh", "nu", "pwsh", "tcsh", "zsh"})
-_INTERPRETERS = _SHELLS | {"bun", "node", "perl", "python", "ruby"}
+INTERPRETERS = _SHELLS | {"bun", "node", "perl", "python", "ruby"}
 
 
 def table_of(key: str) -> Table:
@@ -33,7 +36,7 @@ def table_of(key: str) -> Table:
 def program_in(words: Sequence[str]) -> str:
     """Return the name of what a command line runs: for an interpreter with a script, the script's."""
     name = os.path.basename(words[0]).removeprefix("-") if words else ""
-    if name.rstrip("0123456789.") in _INTERPRETERS and "-c" not in words[1:2]:
+    if name.rstrip("0123456789.") in INTERPRETERS and "-c" not in words[1:2]:
         name = next((os.path.basename(word) for word in words[1:] if not word.startswith("-")), name)
     return name.removesuffix(".exe").removesuffix(".js")
 

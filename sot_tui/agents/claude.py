@@ -1,6 +1,9 @@
 """Claude Code: it reports its state to its terminal, and writes it to a file for each session."""
 
-from sot_tui.agents.table import NOTIFY, Entry, Table
+from sot_tui.agents.table import DAY_S, NOTIFY, Entry, Table
+
+ASK_TOOL = "AskUserQuestion"
+"""The tool by which it asks the user."""
 
 TABLE = Table(
     key="claude",
@@ -52,18 +55,23 @@ TABLE = Table(
         "CLAUDE_EFFORT",
         "CLAUDE_PID",
     ),
+    telltales=("CLAUDE_PID", "CLAUDECODE"),
     session_variable="CLAUDE_CODE_SESSION_ID",
     accounts="~/.claude-auth",
     hooks_file="settings.json",
     hooks=(
         Entry("SessionStart", "session-start", timeout_s=30),
         Entry("UserPromptSubmit", "prompt"),
-        Entry("PreToolUse", "blocked", "AskUserQuestion"),
+        Entry("PreToolUse", "blocked", ASK_TOOL),
         Entry("PreToolUse", "subagent", "Bash", timeout_s=5),
-        Entry("PermissionRequest", "permission"),
-        Entry("PostToolUse", "heartbeat"),
+        Entry("PermissionRequest", "ask", timeout_s=DAY_S),
+        Entry("PostToolUse", "after-tool"),
         Entry("Stop", "stop-gently", timeout_s=30),
         Entry("StopFailure", "failure"),
+        Entry("SessionStart", "watch"),
+        Entry("CwdChanged", "watch"),  # a change of folder drops what was watched
+        Entry("PostToolUseFailure", "tool-failed"),
+        Entry("FileChanged", "bell", wakes=True),
     ),
     # None at SubagentStop: a sub-agent pushes nothing.
     push_hooks=(
@@ -78,10 +86,17 @@ TABLE = Table(
         Entry("SessionEnd", "--harness claude-code", verb=NOTIFY),
     ),
     newer_hooks=(
-        ("permission", ""),
+        ("ask", ""),
+        ("watch", ""),
+        ("bell", ""),
+        ("tool-failed", ""),
+        ("after-tool", "heartbeat"),
         ("failure", ""),
         ("stop-gently", "stop"),
         ("stop-gently --notify", "stop --notify"),
     ),
+    doors="answers by its hook and mail by its bell, in any terminal",
+    closed_doors="answers and mail by keys, in rows only",
+    trial=("--permission-mode", "default", "--settings", '{"permissions":{"ask":["Bash"]}}'),
     woken=True,
 )

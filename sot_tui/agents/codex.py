@@ -1,14 +1,23 @@
 """Codex: it reports its state to its terminal, without words, and chooses the ids of its conversations itself."""
 
-from sot_tui.agents.table import Entry, Table
+from sot_tui.agents.table import DAY_S, Entry, Table
+
+SERVER, SHARED, _UNIX = "app-server", "--managed-daemon", "unix://"
+"""The arguments that make it a server, and the one that plain sessions share."""
+
+LOCKS = "thread-writer-locks"
+"""Its folder with a lock for each open thread."""
 
 TABLE = Table(
     key="codex",
     name="Codex",
     program="codex",
-    # The server that plain sessions share would run this one's hooks and tools outside its row. Its commands
-    # run in a login shell, whose profile may set PATH anew: then neither `sot-tui` nor `comm-poll.sh` would be found.
-    start=("--no-daemon", "-c", "shell_environment_policy.set.PATH={path}"),
+    # Its commands run in a login shell, whose profile may set PATH anew: then `sot-tui` would not be found.
+    start=("-c", "shell_environment_policy.set.PATH={path}"),
+    # The shared server would run a row's hooks outside the row, and go on working after the row's end.
+    server=(SERVER, "--listen", "unix://{socket}"),
+    client=("--remote", "unix://{socket}", "-C", "{root}"),  # without -C it asks no question of trust
+    serverless=("--no-daemon",),
     resume=("resume", "{id}"),
     fork=("fork", "{id}"),
     folder="~/.codex",
@@ -23,11 +32,25 @@ TABLE = Table(
     hooks_file="hooks.json",
     hooks=(
         Entry("UserPromptSubmit", "prompt --agent codex"),
-        Entry("PermissionRequest", "permission --agent codex"),
-        Entry("PostToolUse", "heartbeat --agent codex"),
+        Entry("PermissionRequest", "ask --agent codex", timeout_s=DAY_S),
+        Entry("PostToolUse", "after-tool --agent codex"),
         Entry("Stop", "stop --agent codex", timeout_s=30),
         Entry("Interrupt", "interrupt --agent codex", timeout_s=3),
     ),
-    newer_hooks=(("interrupt --agent codex", ""),),
+    newer_hooks=(
+        ("interrupt --agent codex", ""),
+        ("ask --agent codex", "permission --agent codex"),
+        ("after-tool --agent codex", "heartbeat --agent codex"),
+    ),
+    hook_hides_dialog=True,
+    sandbox_rules="rules/sot-tui.rules",
+    doors="answers and mail by its server, in any terminal; without a server, answers while you are away",
+    closed_doors="answers by its server, and mail once it is idle, in any terminal",
+    trial=("--sandbox", "read-only", "--ask-for-approval", "on-request"),
     after_install="Codex runs a hook that is new only after you trust it: type /hooks there.",
 )
+
+
+def own_socket(words: list[str] | tuple[str, ...]) -> str:
+    """Return the socket that a command line names, as a server or as its client; the shared server names none."""
+    return next((word.removeprefix(_UNIX) for word in words if word.startswith(f"{_UNIX}/")), "")

@@ -1,6 +1,6 @@
 """GitHub Copilot CLI: it logs the events of each session, and sends its progress to the terminals that it knows."""
 
-from sot_tui.agents.table import Table
+from sot_tui.agents.table import DAY_S, Entry, Table
 
 TABLE = Table(
     key="copilot",
@@ -16,4 +16,14 @@ TABLE = Table(
     package="@github/copilot",
     session_variable="COPILOT_AGENT_SESSION_ID",
     joins_as="copilot",
+    hooks_file="hooks/sot-tui.json",
+    hooks=(
+        Entry("permissionRequest", "ask --agent copilot", timeout_s=DAY_S),
+        Entry("postToolUse", "mail --agent copilot"),
+    ),
+    newer_hooks=(("ask --agent copilot", ""), ("mail --agent copilot", "")),
+    extension="extensions/sot-tui/extension.mjs",
+    after_install="Copilot CLI hears of mail while idle only with its extensions: type /experimental on there.",
+    hook_hides_dialog=True,
+    doors="answers by its hook while you are away, else by keys in rows; mail by its bell, with /experimental on",
 )

@@ -1,6 +1,6 @@
 """Gemini CLI: its whole state stands in the title of its window."""
 
-from sot_tui.agents.table import Table
+from sot_tui.agents.table import Entry, Table
 
 TABLE = Table(
     key="gemini",
@@ -13,5 +13,11 @@ TABLE = Table(
     titles=(("blocked", r"^✋ +Action Required"), ("working", r"^[✦⏲] "), ("idle", r"^◇ +Ready")),
     headings=(("question", r"\AAnswer Questions"),),
     package="@google/gemini-cli",
+    telltales=("GEMINI_CLI",),
     joins_as="gemini",
+    hooks_file="settings.json",
+    hooks=(Entry("BeforeAgent", "mail --agent gemini"),),
+    newer_hooks=(("mail --agent gemini", ""),),
+    timeouts_per_second=1000,
+    doors="answers by keys, in rows; mail at its next turn",
 )

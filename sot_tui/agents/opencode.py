@@ -11,6 +11,7 @@ TABLE = Table(
     fork=("--session", "{id}", "--fork"),
     screen=(("working", r"\besc (?:again to )?interrupt\b"), ("idle", r"ctrl\+p(?: commands|$)")),
     headings=(("permission", r"\A△ (?:Permission required|Always allow)"),),
+    telltales=("OPENCODE", "OPENCODE_PID"),
     package="opencode-ai",
     joins_as="opencode",
 )

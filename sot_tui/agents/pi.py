@@ -9,6 +9,7 @@ TABLE = Table(
     resume=("--session", "{id}"),
     fork=("--fork", "{id}"),
     screen=(("working", r"^[ ─]*[\u2801-\u28ff] \w"), ("idle", r"[%?]/[\d.]+[kM]\b")),
+    telltales=("PI_CODING_AGENT",),
     package="@mariozechner/pi-coding-agent",
     joins_as="pi",
 )

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 IDLE, WORKING, BLOCKED, DONE, ERROR = STATES = ("idle", "working", "blocked", "done", "error")
 
 REPORT, TITLE, PROGRESS, SCREEN, FILE, SERVER = "report", "title", "progress", "screen", "session file", "server"
+ASKED = "request"
 """The ways by which it is known."""
 
 WORDS_LIMIT, NAME_LIMIT, PARTS_LIMIT = 1000, 120, 32

@@ -11,6 +11,9 @@ if TYPE_CHECKING:
 HOOK, NOTIFY = "hook", "notify"
 """The two verbs that an agent runs: what keeps the session's state, and what tells a person who is away."""
 
+DAY_S = 86400
+"""How long a hook may wait for a person."""
+
 Words = tuple[str, ...]
 Pairs = tuple[tuple[str, str], ...]
 
@@ -28,6 +31,8 @@ class Entry(NamedTuple):
     """Seconds after which the agent ends it: the longest of its waits, and some."""
     verb: str = HOOK
     """What follows `sot-tui`."""
+    wakes: bool = False
+    """It runs beside the session, and begins a turn by its exit code 2."""
 
 
 class Table(NamedTuple):
@@ -79,6 +84,8 @@ class Table(NamedTuple):
     """Its npm package."""
     marks: Words = ()
     """Variables that it sets for its children, which no row inherits."""
+    telltales: Words = ()
+    """Variables that only its commands have, beside the next one: a process with one of them is not the person's."""
     session_variable: str = ""
     """The one that holds the id of the conversation."""
     joins_as: str = ""
@@ -93,6 +100,25 @@ class Table(NamedTuple):
     """The words of entries that stored format 1 did not have, each with what it had in their place, if anything."""
     after_install: str = ""
     """What is left for the person to do when hooks were added."""
+    timeouts_per_second: int = 1
+    extension: str = ""
+    """A file that an install puts below its folder, from `files/`, to watch the bell."""
+    sandbox_rules: str = ""
+    """The same, with the person's consent, to let the mail's verbs out of its sandbox."""
+    hook_hides_dialog: bool = False
+    """It shows no dialog while a hook waits, so the hook may wait only when the person is away."""
+    server: Words = ()
+    """Arguments that start a row's own server at `{socket}`."""
+    client: Words = ()
+    """Those that make its terminal a client of that server, in the folder `{root}`."""
+    serverless: Words = ()
+    """Those that stand in their place where the server does not start; a person's `start` may have them too."""
+    doors: str = "answers by keys, in rows; it is not told of mail"
+    """What `doctor` says is open once its hooks stand."""
+    closed_doors: str = "answers by keys, in rows; it is not told of mail"
+    """The same without hooks."""
+    trial: Words = ()
+    """Arguments with which `doctor --try` makes it ask for a permission."""
     woken: bool = False
     """The contract lets the daemon type the wake line into it, and has the daemon stamp its dialogs."""
 

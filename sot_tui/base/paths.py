@@ -101,16 +101,23 @@ def row_folder(environ: Mapping[str, str], row_id: str) -> str:
 
 
 def lane_socket(row: str) -> str:
-    """Return the path of the socket that a row's capsule listens on: in the row's folder, where that is short enough.
+    """Return the path of the socket that a row's capsule listens on."""
+    return _socket_in(row, "lane", row)
 
-    A path that no socket can have (107 bytes on Linux, 103 on macOS) is replaced by one that the folder's own names.
-    """
-    path = f"{row}/lane.sock"
+
+def door_socket(folder: str) -> str:
+    """Return the path of a door: the engine's in its own state, that of an agent's server in a row's folder."""
+    return _socket_in(folder, "door", f"{folder}/door")
+
+
+def _socket_in(folder: str, name: str, key: str) -> str:
+    """Return a path in a folder; one that no socket can have (107 bytes on Linux) is replaced by one made of `key`."""
+    path = f"{folder}/{name}.sock"
     if len(os.fsencode(path)) <= SOCKET_PATH_BYTES:
         return path
     from hashlib import sha256  # noqa: PLC0415  (only a long path needs it)
 
-    return f"{short_lanes()}/{sha256(os.fsencode(row)).hexdigest()[:16]}.sock"
+    return f"{short_lanes()}/{sha256(os.fsencode(key)).hexdigest()[:16]}.sock"
 
 
 def short_lanes() -> str:

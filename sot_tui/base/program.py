@@ -1,8 +1,7 @@
 """This program's own command: where it lies, and how it can be typed here.
 
-Every next step we suggest is a command that works exactly as shown. The hooks that an install puts into an agent's
-settings, the doctor's steps and the first commands of an empty dashboard go by this one rule. It only looks: what has
-to change so that the name alone is found is a person's to do.
+Every next step we suggest is a command that works exactly as shown. It only looks: what has to change so that the name
+alone is found is a person's to do.
 """
 
 from __future__ import annotations
@@ -18,6 +17,8 @@ if TYPE_CHECKING:
 NAME = "sot-tui"
 NAMED_BY = "SOT_TUI_BIN"
 """The variable that points the scripts in the comm home's `bin/` at another command."""
+NO_PROGRAMS = "SOT_TUI_NO_PROGRAMS"
+"""The variable by which a verb forbids itself to start another program."""
 LINKS = ".local/bin"
 """The folder below HOME in which a person's own commands are linked."""
 
@@ -35,6 +36,12 @@ def own_command(environ: Mapping[str, str]) -> str:
     own = own_path()
     found = on_path(NAME, environ)
     return NAME if found and os.path.realpath(found) == os.path.realpath(own) else shell_word(own)
+
+
+def lasting_path(environ: Mapping[str, str]) -> str:
+    """Return the path that agents' settings name: if it can, the link on the search path, which outlasts upgrades."""
+    found = on_path(NAME, environ)
+    return found if found.startswith("/") and own_command(environ) == NAME else own_path()
 
 
 def as_typed(command: str, environ: Mapping[str, str]) -> str:

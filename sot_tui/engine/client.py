@@ -18,7 +18,7 @@ from sot_tui.engine.rows.values import (
     Mouse as Mouse,
     Snapshot as Snapshot,
 )
-from sot_tui.fleet.values import LockState
+from sot_tui.fleet.values import LockState, Request
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -479,6 +479,38 @@ class AnswerDialog(Command[Outcome]):
 
 
 @dataclass(frozen=True, slots=True)
+class AnswerNeed(Command[Outcome]):
+    """Answer what waits under an id, by the numbers of its options or in words."""
+
+    id: str
+    numbers: tuple[int, ...] = ()
+    text: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class OnScreens:
+    """The dialogs that only keys can answer, each with the key of its line."""
+
+    requests: tuple[tuple[str, Request], ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class ReadScreens(Command[OnScreens]):
+    """Read the screens of the rows that are blocked and ask at no door."""
+
+
+@dataclass(frozen=True, slots=True)
+class SetAway(Command[Outcome]):
+    """The person leaves, or is back."""
+
+    away: bool
+
+
+ANSWERS = (AnswerDialog, AnswerNeed, SetAway)
+"""The commands that are done only for a process that `session.person` lets answer."""
+
+
+@dataclass(frozen=True, slots=True)
 class FarScreen:
     """What the terminal of a row on another box shows, as that box's daemon says."""
 
@@ -516,6 +548,8 @@ class What(Enum):
     """A need was set aside, or taken back."""
     ROW = "row"
     """A row was made, adopted, resumed, given up, has ended; its handle's stamp failed."""
+    ANSWER = "answer"
+    """A request of an agent was answered."""
     WAKE = "wake"
     """A row was woken, or was not for a minute; a dialog of a row was stamped."""
     WIRE = "wire"

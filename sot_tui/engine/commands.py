@@ -10,10 +10,12 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple, TypeVar, cast
 
 from sot_tui.base import paths
+from sot_tui.base.errors import Refused
 from sot_tui.comm import registry
 from sot_tui.engine import journal, operator
 from sot_tui.engine.client import (
     AnswerDialog,
+    AnswerNeed,
     Broadcast,
     ClearDone,
     Command,
@@ -36,6 +38,7 @@ from sot_tui.engine.client import (
     ReadDialog,
     ReadEvents,
     ReadLetter,
+    ReadScreens,
     ReadWholeDialog,
     Recover,
     RestWrites,
@@ -44,9 +47,11 @@ from sot_tui.engine.client import (
     Search,
     Send,
     SetAside,
+    SetAway,
     TakeUp,
     What,
 )
+from sot_tui.engine.doors import away
 from sot_tui.engine.fold import AsideIs, Happened, LockLooked
 from sot_tui.engine.hosting import refusal
 from sot_tui.engine.mail import search
@@ -60,6 +65,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import Page
     from sot_tui.engine.core import Core
     from sot_tui.engine.desk_store import DeskStore
+    from sot_tui.engine.doors.requests import Requests
     from sot_tui.engine.executors import InThread
     from sot_tui.engine.mail.mailroom import Mailroom
     from sot_tui.engine.observe import Observer
@@ -70,7 +76,17 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-_ABOUT_ROWS = (AnswerDialog, CreateRow, EndRow, ListFolders, ReadDialog, ReadWholeDialog, ResumeLine, ResumeRow)
+_ABOUT_ROWS = (
+    AnswerDialog,
+    CreateRow,
+    EndRow,
+    ListFolders,
+    ReadDialog,
+    ReadScreens,
+    ReadWholeDialog,
+    ResumeLine,
+    ResumeRow,
+)
 """Commands that concern the rows of this box."""
 _CHANGES_NOTHING = (
     DropDraft,
@@ -95,6 +111,7 @@ class Running(NamedTuple):
 
     rows: Callable[[], Rows | None]
     wakes: Callable[[], Wakes | None]
+    requests: Requests
 
 
 class Commands:
@@ -137,6 +154,13 @@ class Commands:
             case ClearDone(key) if (rows := self._running.rows()) and (row := self._reported_done(key)):
                 await rows.viewed(row.id)
                 return Outcome(good=True, sentence=f"cleared the done of row '{row.label}'")
+            case AnswerNeed():
+                try:
+                    return await self._running.requests.answer(command) or await self._rowed(command)
+                except Refused as refused:
+                    return Outcome(good=False, sentence=refused.sentence)
+            case SetAway():
+                return await away.say(self._core, away=command.away)
             case _ if isinstance(command, _ABOUT_ROWS):
                 return await self._rowed(command)
             case _:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from types import MappingProxyType
-from typing import TYPE_CHECKING, TypeAlias, assert_never
+from typing import TYPE_CHECKING, TypeAlias
 
 from sot_tui.fleet.values import (
     Agent,
@@ -22,6 +22,7 @@ from sot_tui.fleet.values import (
     MailCount,
     Reading,
     RegistryState,
+    Request,
     RowSeen,
     Stance,
     Unwoken,
@@ -147,7 +148,23 @@ class RowsAre:
     rows: tuple[RowSeen, ...]
 
 
-_Replacing: TypeAlias = OperatorStands | Logged | StanceIs | AsideIs | RowsAre | WakesAre | SessionsAre
+@dataclass(frozen=True, slots=True)
+class RequestsAre:
+    """What waits at the doors has changed."""
+
+    requests: tuple[Request, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class AwayIs:
+    """The person is away, or back."""
+
+    away: bool
+
+
+_Replacing: TypeAlias = (
+    OperatorStands | Logged | StanceIs | AsideIs | RowsAre | WakesAre | SessionsAre | RequestsAre | AwayIs
+)
 Event: TypeAlias = RegistryRead | RegistryUnread | MailCounted | LockLooked | Faulted | Mended | Happened | _Replacing
 
 
@@ -169,10 +186,8 @@ def fold(fleet: Fleet, event: Event) -> Fleet:
             after = fleet._replace(faults=tuple(fault for fault in fleet.faults if fault.duty != duty))
         case Happened():
             after = fleet
-        case OperatorStands() | Logged() | StanceIs() | AsideIs() | RowsAre() | WakesAre() | SessionsAre():
-            after = _taken_over(fleet, event)
         case _:
-            assert_never(event)
+            after = _taken_over(fleet, event)
     return after._replace(revision=fleet.revision + 1) if _seen(fleet) != _seen(after) else after
 
 
@@ -200,6 +215,10 @@ def _taken_over(fleet: Fleet, event: _Replacing) -> Fleet:
             return fleet._replace(rows=MappingProxyType({row.id: row for row in rows}))
         case WakesAre(unwoken):
             return fleet._replace(unwoken=MappingProxyType(dict(unwoken)))
+        case RequestsAre(requests):
+            return fleet._replace(requests=MappingProxyType({one.id: one for one in requests}))
+        case AwayIs(away):
+            return fleet._replace(away=away)
         case SessionsAre(sessions, links):
             return fleet._replace(sessions=MappingProxyType(dict(sessions)), links=MappingProxyType(dict(links)))
 
@@ -233,7 +252,7 @@ def _seen(fleet: Fleet) -> tuple[object, ...]:
         fleet.mail,
         fleet.aside,
         fleet.rows,
-        (fleet.unwoken, fleet.sessions, fleet.links),
+        (fleet.unwoken, fleet.sessions, fleet.links, fleet.requests, fleet.away),
         (fleet.stance, fleet.stance_why, fleet.events),
     )
 

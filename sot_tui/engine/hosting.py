@@ -14,6 +14,7 @@ from sot_tui.base.text import visible
 from sot_tui.comm import names
 from sot_tui.engine.client import (
     AnswerDialog,
+    AnswerNeed,
     Body,
     Broadcast,
     BroadcastDone,
@@ -27,8 +28,10 @@ from sot_tui.engine.client import (
     Line,
     Listed,
     MarkOpened,
+    OnScreens,
     Outcome,
     ReadDialog,
+    ReadScreens,
     ReadWholeDialog,
     Recover,
     Recovered,
@@ -40,6 +43,7 @@ from sot_tui.engine.client import (
     RowDone,
     Send,
     SetAside,
+    SetAway,
     Sheet,
     TakeUp,
 )
@@ -187,9 +191,9 @@ def refusal(command: object, why: str) -> object | None:
         case Broadcast():
             sentence = f"FAILED -> --broadcast: {why}; nothing was sent"
             return BroadcastDone(good=False, sentence=sentence, left=command.only)
-        case ClearDone() | Leave() | SetAside() | KeepDraft() | DropDraft():
+        case ClearDone() | Leave() | SetAside() | SetAway() | KeepDraft() | DropDraft():
             return Outcome(good=False, sentence=f"{why}; nothing was written")
-        case CreateRow() | EndRow() | ResumeRow() | AnswerDialog():
+        case CreateRow() | EndRow() | ResumeRow() | AnswerDialog() | AnswerNeed():
             return row_refusal(command, why)
         case Recover():
             return Recovered(Recovery.REFUSED, f"{why}; the lock was left as it is")
@@ -201,11 +205,15 @@ def refusal(command: object, why: str) -> object | None:
             return None
 
 
-def row_refusal(command: object, why: str) -> Outcome | RowDone | Line | RowDialog:
+def row_refusal(command: object, why: str) -> Outcome | RowDone | Line | RowDialog | OnScreens:
     """Return what a command about a row is answered where no rows are run."""
     match command:
         case CreateRow():
             return RowDone(good=False, sentence=f"{why}; nothing was started")
+        case ReadScreens():
+            return OnScreens()
+        case AnswerNeed():
+            return Outcome(good=False, sentence=f"{why}; nothing was answered")
         case ResumeLine():
             return Line("", why)
         case ReadDialog() | ReadWholeDialog():

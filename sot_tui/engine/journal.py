@@ -17,6 +17,7 @@ from sot_tui.base.errors import Unreadable
 from sot_tui.base.text import visible
 from sot_tui.engine.client import (
     AnswerDialog,
+    AnswerNeed,
     Broadcast,
     BroadcastDone,
     ClearDone,
@@ -33,6 +34,7 @@ from sot_tui.engine.client import (
     RowDone,
     Send,
     SetAside,
+    SetAway,
     What,
 )
 from sot_tui.engine.fold import (
@@ -131,6 +133,8 @@ _ABOUT: dict[type, What] = {
     EndRow: What.ROW,
     ResumeRow: What.ROW,
     AnswerDialog: What.ROW,
+    AnswerNeed: What.ANSWER,
+    SetAway: What.OPERATOR,
 }
 """The commands whose outcome is worth a line, when it says something."""
 

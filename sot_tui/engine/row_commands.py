@@ -11,17 +11,21 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import (
     AnswerDialog,
+    AnswerNeed,
     CreateRow,
     EndRow,
     Folders,
     ListFolders,
+    OnScreens,
     Outcome,
     ReadDialog,
+    ReadScreens,
     ReadWholeDialog,
     ResumeLine,
     ResumeRow,
     RowDone,
 )
+from sot_tui.engine.doors import key_door
 from sot_tui.engine.hosting import row_refusal
 from sot_tui.engine.rows import making
 from sot_tui.engine.rows.dialogs import Dialogs
@@ -65,6 +69,16 @@ class RowCommands:
                 return Outcome(good=True, sentence=f"row '{resumed.label}' runs again")
             case ResumeLine(row):
                 return await self._in_thread(lambda: rows.resume_line(row))
+            case _:
+                return await self._at_dialogs(command, rows, fleet)
+
+    async def _at_dialogs(self, command: object, rows: Rows, fleet: Fleet) -> object:
+        now = self._home.clock.now()
+        match command:
+            case ReadScreens():
+                return OnScreens(tuple((await key_door.read(self._dialogs, rows, fleet, now)).items()))
+            case AnswerNeed():
+                return await key_door.answer(self._dialogs, rows, fleet, now, command)
             case ReadDialog() | ReadWholeDialog():
                 return await self._dialogs.read(rows, command.row, whole=isinstance(command, ReadWholeDialog))
             case AnswerDialog():

@@ -9,16 +9,17 @@ who hosts hands the duties over when it leaves.
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Self, TypeVar
+from typing import TYPE_CHECKING, Self, TypeVar, cast
 
 from sot_tui.base.errors import Refused
 from sot_tui.engine import remote
+from sot_tui.engine.client import ANSWERS, Outcome
 from sot_tui.engine.duties import until, until_any
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.hand_over import Leaving
 from sot_tui.engine.hosting import Hosting, why_only_look
 from sot_tui.fleet.values import Fleet, Stance
-from sot_tui.session import ancestry
+from sot_tui.session import ancestry, person
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -193,6 +194,10 @@ class Seat:
 
     async def do(self, command: Command[T]) -> T:
         """Carry out a command and return its outcome; while there is no engine it waits for the next one."""
+        if isinstance(command, ANSWERS):
+            why = await self._pool.run(lambda: person.why_not(self._home, self._environ, self._home.procs.pid()))
+            if why:
+                return cast("T", Outcome(good=False, sentence=f"this dashboard cannot answer: {why}"))
         return await (await self._served_by()).do(command)
 
     async def viewer(self, row: str) -> Viewer | NotLive:

@@ -23,6 +23,8 @@ from sot_tui.engine.client import Command, What
 from sot_tui.engine.commands import Commands, Running
 from sot_tui.engine.core import LEAVE_SECS, Core
 from sot_tui.engine.desk_store import DeskStore
+from sot_tui.engine.doors import away
+from sot_tui.engine.doors.requests import Requests
 from sot_tui.engine.duties import Duties, until
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.fold import (
@@ -41,7 +43,7 @@ from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.row import BOOT_AT_ONCE
 from sot_tui.engine.session_watch import SessionWatch
 from sot_tui.engine.watch import watch
-from sot_tui.fleet import look, set_aside
+from sot_tui.fleet import look, set_aside, telling
 from sot_tui.fleet.values import Fleet, LockPhase, Reading, Stance
 from sot_tui.session import ancestry
 from sot_tui.wire import topology
@@ -140,7 +142,9 @@ class Engine:
         self._observer = Observer(home)
         self._store = DeskStore(home, paths.own_state(environ))
         self._mailroom = Mailroom(home, environ, self._store)
-        running = Running(lambda: self.rows, lambda: self._wakes)
+        self._requests = Requests(self.core)
+        self._sessions = SessionWatch(self.core, self._requests, self.config.of("agent_folders"), tick_s)
+        running = Running(lambda: self.rows, lambda: self._wakes, self._requests)
         self._commands = Commands(self.core, self._observer, self._mailroom, self._store, running, self._row_work.run)
 
     # -- life --------------------------------------------------------------------------------------------------------
@@ -221,6 +225,7 @@ class Engine:
 
     async def _settle_stance(self) -> None:
         """Try to host; start the duties that write, or look without making anything."""
+        await away.load(self.core)
         self.core.tell(await self.core.run("registry", self._hosting.settle))
         hosts = self.fleet.stance is Stance.HOST
         self._mailroom.only_looks = self._store.only_looks = not hosts
@@ -230,6 +235,8 @@ class Engine:
             self._duties.start("rows", self._keep_rows)
             self._duties.start("wake", self._wake)
             self._duties.start("dialogs", self._stamp_dialogs)
+            self._duties.start("doors", self._hear_hooks)
+            self._duties.start("notices", self._tell_of_mail)
             self._duties.start("socket", self._serve)
             self._duties.start("link", self._hold_link)
             self._duties.start("notify", self._notify)
@@ -477,6 +484,7 @@ class Engine:
             blocking=self._wake_work.run,
             told=lambda words, good: self.core.tell(Happened(What.WAKE, words, good)),
             seen=lambda unwoken: self.core.tell(WakesAre(unwoken)),
+            with_door=lambda: telling.reachable(self.fleet),
         )
         try:
             await self._wakes.run(self._wake_hint, well)
@@ -493,7 +501,21 @@ class Engine:
     async def _see_sessions(self, well: Callable[[], None]) -> None:
         """Show the sessions of this machine, in whatever terminal they run."""
         await until(self._looked, self._tick_s)
-        await SessionWatch(self.core, self.config.of("agent_folders"), self._tick_s).run(well)
+        await self._sessions.run(well)
+
+    async def _hear_hooks(self, well: Callable[[], None]) -> None:
+        """Take the requests of hooks."""
+        await self._rows_are.wait()
+        from sot_tui.engine.doors.hook_door import HookDoor  # noqa: PLC0415  (behind the first handles on the screen)
+
+        await HookDoor(self.core, self._requests, self._sessions).run(well)
+
+    async def _tell_of_mail(self, well: Callable[[], None]) -> None:
+        """Tell the sessions that nobody types into."""
+        await self._rows_are.wait()
+        from sot_tui.engine.doors.notices import Notices  # noqa: PLC0415  (as above)
+
+        await Notices(self.core, self._sessions, self._wake_work.run).run(well)
 
     async def _serve(self, well: Callable[[], None]) -> None:
         """Let this daemon be asked, once it knows its rows: from then on it rules on handles."""
@@ -604,10 +626,11 @@ class Engine:
             unheard()
 
     async def _stamp_rows(self, rows: Rows, well: Callable[[], None]) -> None:
-        """Stamp the handles of the rows that run, when that is due, and never while a recover dialog is open."""
+        """Stamp the rows that run and the sessions that a door reaches, but never while a recover dialog is open."""
         passes = liveness.Passes(self._home.clock)
         while True:
-            handles = await rows.live_handles()
+            outside = (name for name, one in telling.reachable(self.fleet).items() if not one.row)
+            handles = (*await rows.live_handles(), *outside)
             if passes.is_due(handles):
                 await self.core.may_write.wait()
                 host = self.fleet.host

@@ -9,13 +9,14 @@ import asyncio
 import os
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.report import IDLE
 from sot_tui.agents.sessions import links
 from sot_tui.agents.sessions.machine import Machine
 from sot_tui.base import paths, processes
+from sot_tui.engine.doors.server_door import ServerDoor
 from sot_tui.engine.duties import until
 from sot_tui.engine.fold import Faulted, Mended, SessionsAre
 from sot_tui.fleet import matching
@@ -24,9 +25,13 @@ from sot_tui.fleet.values import Stance
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sot_tui.agents.sessions.codex_server import Asked, Server
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.core import Core
+    from sot_tui.engine.doors.requests import Requests
     from sot_tui.fleet.values import Fleet
+
+T = TypeVar("T")
 
 STEP_MS = 150
 """Milliseconds between two questions of the watcher to the kernel; each costs while nothing happens."""
@@ -38,13 +43,32 @@ PAUSE_SECS = 0.1
 class SessionWatch:
     """The duty."""
 
-    def __init__(self, core: Core, more_folders: str, tick_s: float) -> None:
+    def __init__(self, core: Core, requests: Requests, more_folders: str, tick_s: float) -> None:
         self._core, self._tick_s = core, tick_s
         self._machine = Machine(core.home, core.environ, more_folders)
         self._hint = asyncio.Event()
         self._kept: dict[str, tuple[int, str]] = {}
         """The process and the conversation that each row was last seen in."""
         self._lines = (0, 0)
+        self._door = ServerDoor(requests, self.speak)
+        self._next_look = asyncio.Event()
+
+    async def look_again(self) -> None:
+        """Return after a look that began after this call."""
+        self._machine.scan_next_time()
+        self._hint.set()
+        await self._next_look.wait()
+
+    async def speak(self, function: Callable[[], T]) -> T:
+        """Run what speaks to a server, in the thread that has their connections; it may hear news on the way."""
+        try:
+            return await self._core.run("sessions", function)
+        finally:
+            self._hint.set()
+
+    def servers(self) -> list[Server]:
+        """Return the servers of Codex, for work in that thread."""
+        return list(self._machine.servers.values())
 
     async def run(self, well: Callable[[], None]) -> None:
         """Look for ever."""
@@ -54,10 +78,15 @@ class SessionWatch:
         try:
             while True:
                 self._hint.clear()
-                sessions, linked = await core.run("sessions", partial(self._look, core.fleet))
+                looked, self._next_look = self._next_look, asyncio.Event()
+                try:
+                    sessions, linked, asked = await core.run("sessions", partial(self._look, core.fleet))
+                finally:
+                    looked.set()
                 by_line = matching.by_line(core.fleet, sessions, linked, core.home.clock.now())
                 if by_line != core.fleet.sessions or linked != core.fleet.links:
                     core.tell(SessionsAre(by_line, linked))
+                self._door.seen(asked)
                 if self._machine.fault:
                     core.tell(Faulted("agents' files", self._machine.fault, core.home.clock.now()))
                 elif core.fleet.faults:
@@ -83,8 +112,9 @@ class SessionWatch:
             self._lines = lines
             self._hint.set()
 
-    def _look(self, fleet: Fleet) -> tuple[list[Session], dict[str, links.Link]]:
+    def _look(self, fleet: Fleet) -> tuple[list[Session], dict[str, links.Link], list[tuple[Server, Asked]]]:
         home, environ = self._core.home, self._core.environ
+        self._machine.attends = fleet.stance is Stance.HOST
         sessions = self._machine.look()
         if fleet.stance is Stance.HOST:
             now = {one.row: one for one in sessions if one.row in fleet.rows and self._is_own(one, fleet)}
@@ -93,7 +123,8 @@ class SessionWatch:
                     agent = fleet.rows[row].agent
                     conversations.follow(home, paths.row_folder(environ, row), agent, one.id, _folder_of(one))
             self._kept = {row: (one.pid, one.id) for row, one in now.items()}
-        return sessions, links.read(home, environ, fleet.agents)
+        asked = [(server, one) for server in self.servers() for one in server.asked.values()]
+        return sessions, links.read(home, environ, fleet.agents), asked
 
     def _is_own(self, session: Session, fleet: Fleet) -> bool:
         """Tell whether a session is that of its row's own agent, and not of one that this has called as a tool.

@@ -24,6 +24,7 @@ from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.row import LATCHED, Phase, Refused
 from sot_tui.fleet import wake_reasons
 from sot_tui.fleet.values import Unwoken
+from sot_tui.session import told as marks
 from sot_tui.wake import policy, prompt
 from sot_tui.wake.policy import UNSEEN, Due, RowFacts, Rung, Sight
 from sot_tui.wake.prompt import WAKE_LINE
@@ -32,6 +33,7 @@ from sot_tui.wake.typist import Enter, Goal, Stop, Type, Typist, Wait
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from sot_tui.agents.sessions.session import Session
     from sot_tui.comm.home import Home
     from sot_tui.comm.inbox import Count
     from sot_tui.engine.client import Letter
@@ -82,8 +84,13 @@ class Wakes:
         blocking: InThread,
         told: Callable[[str, bool], None],
         seen: Callable[[Mapping[str, Unwoken]], None],
+        with_door: Callable[[], Mapping[str, Session]] = dict,
     ) -> None:
-        """`blocking` runs work on the disk in threads, `told` logs a line, `seen` hears why rows are not woken."""
+        """`blocking` runs work on the disk in threads, `told` logs a line, `seen` hears why rows are not woken.
+
+        `with_door` returns the sessions that may be told by another way too, so that a batch has to be claimed.
+        """
+        self._with_door = with_door
         self._home, self._environ, self._rows = home, environ, rows
         self._blocking, self._told, self._seen = blocking, told, seen
         self._rung: dict[str, Rung] = {}
@@ -172,6 +179,9 @@ class Wakes:
         if refused or row.phase is not Phase.READY or len(claimants) > 1 or not catalog.table_of(row.agent).woken:
             self._say(handle, refused)
             return
+        session = self._rivalled(handle, counted)
+        if session and not await self._blocking(partial(marks.is_news, self._home, session, counted)):
+            self._rung[handle] = Rung(counted.newest, self._mono())  # it was told: only the reminder is left
         due = policy.due(counted.unread, counted.newest, self._rung.get(handle), self._mono())
         if due is Due.FORGET:
             self._rung.pop(handle, None)
@@ -185,6 +195,13 @@ class Wakes:
         if not why:
             self._first[row.run] = self._mono()
         self._say(handle, why if counted.unread else "")
+
+    def _rivalled(self, handle: str, counted: Count) -> str:
+        """Return the session of a handle, if it has a new batch that a door could tell of too."""
+        rung = self._rung.get(handle)
+        is_new = counted.unread and (rung is None or (counted.newest > rung.newest and not rung.owed))
+        session = self._with_door().get(handle) if is_new else None
+        return session.id if session else ""
 
     def _refused(self, claimants: list[Row]) -> str:
         """Return why a handle with unread mail is not even looked at."""
@@ -226,6 +243,9 @@ class Wakes:
             return None
         if policy.row_refused(facts):
             return None
+        session = self._rivalled(handle, again)
+        if session and not await self._blocking(partial(marks.claim, self._home, session, again)):
+            return None
         span = Span(again.newest - again.unread + 1, max(again.newest, counted.newest))
         # Remembered before it is typed: whatever happens meanwhile, the line is not typed a second time.
         was = self._rung.get(handle)
@@ -233,6 +253,8 @@ class Wakes:
         said = await self._rows.type_on(row.id, WAKE_LINE.encode(), seen)
         if said:
             typist.missed()
+            if session:
+                await self._blocking(partial(marks.take_back, self._home, session))
             if was is None:
                 del self._rung[handle]
             else:

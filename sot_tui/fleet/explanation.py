@@ -8,6 +8,7 @@ from sot_tui.agents import catalog, report
 from sot_tui.base.clock import CLOCK_SLACK_SECS, age_text, seconds_of
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts
+from sot_tui.fleet import telling
 from sot_tui.fleet.evidence import NONE, PROCESS, REGISTRY, Verdict
 from sot_tui.fleet.state import (
     OTHER_BOX,
@@ -39,6 +40,7 @@ _SPEAKS = {
     report.PROGRESS: "its progress report says",
     report.SCREEN: "its screen shows",
     report.FILE: "its session file says",
+    report.ASKED: "its request says",
     report.SERVER: "its agent's server says",
 }
 _THAT = {
@@ -69,13 +71,16 @@ def explain(fleet: Fleet, one: Agent, now: float) -> tuple[Reason, ...]:
     if not one.label:
         reasons.append(Reason("live", _live(fleet, one, now)))
         reasons.append(Reason("mail", _mail(fleet.mail_of(one.handle), ended=has_ended(fleet, one.handle, now))))
-    if one.handle in fleet.unwoken:
+    session = session_of(fleet, one)
+    if one.handle in fleet.unwoken and (telling.is_typed(fleet, one) or not (session and session.door)):
         reasons.append(Reason("wake", _wake(fleet.unwoken[one.handle], now)))
     if one.workspace_id or row_of(fleet, one) is not None:
         reasons.append(Reason("row", _row(fleet, one)))
-    elif (session := session_of(fleet, one)) is not None:
+    elif session is not None:
         reasons.append(Reason("runs", where(session)))
     reasons.append(Reason("root", one.root or "not said"))
+    if not one.label and not has_ended(fleet, one.handle, now) and (way := telling.way(fleet, one)):
+        reasons.append(Reason("told by", way))
     return tuple(reasons)
 
 

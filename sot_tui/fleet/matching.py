@@ -6,6 +6,7 @@ live handle of its project, as long as it is the only session there: that is who
 
 from __future__ import annotations
 
+from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.fleet import state as rules
 
@@ -38,6 +39,8 @@ def by_line(fleet: Fleet, sessions: Iterable[Session], links: Mapping[str, Link]
     free = [one for one in free if one.handle not in links or not links[one.handle].gone]
     for session in sorted(left, key=lambda one: one.pid):
         handles = [one.handle for one in free if one.root == session.folder]
+        if session.door == BY_SERVER:  # there a handle that a thread has taken is that thread's alone
+            handles = [handle for handle in handles if handle not in links or not links[handle].session]
         alone = sum(other.folder == session.folder for other in left) == 1 and not session.elsewhere
         key = handles[0] if alone and len(handles) == 1 else rules.session_key(session)
         found[f"{key}:{session.pid}" if key in found else key] = session  # one conversation may be open twice

@@ -13,12 +13,12 @@ from functools import lru_cache
 from types import MappingProxyType
 
 from sot_tui.agents import catalog
-from sot_tui.agents.report import FILE, NOTHING
+from sot_tui.agents.report import ASKED, BLOCKED, FILE, NOTHING, Report
 from sot_tui.base.clock import age_text, seconds_of
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import is_live_stamp
 from sot_tui.fleet.evidence import NO_LINK, NONE, REGISTRY, Evidence, Verdict, weigh
-from sot_tui.fleet.values import Agent, Aside, Fleet, LockPhase, Reading, RowSeen, State
+from sot_tui.fleet.values import Agent, Aside, Fleet, LockPhase, Reading, Request, RowSeen, State
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -163,6 +163,12 @@ def session_of(fleet: Fleet, one: Agent) -> Session | None:
     return fleet.sessions.get(row_key(one.workspace_id) if one.workspace_id else one.handle)
 
 
+def requests_of(fleet: Fleet, one: Agent) -> list[Request]:
+    """Return what a line asks at its doors, the oldest first."""
+    session = session_of(fleet, one) if fleet.requests else None
+    return [asked for asked in fleet.requests.values() if asked.session == session.id] if session else []
+
+
 def _session_line(fleet: Fleet, key: str) -> Agent:
     session = fleet.sessions[key]
     project = os.path.basename(session.folder)
@@ -244,9 +250,15 @@ def evidence_of(fleet: Fleet, one: Agent) -> Evidence:
     row, session = row_of(fleet, one), session_of(fleet, one)
     link = fleet.links.get(one.handle, NO_LINK) if is_here(fleet, one) else NO_LINK
     written = NOTHING if session is None else session.report
+    report = NOTHING if row is None else row.report
+    for asked in requests_of(fleet, one)[:1]:  # it has the words, and a hook that hides the dialog is the only sign
+        source = written.source if written.asks else ASKED
+        written = Report(BLOCKED, asked.title, source, written.since if written.asks else asked.since, asked.kind)
+        hidden = asked.asker or (session and catalog.table_of(session.agent).hook_hides_dialog)
+        report = NOTHING if hidden and not report.asks else report
     if row is None:
         return Evidence(one, link, written, NOTHING, NOTHING, "", None, 0.0, False)
-    return Evidence(one, link, written, row.report, row.screen, end_of(row), row.running, row.since, True)
+    return Evidence(one, link, written, report, row.screen, end_of(row), row.running, row.since, True)
 
 
 def verdict(fleet: Fleet, one: Agent, now: float) -> Verdict:

@@ -116,6 +116,27 @@ class RowSeen(NamedTuple):
     """What the screen shows: a dialog, or the hints of an agent that reports nothing. No source: it was not read."""
 
 
+class Request(NamedTuple):
+    """A permission or a question that waits at a door. Every text in it but the id is foreign."""
+
+    id: str
+    session: str
+    """The id of the session that it is of; for a dialog on a screen, that of the row."""
+    door: str
+    since: float
+    kind: str
+    title: str
+    lines: tuple[str, ...]
+    """All of it."""
+    options: tuple[str, ...]
+    words: str = ""
+    """What an answer in words means; empty when none is taken."""
+    several: bool = False
+    """More than one option may be chosen."""
+    asker: str = ""
+    """The sub-agent that asks; empty for the session itself."""
+
+
 class MailCount(Enum):
     """How far a count of unread mail can be trusted."""
 
@@ -307,6 +328,10 @@ class Fleet(NamedTuple):
     """What the agents of this machine write down of their sessions, by the key of the line that each belongs to."""
     links: Mapping[str, Link] = MappingProxyType({})
     """What is known of the process behind a handle."""
+    requests: Mapping[str, Request] = MappingProxyType({})
+    """What waits at the doors, by id, the oldest first."""
+    away: bool = False
+    """The person has said so: hooks that hide their dialog wait for an answer from here."""
 
     def mail_of(self, handle: str) -> Mail:
         """Return what is known of a handle's mail."""

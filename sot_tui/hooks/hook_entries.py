@@ -27,6 +27,10 @@ if TYPE_CHECKING:
 _THEN_NOTIFY = " --notify"
 """What an entry ends in that stands in the place of the same one without, and pushes what that lets pass."""
 
+_ELSE_SILENT = " || exit 0; exec "
+_WAKES = {"asyncRewake": True, "rewakeMessage": "A notice from sot-comm:", "rewakeSummary": "New mail"}
+
+_ONE_WORD = re.compile(r"""(?:[^\s'";&|]|'[^']*'|"[^"]*")+""")
 _ANOTHER = "another"
 _PUSHES = re.compile(r"""(?:^|[\s/;&|])(?:steward|sot-tui)['"]?\s+notify(?:\s|$)""")
 """A command that tells a person the same by the notifier's name elsewhere, or by ours in a person's own words."""
@@ -50,7 +54,7 @@ def installed(settings: Settings, agent: str, program: str, *, notify: bool = Fa
 
     Entries that stand there already keep their place. Raises Refused for settings of another shape.
     """
-    left = {entry: _handler(entry, program) for entry in wanted(settings, agent, notify=notify)}
+    left = {entry: _handler(entry, agent, program) for entry in wanted(settings, agent, notify=notify)}
 
     def keep(event: str, matcher: str, handler: Settings) -> Settings | None:
         for entry, ours in left.items():
@@ -87,32 +91,31 @@ def uninstalled(settings: Settings, *, only_notify: bool = False) -> Settings:
 
 def missing(settings: Settings, agent: str, program: str, *, notify: bool = False) -> list[Entry]:
     """Return the entries that are wanted and do not stand in the settings as an install would put them there."""
-    return _lacking(settings, list(wanted(settings, agent, notify=notify)), program)
+    left = {entry: _handler(entry, agent, program) for entry in wanted(settings, agent, notify=notify)}
+
+    def look(event: str, matcher: str, handler: Settings) -> Settings:
+        for entry in [
+            entry for entry, ours in left.items() if (entry.event, entry.matcher, ours) == (event, matcher, handler)
+        ]:
+            del left[entry]
+        return handler
+
+    _filtered(settings, look)
+    return list(left)
 
 
 def is_older_install(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
     """Tell whether the settings hold a whole install of stored format 1, which still does all that it did."""
     older = dict(HOOKED[agent].newer_hooks)
     had = [one._replace(words=older.get(one.words, one.words)) for one in wanted(settings, agent, notify=notify)]
-    is_whole = not _lacking(settings, [entry for entry in had if entry.words], program)
-    return is_whole and bool(missing(settings, agent, program, notify=notify))
+    there: set[tuple[str, str]] = set()
+    _filtered(settings, lambda event, _, handler: there.add((event, handler["command"])))
+    return there >= {(one.event, f"{program} {one.verb} {one.words}") for one in had if one.words}
 
 
 def pushes_dialogs(settings: Settings) -> bool:
     """Tell whether an entry, ours or another's, pushes when a dialog waits. Raises Refused as `wanted` does."""
     return "Notification" in _notified(settings)
-
-
-def _lacking(settings: Settings, left: list[Entry], program: str) -> list[Entry]:
-    def look(event: str, matcher: str, handler: Settings) -> Settings:
-        for entry in left:
-            if (entry.event, entry.matcher, _handler(entry, program)) == (event, matcher, handler):
-                left.remove(entry)
-                break
-        return handler
-
-    _filtered(settings, look)
-    return left
 
 
 def _notified(settings: Settings) -> dict[str, str]:
@@ -131,8 +134,11 @@ def _notified(settings: Settings) -> dict[str, str]:
     return found
 
 
-def _handler(entry: Entry, program: str) -> Settings:
-    return {"type": "command", "command": f"{program} {entry.verb} {entry.words}", "timeout": entry.timeout_s}
+def _handler(entry: Entry, agent: str, program: str) -> Settings:
+    """Return an entry that is silent where the program is absent; only a shell can be (decision 0038)."""
+    command = f"test -x {program}{_ELSE_SILENT}{program} {entry.verb} {entry.words}"
+    timeout = entry.timeout_s * HOOKED[agent].timeouts_per_second
+    return {"type": "command", "command": command, "timeout": timeout, **(_WAKES if entry.wakes else {})}
 
 
 def _silent(handler: Settings) -> Settings:
@@ -179,9 +185,17 @@ def _verb_of(handler: Any) -> str:
     command = handler.get("command") if isinstance(handler, dict) and handler.get("type") == "command" else None
     if not isinstance(command, str):
         return ""
+    guard, _, guarded = command.partition(_ELSE_SILENT)
+    if guard.startswith("test -x ") and guarded.startswith(guard.removeprefix("test -x ") + " "):
+        command = guarded
     for verb, is_said in ((HOOK, _is_hook), (NOTIFY, _is_notify)):
-        program, found, words = command.partition(f" {verb} ")
-        if found and program.strip("'\"").rpartition("/")[2] == NAME and is_said(words):
+        program, found, words = command.rpartition(f" {verb} ")
+        if (
+            found
+            and _ONE_WORD.fullmatch(program)
+            and program.strip("'\"").rpartition("/")[2] == NAME
+            and is_said(words)
+        ):
             return verb
     return ""
 

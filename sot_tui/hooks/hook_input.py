@@ -43,6 +43,20 @@ class Input(NamedTuple):
         """Return a field that is a text, else nothing."""
         return text_at(self.fields, name)
 
+    @property
+    def session(self) -> str:
+        """Return the id of the session, in either spelling."""
+        return self.text("session_id") or self.text("sessionId")
+
+    @property
+    def tool_mark(self) -> str:
+        """Return what a request for a tool and the end of that tool have in common; the request has no id."""
+        from binascii import crc32  # noqa: PLC0415  (only these two events need it)
+
+        given = self.below("tool_input").fields
+        same = (self.text("agent_id"), self.text("tool_name"), given.get("questions") or sorted(given.items()))
+        return f"{crc32(ascii(same).encode()):08x}"
+
     def has_text(self, name: str) -> bool:
         """Tell whether a field is there and a text, be it an empty one."""
         return isinstance(self.fields.get(name), str)

@@ -13,10 +13,12 @@ import stat
 from contextlib import suppress
 
 from sot_tui.agents.catalog import HOOKED
+from sot_tui.base import paths
 from sot_tui.base.clock import stamp
 from sot_tui.base.errors import Refused, Unreadable
 from sot_tui.base.jsonline import NotStrict, decode_object
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.program import lasting_path, shell_word
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -52,6 +54,11 @@ class Unchanged(NamedTuple):
 def place(environ: Mapping[str, str], agent: str) -> str:
     """Return the path of an agent's settings of the person, for every project."""
     return f"{HOOKED[agent].folder_in(environ)}/{HOOKED[agent].hooks_file}"
+
+
+def program(environ: Mapping[str, str]) -> str:
+    """Return this program as the entries name it: by its path, for an agent's search path may lack it."""
+    return shell_word(lasting_path(environ))
 
 
 def read(home: Home, path: str) -> Read:
@@ -110,8 +117,7 @@ def _replace(home: Home, path: str, was: bytes | None, data: bytes) -> str | Non
     disk = home.disk
     folder = os.path.dirname(path)
     if was is None:
-        with suppress(FileExistsError):
-            disk.mkdir(folder)
+        paths.make_folder(disk, folder)
     draft = f"{path}.{home.procs.pid()}.{home.procs.serial()}.tmp"
     backup = ""
     try:

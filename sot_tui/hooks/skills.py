@@ -2,19 +2,22 @@
 
 A skill that we wrote bears, as its last line, the hash of everything before it: that is the exact record of what is
 ours. One that a person wrote, or has changed since, bears none that fits; it is never written over and never removed.
+Copilot's extension and Codex' rules are kept in the same way.
 """
 
 from __future__ import annotations
 
+import json
 import os
 import stat
 from contextlib import suppress
 from enum import Enum
 from hashlib import sha256
 
+from sot_tui.agents.catalog import HOOKED
+from sot_tui.base import program
 from sot_tui.base.errors import Unreadable
 from sot_tui.base.light import TYPE_CHECKING
-from sot_tui.hooks import settings as hook_settings
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -26,6 +29,7 @@ SKILLS = ("sot-comm", "sot-session-start")
 
 _SEAL = b"<!-- written by sot-tui hooks install; sha256 "
 _END = b" -->\n"
+_PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 _LIMIT = 1 << 20
 
 
@@ -39,13 +43,18 @@ class Skill(Enum):
 
 
 def place(environ: Mapping[str, str], agent: str, name: str) -> str:
-    """Return where an agent looks for a skill of this name."""
-    return f"{os.path.dirname(hook_settings.place(environ, agent))}/skills/{name}/SKILL.md"
+    """Return where an agent looks for a skill of this name, or for a file that its table names."""
+    return f"{HOOKED[agent].folder_in(environ)}/{f'skills/{name}/SKILL.md' if name in SKILLS else name}"
 
 
 def text(name: str) -> bytes:
-    """Return a skill as it is written, its seal included."""
-    path = f"{os.path.dirname(os.path.dirname(os.path.abspath(__file__)))}/skills/{name}/SKILL.md"
+    """Return a skill, or one of `agents/files`, as it is written, its seal included."""
+    if name not in SKILLS:
+        own = program.lasting_path(os.environ)
+        found = json.dumps(list(dict.fromkeys((own, os.path.realpath(own)))), ensure_ascii=False)
+        with open(f"{_PACKAGE}/agents/files/{os.path.basename(name)}", "rb") as file:  # it ends in an open comment
+            return _sealed(file.read().rstrip().replace(b"PATHS", os.fsencode(found)) + b" ")
+    path = f"{_PACKAGE}/skills/{name}/SKILL.md"
     with open(path, "rb") as file:
         return _sealed(file.read())
 

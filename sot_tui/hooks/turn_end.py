@@ -17,6 +17,7 @@ from sot_tui.comm.registry_lock import Wait
 from sot_tui.hooks import notices, turn_report
 from sot_tui.session import scratch, stamping, turns
 from sot_tui.session.stamping import Said
+from sot_tui.session.told import mark_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -118,7 +119,7 @@ def _mark(home: Home, here: Context) -> None:
 
 def _mail(home: Home, handle: str, session: str) -> _Mail:
     """Look into the inbox: what is new to this session, and what is wrong with it."""
-    fault_file, mail_file = f"lock-fault-{handle}.{session}.tick", f"mail-{session}.tick"
+    fault_file, mail_file = f"lock-fault-{handle}.{session}.tick", mark_of(session)
     count = inbox.unread(home, handle, most=1)  # one line holds the turn as well as a thousand
     if isinstance(count, inbox.Busy):
         return _Mail(

@@ -30,6 +30,7 @@ class Where(Enum):
     EVENTS = "in the event log"
     FAR = "at a row of another box"
     WHOLE = "at a long dialog"
+    OWN_WORDS = "while an answer is written"
     HELP = "in the help"
     FILTER = "while a filter is typed"
     HITS = "while a row's terminal is searched"
@@ -127,9 +128,17 @@ TABLE = (
         "answer",
         tuple("123456789"),
         "",
-        "Give that answer to the dialog of the selected row; if a part of it is out of sight, show all of it first.",
+        "Give that answer to the dialog of the selected line; if a part of it is out of sight, show all of it first.",
         writes=True,
         each=True,
+    ),
+    Action(
+        Where.NAV,
+        "away",
+        ("A",),
+        "",
+        "Say that you are away, or back: while you are away, agents that can ask in only one place ask here.",
+        writes=True,
     ),
     Action(Where.NAV, "copy", ("y",), "copy", "Copy the selected handle to the terminal's clipboard (OSC 52)."),
     Action(Where.NAV, "recover", ("ctrl+r",), "", _RECOVER),
@@ -164,6 +173,8 @@ TABLE = (
     Action(Where.WHOLE, "down", ("down", "j"), "", "One line down."),
     Action(Where.WHOLE, "up", ("up", "k"), "", "One line up."),
     Action(Where.WHOLE, "back", ("escape",), "back", "Go back without an answer."),
+    Action(Where.OWN_WORDS, "send", ("enter",), "send", "Send the answer.", writes=True),
+    Action(Where.OWN_WORDS, "back", ("escape",), "back", "Go back without an answer; the words are kept."),
     Action(Where.FAR, "open_mail", ("m",), "mail", "Read the mail of this handle."),
     Action(Where.FAR, "back", ("escape",), "back", "Go back."),
     Action(
@@ -243,7 +254,7 @@ TABLE = (
 )
 """Every action, in the order of the key line: what is wanted most comes first."""
 
-DIALOGS = frozenset({Where.COMPOSE, Where.CONFIRM, Where.SPAWN, Where.RECOVER, Where.HELP})
+DIALOGS = frozenset({Where.COMPOSE, Where.CONFIRM, Where.SPAWN, Where.RECOVER, Where.HELP, Where.OWN_WORDS})
 """What lies over another place and takes its keys: of those that work everywhere the palette's alone is left there."""
 TYPING = frozenset({Where.FILTER, Where.HITS, Where.WORDS})
 """Where a field has the keys: they are signs, but for those that end the typing."""

@@ -50,6 +50,8 @@ class Desk:
     drafts: DraftBox = field(init=False)
     answered: dict[str, tuple[object, float]] = field(default_factory=dict)
     """Which blocked handles the person has answered: what each said then, and when."""
+    unsent_answers: dict[str, str] = field(default_factory=dict)
+    """Words that were written for a request and not sent, by its session."""
     form: Form | None = None
     """The form of a new row as it was left; once its row is started, an empty one for the same agent."""
 

@@ -30,6 +30,7 @@ PLACES = {
     "confirm": ("dialogs.confirm", "Confirm"),
     "new row": ("dialogs.spawn", "SpawnScreen"),
     "whole dialog": ("dialogs.whole_dialog", "WholeDialog"),
+    "own words": ("dialogs.own_words", "OwnWords"),
     "recover": ("dialogs.recover", "RecoverDialog"),
     "help": ("dialogs.help", "HelpScreen"),
     "locks": ("locks", "LocksScreen"),

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from enum import Enum
 
-from sot_tui.agents import catalog
+from sot_tui.agents import catalog, codex
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 WALK_LIMIT = 64
 """Ancestors a walk reads at most; a longer one is refused (SUB-07)."""
-AGENTS = {table.program: table.package for table in catalog.HOOKED.values()}
+AGENTS = {table.program: table.package for table in catalog.IN_CONTRACT}
 """The agents that count, each with its npm package; launchers do not count (SUB-06)."""
 
 _CAPSULE = "sot-capsule"
@@ -88,6 +88,7 @@ def judge(walk: Walk, row: str) -> Judgement:
     """Judge a walk for a process whose identity names `row`, or no row when that is empty."""
     agents: list[str] = []
     below: Process | None = None
+    last = Process(())
     for process in walk.chain:
         name = _program(process.args[0]) if process.args else ""
         if name == _CAPSULE:
@@ -97,14 +98,23 @@ def judge(walk: Walk, row: str) -> Judgement:
             if not process.whole:
                 return Judgement(tuple(agents), Verdict.UNREAD)
             agent, rest = _hosted(process.args)
-            if agent and not (below is not None and _is_native_child(below, agent, rest)):
-                agents.append(agent)
-        elif name in AGENTS:
-            agents.append(name)
+            name = "" if below is not None and _is_native_child(below, agent, rest) else agent
+        if name in AGENTS:
+            if not (agents and name == agents[-1] and _is_server_of(last, process, is_parent=last is below)):
+                agents.append(name)
+            last = process
         below = process
     if not walk.complete:
         return Judgement(tuple(agents), Verdict.UNREAD)
     return Judgement(tuple(agents), Verdict.TOP if row else Verdict.OK)
+
+
+def _is_server_of(server: Process, terminal: Process, *, is_parent: bool) -> bool:
+    """Tell whether two processes are one Codex: a terminal, and the server that it started or shares a socket with."""
+    if codex.SERVER not in server.args or codex.SERVER in terminal.args:
+        return False
+    socket = codex.own_socket(server.args)
+    return socket == codex.own_socket(terminal.args) if socket else is_parent and codex.SHARED in server.args
 
 
 def _program(path: str) -> str:

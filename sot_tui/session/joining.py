@@ -127,7 +127,7 @@ def join(home: Home, environ: Mapping[str, str], cwd: str, wish: Wish, pin: Pin 
     if isinstance(joined, NotJoined):
         return joined
     if pin is None:  # the person at the dashboard has no session
-        links.note(home, environ, choice.handle, asked="")
+        links.note(home, environ, choice.handle, asked="", joins=True)
     untold = row_claims.declared(home, environ, here, choice.handle) if here.row else ""
     return joined._replace(stranded=choice.stranded, notes=(*joined.notes, *untold.splitlines()))
 

@@ -10,7 +10,7 @@ import stat
 import sys
 from contextlib import suppress
 
-from sot_tui.agents.catalog import HOOKED
+from sot_tui.agents.catalog import HOOKED, IN_CONTRACT, SHIPPED
 from sot_tui.base import config, paths, program
 from sot_tui.base.clock import is_stamp_shape, seconds_of
 from sot_tui.base.disk import FOLDER_MODE
@@ -25,12 +25,20 @@ from sot_tui.fleet import look, set_aside
 from sot_tui.hooks import hook_entries, settings as hook_settings
 from sot_tui.notify import settings as notifier
 from sot_tui.setup import scripts, services
-from sot_tui.setup.checks import box_checks, daemon_checks, finding, home_checks, notifier_checks, terminal_checks
+from sot_tui.setup.checks import (
+    box_checks,
+    daemon_checks,
+    door_checks,
+    finding,
+    home_checks,
+    notifier_checks,
+    terminal_checks,
+)
 from sot_tui.setup.checks.box_checks import Hooks, Seen
 from sot_tui.setup.checks.finding import Finding, Level
 from sot_tui.setup.checks.terminal_checks import Terminal
 from sot_tui.verbs.shared import setup_look
-from sot_tui.verbs.shared.console import misused, say, say_json
+from sot_tui.verbs.shared.console import misused, say, say_json, tell
 from sot_tui.wire import daemon_lock, endpoints, topology
 
 if TYPE_CHECKING:
@@ -42,10 +50,11 @@ USAGE = """\
 Examples:
   sot-tui doctor                one line for each thing that was looked at, and the next step
   sot-tui doctor --json         the same for a program (docs/json.md)
+  sot-tui doctor --try          also prove the doors of Claude Code and Codex with a session each; costs model requests
 
-Usage: sot-tui doctor [--json]
+Usage: sot-tui doctor [--json] [--try]
 
-It looks and changes nothing. The exit code is 0 when nothing is a FAULT, else 1.
+Without --try it looks and changes nothing. The exit code is 0 when nothing is a FAULT, else 1.
 """
 
 _CURSOR_BYTES = 1 << 16
@@ -56,11 +65,12 @@ _TMUX_SECS = 2.0
 
 def main(argv: list[str]) -> int:
     """Print every finding; the exit code is 0, 1 (something is a fault) or 2 (usage)."""
-    unknown = [word for word in argv if word != "--json"]
+    unknown = [word for word in argv if word not in {"--json", "--try"}]
     if unknown:
         return misused(USAGE, f"sot-tui doctor: unknown argument {unknown[0]}")
-    findings = [one._replace(step=program.as_typed(one.step, os.environ)) for one in _findings(home_here())]
-    if argv:
+    findings = _findings(home_here()) + (_tried(home_here()) if "--try" in argv else [])
+    findings = [one._replace(step=program.as_typed(one.step, os.environ)) for one in findings]
+    if "--json" in argv:
         say_json(
             {
                 "ok": not _count(findings, Level.FAULT),
@@ -124,7 +134,7 @@ def _findings(home: Home) -> list[Finding]:
     findings += daemon_checks.of_service(_service(home))
     kept = paths.set_aside_file(os.environ)
     findings += box_checks.of_set_aside(kept, set_aside.read(home, os.environ).fault)
-    findings += [box_checks.of_hooks(_hooks(home, agent)) for agent in HOOKED]
+    findings += _agents(home)
     findings += notifier_checks.of_notifier(_notifier(home, settings))
     findings += terminal_checks.of_terminal(_terminal(), ascii_signs=settings.switch("ascii"))
     return findings
@@ -282,20 +292,48 @@ def _settings(home: Home, settings: Config) -> list[Finding]:
     return findings
 
 
+def _agents(home: Home) -> list[Finding]:
+    """Judge the hooks of each agent, and the doors of those that are here."""
+    findings, engine = [], bool(endpoints.of_this_box(home, os.environ).endpoint)
+    for table in SHIPPED.values():
+        hooks = _hooks(home, table.key) if table.hooks else None
+        if hooks and (hooks.here or table in IN_CONTRACT):
+            findings.append(box_checks.of_hooks(hooks))
+        if hooks.here if hooks else program.on_path(table.program, os.environ):
+            rules = os.path.isfile(f"{table.folder_in(os.environ)}/{table.sandbox_rules}")
+            findings.append(door_checks.of_doors(table, hooks, engine=engine, rules=rules))
+    return findings
+
+
+def _tried(home: Home) -> list[Finding]:
+    from sot_tui.setup import trial  # noqa: PLC0415  (only where it is asked for)
+
+    if not endpoints.of_this_box(home, os.environ).endpoint:
+        return [Finding(Level.FAULT, "doors", "they are tried through a daemon, and none runs", "sotd run")]
+    findings = []
+    for table in SHIPPED.values():
+        if table.trial and program.on_path(table.program, os.environ) and os.path.isdir(table.folder_in(os.environ)):
+            tell(f"sot-tui doctor: {trial.COST.format(name=table.name)}; Ctrl+C stops it")
+            findings += trial.Trial(home, os.environ, table).run()
+    return findings or [Finding(Level.WARN, "doors", "neither Claude Code nor Codex is set up here, so none was tried")]
+
+
 def _hooks(home: Home, agent: str) -> Hooks:
     """Return how an agent's settings stand to our hooks, by the table and the reader that an install goes by."""
     path, total = hook_settings.place(os.environ, agent), len(HOOKED[agent].hooks)
-    found = Hooks(agent, path, setup_look.entry_at(home, os.path.dirname(path)).mode is not None, total=total)
+    found = Hooks(
+        agent, path, setup_look.entry_at(home, HOOKED[agent].folder_in(os.environ)).mode is not None, total=total
+    )
     if not found.here:
         return found
     notify = notifier.target(home, os.environ) is not None
     try:
         there = hook_settings.read(home, path).settings
-        missing = hook_entries.missing(there, agent, program.own_command(os.environ), notify=notify)
+        missing = hook_entries.missing(there, agent, hook_settings.program(os.environ), notify=notify)
         found = found._replace(total=len(hook_entries.wanted(there, agent, notify=notify)))
     except SotError as error:
         return found._replace(fault=error.sentence)
-    return found._replace(missing=len(missing))
+    return found._replace(missing=len(missing), off=there.get("disableAllHooks") is True)
 
 
 def _notifier(home: Home, settings: Config) -> notifier_checks.Notifier:

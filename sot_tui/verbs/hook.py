@@ -2,14 +2,16 @@
 
 A hook does nothing unless its session has joined (WRK-16), and leaves the comm home untouched if its process is denied
 an identity (SUB-12). Whatever is wrong, the agent's turn goes on: the exit code is 0, nothing stands on stdout but what
-the agent's protocol asks for, and a fault is one line on stderr.
+the agent's protocol asks for, and a fault is one line on stderr. Only `ask` and `watch` work without a join, and only a
+bell with mail behind it exits with 2.
 """
 
 from __future__ import annotations
 
 import os
 
-from sot_tui.agents import catalog
+from sot_tui.agents import catalog, codex
+from sot_tui.agents.claude import ASK_TOOL
 from sot_tui.base import paths
 from sot_tui.base.errors import Exit, SotError, Unheard
 from sot_tui.base.jsonline import compact
@@ -23,6 +25,7 @@ from sot_tui.verbs.shared.console import failed, named, say, tell
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from sot_tui.agents.doors.bells import Bell
     from sot_tui.comm.home import Home
     from sot_tui.hooks.hook_input import Input
     from sot_tui.session.identity import Context
@@ -32,13 +35,15 @@ Examples:
   echo '{"prompt":"go"}' | sot-tui hook prompt    as Claude Code runs it when a prompt comes in
   sot-tui hooks install                           let the agents run them
 
-Usage: sot-tui hook EVENT [--agent claude|codex] < INPUT
+Usage: sot-tui hook EVENT [--agent claude|codex|gemini|copilot] < INPUT
        sot-tui hook stop --notify < INPUT        and tell a person who is away, if the turn may end (sot-tui notify)
 
 Events: session-start, prompt, blocked (a question is asked), subagent (a command of one), permission (one is asked
 for), heartbeat (a tool ran), stop (the turn is about to end), stop-gently (the same; new mail is told as a note and not
 as a problem), interrupt (the person stopped the turn), failure (an error ended it).
-SOT_COMM_HOOKS=off makes every hook stand down.
+Through the agents' doors: ask (as permission, and wait for an answer from the list), after-tool and tool-failed (as
+heartbeat, and tell of new mail), mail (only tell of it), watch (name the session's bell), bell (it rang: exit 2 for
+new mail). SOT_COMM_HOOKS=off makes every hook stand down.
 """
 
 _TOLD_AS = {
@@ -52,14 +57,20 @@ _TOLD_AS = {
     "stop-gently": ("Stop",),
     "interrupt": ("Interrupt",),
     "failure": ("StopFailure",),
+    "ask": ("PermissionRequest",),
+    "after-tool": ("PostToolUse",),
+    "tool-failed": ("PostToolUseFailure",),
+    "mail": ("BeforeAgent", "PostToolUse"),
+    "watch": ("SessionStart", "CwdChanged"),
+    "bell": ("FileChanged",),
 }
 """The events, and what the agents call each; an input that says it is another one is not acted on."""
 
 _NOTIFY = "--notify"
 _STOPS = frozenset({"stop", "stop-gently"})
 
-_ASK_TOOL = "AskUserQuestion"
-"""The tool by which Claude Code asks the user; its answer is more than a heartbeat."""
+_WAKE = 2
+"""The exit code by which a hook begins a turn."""
 
 
 class _Call(NamedTuple):
@@ -82,37 +93,37 @@ def main(argv: list[str]) -> int:
         return failed(f"sot-tui hook: {wrong or 'no such event'}; sot-tui hook --help lists them")
     if _NOTIFY in argv and not (words[0] in _STOPS and catalog.HOOKED[agent].push_hooks):
         return failed("sot-tui hook: only Claude Code's stop is notified of; sot-tui hook --help says more")
-    _guarded(words[0], lambda: _act(words[0], agent, notify=_NOTIFY in argv))
-    return Exit.OK
+    goes_on = _guarded(words[0], lambda: _act(words[0], agent, notify=_NOTIFY in argv))
+    return _WAKE if goes_on and words[0] == "bell" else Exit.OK
 
 
-def _guarded(event: str, act: Callable[[], None]) -> None:
+def _guarded(event: str, act: Callable[[], bool]) -> bool:
     """Do it, and say in one line what went wrong: the agent's turn goes on."""
     try:
-        act()
+        return act()
     except Unheard:
         pass  # the agent does not listen any more
     except SotError as error:
         tell(f"sot-tui hook {event}: {error.sentence}")
     except Exception as error:  # noqa: BLE001  (the agent's turn goes on, whatever is wrong with this program)
         tell(f"sot-tui hook {event}: {type(error).__name__}: {error}")
+    return False
 
 
-def _act(event: str, agent: str, *, notify: bool) -> None:
+def _act(event: str, agent: str, *, notify: bool) -> bool:
     home = home_here()
     data = hook_input.receive(0, home.clock)
-    held: list[bool] = []
-    if os.environ.get("SOT_COMM_HOOKS") != "off":
-        _guarded(event, lambda: held.append(_does_hold(home, event, agent, data)))
+    held = os.environ.get("SOT_COMM_HOOKS") != "off" and _guarded(event, lambda: _does_hold(home, event, agent, data))
     # A turn that goes on for new mail is not over: what is pushed is its end, once.
-    if notify and not any(held) and isinstance(data, bytes):
+    if notify and not held and isinstance(data, bytes):
         from sot_tui.verbs.notify import push  # noqa: PLC0415  (each hook loads what it needs)
 
         push(data, "claude-code")
+    return held
 
 
 def _does_hold(home: Home, event: str, agent: str, data: bytes | Unfit) -> bool:
-    """Act on what the agent says, and tell whether its turn is held."""
+    """Act on what the agent says, and tell whether its turn is held, or one is to begin."""
     found = data if isinstance(data, Unfit) else hook_input.read(data)
     if isinstance(found, Unfit):
         tell(f"sot-tui hook {event}: its input is not the agent's: {found.why}; nothing was done")
@@ -126,10 +137,83 @@ def _does_hold(home: Home, event: str, agent: str, data: bytes | Unfit) -> bool:
     if event == "subagent":
         _deny(found)
         return False
+    if agent == codex.TABLE.key:
+        from sot_tui.session import codex_thread  # noqa: PLC0415  (each hook loads what it needs)
+
+        codex_thread.own_environment(home, os.environ, found.session)
     call = _Call(event, agent, found, scratch.session_key(os.environ, found.text("session_id")))
+    return _by_protocol(home, call) if event == "heartbeat" else _at_doors(home, call)
+
+
+def _at_doors(home: Home, call: _Call) -> bool:
+    """Do what the doors add to an event, around what the protocol asks for."""
+    from sot_tui.agents.doors import bells  # noqa: PLC0415  (as above)
+    from sot_tui.wire import door  # noqa: PLC0415  (as above)
+
+    given, state = call.input, door.state_of(home.procs.pid(), os.environ)
+    bell, is_main = bells.of(home, state, given.session), not given.text("agent_id")
+    if is_main and call.event in {"prompt", "after-tool"}:
+        bell.mark(bells.TURN)
+    match call.event:
+        case "watch" if bell.path:
+            from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
+
+            _say_json(mail_notice.watch(home, state, given))
+        case "bell":
+            rang = given.text("file_path") == bell.path and bell.hangs
+            return rang and not bell.has(bells.TURN) and _tell_of_mail(home, call)
+        case "ask":
+            _ask(home, call, state, bell)
+        case "mail":
+            _tell_of_mail(home, call)
+        case "after-tool" | "tool-failed":
+            bell.unmark(given.tool_mark)
+            _by_protocol(home, call._replace(event="heartbeat"))
+            _tell_of_mail(home, call)
+        case _:
+            held = _by_protocol(home, call)
+            if is_main and not held and call.event in {*_STOPS, "failure"}:
+                bell.unmark(bells.TURN)
+            return held
+    return False
+
+
+def _ask(home: Home, call: _Call, state: Mapping[str, str], bell: Bell) -> None:
+    from sot_tui.hooks import asking  # noqa: PLC0415  (as above)
+
+    table = catalog.HOOKED[call.agent]
+    dialog = asking.Dialog(home, os.environ, table, bell, call.input)
+    if table in catalog.IN_CONTRACT:
+        _guarded(call.event, lambda: _by_protocol(home, call._replace(event="permission")))
+    asking.ask(home, state, dialog, say)
+
+
+def _tell_of_mail(home: Home, call: _Call) -> bool:
+    if not os.path.isdir(home.path):
+        return False
+    from sot_tui.session import identity  # noqa: PLC0415  (as above)
+
+    handle = identity.who_am_i(home, os.environ, _project_folder(os.environ)).name
+    if not handle:
+        return False
+    from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
+    from sot_tui.session.told import NOTICE  # noqa: PLC0415  (as above)
+
+    if not mail_notice.is_due(home, handle, call.input):
+        return False
+    if call.event == "bell":
+        tell(NOTICE)
+    else:
+        _say_json(mail_notice.as_context(call.input))
+    return True
+
+
+def _by_protocol(home: Home, call: _Call) -> bool:
+    """Keep the session's facts; tell whether its turn is held."""
+    event, found = call.event, call.input
     if not os.path.isdir(home.path) and not (event == "session-start" and os.environ.get("SOT_WORKSPACE_ID")):
         return False  # nobody has joined on this box, and a hook is not what makes a comm home
-    if event == "heartbeat" and found.text("tool_name") != _ASK_TOOL:
+    if event == "heartbeat" and found.text("tool_name") != ASK_TOOL:
         from sot_tui.hooks import heartbeat  # noqa: PLC0415  (each hook loads what it needs)
 
         if not heartbeat.is_due(home, call.session):
@@ -170,15 +254,15 @@ def _stamp(home: Home, here: Context, call: _Call) -> str:
     match call.event:
         case "prompt":
             return hook_events.begin_turn(home, here, call.input.text("prompt"), call.session)
-        case "blocked" if tool in {"", _ASK_TOOL}:
+        case "blocked" if tool in {"", ASK_TOOL}:
             return hook_events.ask(home, here, call.input)
-        case "permission" if tool != _ASK_TOOL:
+        case "permission" if tool != ASK_TOOL:
             return hook_events.show_dialog(home, here, call.input, call.session)
         case "interrupt" if is_main:
             return hook_events.interrupt(home, here)
         case "failure" if is_main:
             return hook_events.fail(home, here, call.input)
-        case "heartbeat" if tool == _ASK_TOOL:
+        case "heartbeat" if tool == ASK_TOOL:
             return hook_events.answer(home, here, call.input)
         case "heartbeat":
             hook_events.beat(home, here, call.session, resumes=is_main)

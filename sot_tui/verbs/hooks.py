@@ -7,6 +7,7 @@ old text, and an agent that has no folder here is passed over unless it was name
 from __future__ import annotations
 
 import os
+from functools import partial
 
 from sot_tui.agents.catalog import HOOKED
 from sot_tui.agents.table import HOOK
@@ -32,12 +33,14 @@ Examples:
   sot-tui hooks install --agent claude   of one of them, and make the file when there is none
   sot-tui hooks diff                     show what an install would change
   sot-tui hooks install --notify         with those that push to you when you are away (sot-tui notify --help)
+  sot-tui hooks install --sandbox        also let join, send, poll and status out of Codex' sandbox
   sot-tui hooks uninstall                take out exactly what an install put in; with --notify, only those that push
 
-Usage: sot-tui hooks install|uninstall|status|diff [--agent claude|codex] [--notify] [--json]
+Usage: sot-tui hooks install|uninstall|status|diff [--agent claude|codex|gemini|copilot] [--notify] [--sandbox] [--json]
 
 Claude Code: settings.json in $CLAUDE_CONFIG_DIR, else ~/.claude. Codex: hooks.json in $CODEX_HOME, else ~/.codex; it
-runs a new hook once you trust it (/hooks). A file that is changed is kept beside it, as *.bak. --json is for status.
+runs a new hook once you trust it (/hooks). Gemini CLI: ~/.gemini/settings.json. Copilot CLI: a file of hooks and an
+extension in ~/.copilot. A change is shown as a diff; the old file is kept beside it, as *.bak. --json is for status.
 Two skills go into the folder skills/ beside it, and tell the agent how to send, poll and declare.
 The hooks that push are Claude Code's; without --notify they are installed where a topic to push to is configured, or
 where they stand already. An event at which another entry pushes already (steward notify) gets none of ours.
@@ -49,21 +52,26 @@ of an earlier release.
 def main(argv: list[str]) -> int:
     """Do one of the four; the exit code is 0, 1 (something failed, or is missing) or 2 (usage)."""
     as_json, notify = "--json" in argv, "--notify" in argv
-    values, words, wrong = named([word for word in argv if word not in {"--json", "--notify"}], ("--agent",))
+    values, words, wrong = named(
+        [word for word in argv if word not in {"--json", "--notify", "--sandbox"}], ("--agent",)
+    )
     agents = [values["--agent"]] if "--agent" in values else list(HOOKED)
     if wrong or len(words) != 1 or words[0] not in _DO or agents[0] not in HOOKED:
         return misused(USAGE, f"sot-tui hooks: {wrong or 'say install, uninstall, status or diff'}")
     if as_json and words[0] != "status":
         return misused(USAGE, "sot-tui hooks: --json is for status")
+    if "--sandbox" in argv and words[0] != "install":
+        return misused(USAGE, "sot-tui hooks: --sandbox is for install")
+    do = partial(_install, consents=True) if "--sandbox" in argv else _DO[words[0]]
     home = home_here()
     if "--agent" not in values:
-        agents = [agent for agent in agents if os.path.isdir(os.path.dirname(_place(agent)))]
+        agents = [agent for agent in agents if os.path.isdir(_folder(agent))]
     notify = notify or (words[0] != "uninstall" and settings.target(home, os.environ) is not None)
     if as_json:
         return _status_as_json(home, agents, notify=notify)
     if not agents:
         return failed(f"sot-tui hooks: no agent is here: there is no {' and no '.join(map(_folder, HOOKED))}")
-    return max(_each(home, agent, _DO[words[0]], notify=notify) for agent in agents)
+    return max(_each(home, agent, do, notify=notify) for agent in agents)
 
 
 def _each(home: Home, agent: str, do: Callable[[Home, str, bool], Exit], *, notify: bool) -> Exit:
@@ -74,13 +82,16 @@ def _each(home: Home, agent: str, do: Callable[[Home, str, bool], Exit], *, noti
         return failed(f"{agent}: {error.sentence}")
 
 
-def _install(home: Home, agent: str, notify: bool) -> Exit:
-    path, program = _place(agent), own_command(os.environ)
+def _install(home: Home, agent: str, notify: bool, *, consents: bool = False) -> Exit:
+    path, program = _place(agent), hook_settings.program(os.environ)
+    before = hook_settings.read(home, path).data
     done = hook_settings.change(home, path, lambda was: hook_entries.installed(was, agent, program, notify=notify))
     entries = hook_entries.wanted(hook_settings.read(home, path).settings, agent, notify=notify)
     count = len(entries)
     if isinstance(done, Changed):
+        answer(_difference(path, before, hook_settings.read(home, path).data or b"").rstrip("\n"))
         answer(f"{agent}: {count} hooks stand in {path}{_kept(done)}")
+        answer("  sessions that are running get them when you start them again")
         if HOOKED[agent].after_install:
             answer(f"  {HOOKED[agent].after_install}")
     else:
@@ -88,13 +99,29 @@ def _install(home: Home, agent: str, notify: bool) -> Exit:
     pushing = sum(entry in HOOKED[agent].push_hooks for entry in entries)
     if notify or pushing:
         _tell_of_pushes(home, agent, pushing)
-    for name in skills.SKILLS:
+    files = _files(agent, consents=consents)
+    for name in files:
         found = skills.install(home, _skill(agent, name), name)
         new = "stands" if found is Skill.MISSING else "is brought up to date"
         answer(
-            f"  the skill {name} {found.value if found in {Skill.OURS, Skill.FOREIGN} else new}: {_skill(agent, name)}"
+            f"  {_called(name)} {found.value if found in {Skill.OURS, Skill.FOREIGN} else new}: {_skill(agent, name)}"
+        )
+    if HOOKED[agent].sandbox_rules not in {"", *files}:
+        answer(
+            "  its sandbox blocks join, send, poll and status; to let these four out: sot-tui hooks install --sandbox"
         )
     return Exit.OK
+
+
+def _files(agent: str, *, consents: bool = False) -> list[str]:
+    """Return what is put beside the hooks; rules that stand were agreed to."""
+    table = HOOKED[agent]
+    agreed = consents or os.path.isfile(_skill(agent, table.sandbox_rules))
+    return [*skills.SKILLS, *filter(None, (table.extension, table.sandbox_rules if agreed else ""))]
+
+
+def _called(name: str) -> str:
+    return f"the skill {name}" if name in skills.SKILLS else f"the file {os.path.basename(name)}"
 
 
 def _tell_of_pushes(home: Home, agent: str, pushing: int) -> None:
@@ -117,15 +144,15 @@ def _uninstall(home: Home, agent: str, notify: bool) -> Exit:
         answer(f"{agent}: no {what} stood in {path}")
     if notify:
         return Exit.OK
-    for name in skills.SKILLS:
+    for name in _files(agent):
         found = skills.uninstall(home, _skill(agent, name), name)
         if found is not Skill.MISSING:
-            answer(f"  the skill {name} {found.value if found is Skill.FOREIGN else 'is gone'}: {_skill(agent, name)}")
+            answer(f"  {_called(name)} {found.value if found is Skill.FOREIGN else 'is gone'}: {_skill(agent, name)}")
     return Exit.OK
 
 
 def _status(home: Home, agent: str, notify: bool) -> Exit:
-    path, program = _place(agent), own_command(os.environ)
+    path, program = _place(agent), hook_settings.program(os.environ)
     there = hook_settings.read(home, path).settings
     missing = hook_entries.missing(there, agent, program, notify=notify)
     count = len(hook_entries.wanted(there, agent, notify=notify))
@@ -133,9 +160,9 @@ def _status(home: Home, agent: str, notify: bool) -> Exit:
     for entry in missing:
         answer(f"  missing: {entry.event}{f' ({entry.matcher})' if entry.matcher else ''}: {_said(entry)}")
     absent = False
-    for name in skills.SKILLS:
+    for name in _files(agent):
         found = skills.standing(home, _skill(agent, name), name)
-        answer(f"  the skill {name} {found.value}")
+        answer(f"  {_called(name)} {found.value}")
         absent = absent or found in {Skill.MISSING, Skill.OTHER}
     if missing or absent:
         return Exit.FAILED
@@ -153,7 +180,7 @@ def _status_as_json(home: Home, agents: list[str], *, notify: bool) -> Exit:
         shown: dict[str, object] = {"agent": agent, "file": path, "hooks": len(HOOKED[agent].hooks)}
         try:
             there = hook_settings.read(home, path).settings
-            missing = hook_entries.missing(there, agent, own_command(os.environ), notify=notify)
+            missing = hook_entries.missing(there, agent, hook_settings.program(os.environ), notify=notify)
             shown["hooks"] = len(hook_entries.wanted(there, agent, notify=notify))
             shown["missing"] = [entry._asdict() for entry in missing]
             shown["skills"] = {
@@ -168,19 +195,22 @@ def _status_as_json(home: Home, agents: list[str], *, notify: bool) -> Exit:
 
 
 def _diff(home: Home, agent: str, notify: bool) -> Exit:
-    from difflib import unified_diff  # noqa: PLC0415  (only what shows a difference needs it)
-
     path = _place(agent)
     was = hook_settings.read(home, path)
-    after = hook_entries.installed(was.settings, agent, own_command(os.environ), notify=notify)
+    after = hook_entries.installed(was.settings, agent, hook_settings.program(os.environ), notify=notify)
     if after == was.settings:
         return Exit.OK
-    old = (was.data or b"").decode("utf-8", "replace").splitlines(keepends=True)
-    new = hook_settings.text_of(after, was.data).decode().splitlines(keepends=True)
-    lines = unified_diff(old, new, path, f"{path} (after an install)")
-    say("".join(line if line.endswith("\n") else f"{line}\n\\ No newline at end of file\n" for line in lines))
+    say(_difference(path, was.data, hook_settings.text_of(after, was.data)))
     is_older = hook_entries.is_older_install(was.settings, agent, own_command(os.environ), notify=notify)
     return Exit.OK if is_older else Exit.FAILED
+
+
+def _difference(path: str, before: bytes | None, after: bytes) -> str:
+    from difflib import unified_diff  # noqa: PLC0415  (only what shows a difference needs it)
+
+    old, new = (data.decode("utf-8", "replace").splitlines(keepends=True) for data in (before or b"", after))
+    lines = unified_diff(old, new, path, f"{path} (after an install)")
+    return "".join(line if line.endswith("\n") else f"{line}\n\\ No newline at end of file\n" for line in lines)
 
 
 _DO: dict[str, Callable[[Home, str, bool], Exit]] = {
@@ -200,7 +230,7 @@ def _skill(agent: str, name: str) -> str:
 
 
 def _folder(agent: str) -> str:
-    return os.path.dirname(_place(agent))
+    return HOOKED[agent].folder_in(os.environ)
 
 
 def _said(entry: Entry) -> str:

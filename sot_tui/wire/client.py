@@ -14,6 +14,7 @@ from contextlib import suppress
 from sot_tui.base import jsonline, peers
 from sot_tui.base.clock import seconds_said
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple, Protocol
+from sot_tui.base.program import NO_PROGRAMS
 from sot_tui.comm import frames
 from sot_tui.wire import endpoints
 from sot_tui.wire.endpoints import Remote
@@ -293,6 +294,8 @@ def _open(clock: Clock, endpoint: str, deadline: float) -> _Transport | str:
     if where is None:
         return "this version cannot dial it"
     if isinstance(where, Remote):
+        if os.environ.get(NO_PROGRAMS):
+            return "a command that was let out of Codex' sandbox starts no ssh; use sot-tui relay, with approval"
         try:
             return _Bridge(clock, where)
         except OSError as error:

@@ -448,7 +448,9 @@ def test_verbs_when_asked_for_then_every_one_is_listed_and_light_words_only(run:
     """The door's help names each verb that it opens, and nothing else."""
     code, out, _ = run("--help")
     assert code == 0
-    verbs = {path.stem.replace("_", "-") for path in Path(cli.__file__).with_name("verbs").glob("[a-z]*.py")}
+    folder = Path(cli.__file__).with_name("verbs")
+    verbs = {path.stem.replace("_", "-") for path in folder.glob("[a-z]*.py")}
+    verbs |= {f"worktree-{path.stem}" for path in folder.glob("worktree/[a-z]*.py")}
     assert verbs == set(cli.VERBS) - set(cli.ELSEWHERE)
     for verb in cli.VERBS:
         assert f"\n  {verb}" in out

@@ -32,12 +32,15 @@ CALLS = {
         "ask me": Call("AskUserQuestion", {"questions": [{**COLOURS, "multiSelect": False}]}),
         "run comm-poll.sh": Call("Bash", {"command": "comm-poll.sh"}),
         "join them": Call("Bash", {"command": "sot-tui join"}),
+        "door-test`": Call("Bash", {"command": "touch door-test"}),
     },
     "codex": {
         "make one": Call("exec_command", {"cmd": "touch one", **_ESCALATED}),
         "long one": Call("exec_command", {"cmd": LONG, **_ESCALATED}),
         "ask me": Call("request_user_input", {"questions": [{"id": "colour", **COLOURS}]}),
         "run comm-poll.sh": Call("exec_command", {"cmd": "comm-poll.sh", **_ESCALATED}),
+        "join them": Call("exec_command", {"cmd": "sot-tui join"}),
+        "door-test`": Call("exec_command", {"cmd": "touch door-test", **_ESCALATED}),
     },
     "gemini": {
         "make one": Call("run_shell_command", _TOUCH),
@@ -59,7 +62,7 @@ def claude(machine, url, trusted):
             "projects": {str(machine.project): {"hasTrustDialogAccepted": trusted}},
         },
     )
-    allowed = ["Bash(sh wait)", "Bash(comm-poll.sh)", "Bash(sot-tui join)"]
+    allowed = ["Bash(sh wait)", "Bash(comm-poll.sh)", "Bash(sot-tui join)", "Bash(sot-tui poll)"]
     machine.write(".claude/settings.json", {"permissions": {"ask": ["Bash(touch:*)"], "allow": allowed}})
     (machine.project / "wait").write_text(WAIT)
     quiet = {"DISABLE_AUTOUPDATER": "1", "CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC": "1"}
@@ -122,7 +125,7 @@ def set_up(machine, monkeypatch):
             for name, value in globals()[agent](machine, api.url, trusted).items():
                 monkeypatch.setenv(name, value)
             if hooks:
-                machine.run("hooks", "install", "--agent", agent)
+                machine.run("hooks", "install", "--agent", agent, "--sandbox")
             return api
 
         yield make

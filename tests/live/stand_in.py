@@ -11,7 +11,6 @@ import threading
 import time
 import uuid
 from contextlib import suppress
-from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
@@ -42,7 +41,7 @@ class Call(NamedTuple):
 class StandIn:
     """The server, while it is entered; `asked` are the bodies of the turns."""
 
-    def __init__(self, pause_s: float = 0.0, calls: Mapping[str, Call] | None = None) -> None:
+    def __init__(self, pause_s: float = 0.0, calls: Mapping[str, Call] | None = None) -> None:  # noqa: C901
         """`pause_s` is how long each piece of a slow answer is waited for.
 
         `calls` are the answers to what a person asks for with these words.
@@ -51,7 +50,19 @@ class StandIn:
         self.streaming = threading.Event()
         """Set while a slow answer is under way."""
         asked, streaming = self.asked, self.streaming
-        answer = partial(_answer, pause_s, calls or {})
+        self.calls = dict(calls or {})
+        self.script: list[Call] = []
+        """Calls that answer the next turns, whatever was said."""
+        self.asked_at: list[float] = []
+        self.open = threading.Event()
+        """Answers wait while it is not set."""
+        self.open.set()
+
+        def answer(turns: list[dict[str, Any]]) -> tuple[float, Call | None]:
+            self.open.wait()
+            return (0.0, self.script.pop(0)) if turns and self.script else _answer(pause_s, self.calls, turns)
+
+        asked_at = self.asked_at
 
         class Handler(BaseHTTPRequestHandler):
             def do_POST(self) -> None:
@@ -61,6 +72,7 @@ class StandIn:
                 if kind not in _TURNS:
                     self._json({"input_tokens": 1})
                     return
+                asked_at.append(time.monotonic())
                 asked.append(said)
                 turns = said.get(_TURNS[kind], []) if said.get("tools") else []
                 slow, call = answer(turns)
@@ -103,6 +115,11 @@ class StandIn:
         self._server.daemon_threads = True
         self.url = f"http://127.0.0.1:{self._server.server_address[1]}"
         self._thread = threading.Thread(target=self._server.serve_forever, daemon=True)
+
+    def heard(self, words: str) -> int:
+        """Return how often some words stand in the conversation of the last turn."""
+        last = next((said for said in reversed(self.asked) if said.get("tools")), {})
+        return sum(json.dumps(last.get(key)).count(words) for key in _TURNS.values())
 
     def __enter__(self) -> Self:
         self._thread.start()

@@ -24,6 +24,7 @@ from sot_tui.fleet.values import (
     MailCount,
     Reading,
     RegistryState,
+    Request,
     RowSeen,
     Stance,
     State,
@@ -99,6 +100,8 @@ FLEET = st.builds(
     unwoken=mapping(UNWOKEN),
     sessions=mapping(st.builds(Session, TEXT, TEXT, report=REPORT)),
     links=mapping(st.builds(Link, TEXT, TEXT, st.booleans())),
+    requests=mapping(st.builds(Request, TEXT, TEXT, TEXT, NUMBER, TEXT, TEXT, st.tuples(TEXT), st.tuples(TEXT))),
+    away=st.booleans(),
 )
 
 
@@ -113,6 +116,7 @@ def orders(fleet: Fleet) -> list[list[str]]:
 def test_fleet_when_a_field_is_new_then_it_is_drawn_here_too() -> None:
     drawn = {"home", "host", "operator", "revision", "agents", "mail", "registry", "lock", "faults", "live_secs"}
     drawn |= {"doubt_secs", "aside", "stance", "stance_why", "events", "rows", "unwoken", "sessions", "links"}
+    drawn |= {"requests", "away"}
     assert set(Fleet._fields) == drawn
 
 

@@ -43,6 +43,13 @@ def sessions(files: Files, procs: Procs, folder: str) -> Iterator[Session]:
             yield one._replace(pid=pid)
 
 
+def report_of(files: Files, folder: str, pid: int) -> Report:
+    """Return what the session of one process says now."""
+    files.next_look()
+    written = files.read(f"{folder}/{FOLDER}/{pid}.json", _written)
+    return written[0].report if written else Report()
+
+
 def _written(data: bytes) -> tuple[Session, str, str] | None:
     """Return the session in a file, with the domain and the start of its process."""
     said = object_in(data)

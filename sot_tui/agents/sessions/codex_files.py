@@ -11,7 +11,17 @@ from contextlib import suppress
 
 from sot_tui.agents import codex, conversations
 from sot_tui.agents.report import BLOCKED, ERROR, FILE, IDLE, WORKING, Report
-from sot_tui.agents.sessions.session import READ_BYTES, Session, at, moment, newest_first, object_in, text
+from sot_tui.agents.sessions.session import (
+    BY_QUEUE,
+    INTERRUPTED,
+    READ_BYTES,
+    Session,
+    at,
+    moment,
+    newest_first,
+    object_in,
+    text,
+)
 from sot_tui.base import lock_table, processes
 from sot_tui.base.light import TYPE_CHECKING
 
@@ -22,7 +32,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Files
     from sot_tui.base.disk import Disk
 
-FOLDER = "thread-writer-locks"
+FOLDER = codex.LOCKS
 
 
 class Threads:
@@ -48,7 +58,13 @@ class Threads:
                 report = Report(IDLE, "", FILE, opened)
             if not is_part:
                 yield Session(
-                    codex.TABLE.key, thread, folder or processes.folder_of(pid), names.get(thread, ""), report, pid
+                    codex.TABLE.key,
+                    thread,
+                    folder or processes.folder_of(pid),
+                    names.get(thread, ""),
+                    report,
+                    pid,
+                    door=BY_QUEUE,
                 )
 
     def _held(self) -> Iterator[tuple[str, int, float]]:
@@ -89,7 +105,7 @@ def _report(data: bytes) -> Report:
         elif kind in {"task_complete", "turn_aborted"}:
             error = text(said, "error", "message")
             words = text(object_in(error.encode()), "error", "message") or error
-            return Report(ERROR if error else IDLE, words, FILE, since)
+            return Report(ERROR if error else IDLE, words, FILE, since, INTERRUPTED if kind == "turn_aborted" else "")
     # A log grows in turns alone: where all that was read holds no end of one, it goes on.
     return Report(WORKING if answered or len(data) >= READ_BYTES else IDLE if data else "", "", FILE)
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from sot_tui.agents import copilot
 from sot_tui.agents.report import BLOCKED, ERROR, FILE, IDLE, NOTHING, WORKING, Report
-from sot_tui.agents.sessions.session import Session, moment, newest_first, pid_in, text
+from sot_tui.agents.sessions.session import INTERRUPTED, Session, moment, newest_first, pid_in, text
 from sot_tui.base import processes
 from sot_tui.base.light import TYPE_CHECKING
 
@@ -67,7 +67,7 @@ def _report(data: bytes) -> Report:
             asked = text(said, "arguments", "question") or text(said, "arguments", "message")
             return Report(BLOCKED, asked, FILE, since, "question")
         elif kind in _STATES:
-            return Report(_STATES[kind], text(said, "message"), FILE, since)
+            return Report(_STATES[kind], text(said, "message"), FILE, since, INTERRUPTED if kind == "abort" else "")
     if settled:
         return Report(WORKING, "", FILE)
     return NOTHING if data else Report(IDLE, "", FILE)

@@ -2,7 +2,7 @@
 
 The registry holds the contract's facts and nothing else, so a join and the hooks leave this beside it. With it a joined
 session is one line, a handle whose process is gone is known to have ended, and a question that stood in a dialog is
-told from one that a turn ended with. Nothing that is done depends on it, so a write that fails is passed over.
+told from one that a turn ended with. It says whose door a handle's notices go to. A write that fails is passed over.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.agents import catalog
+from sot_tui.agents import catalog, codex
 from sot_tui.base import jsonline, paths, processes
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.base.proof import UNREAD
@@ -40,9 +40,22 @@ def folder(environ: Mapping[str, str]) -> str:
     return f"{paths.own_state(environ)}/sessions"
 
 
-def note(home: Home, environ: Mapping[str, str], handle: str, session: str = "", asked: str | None = None) -> None:
-    """Note that the agent above this process acts as a handle; without `asked`, what it asked before stays."""
-    pid, variable = _agent_above(home.procs.pid())
+def note(
+    home: Home,
+    environ: Mapping[str, str],
+    handle: str,
+    session: str = "",
+    asked: str | None = None,
+    *,
+    joins: bool = False,
+) -> None:
+    """Note that the agent above this process acts as a handle; without `asked`, what it asked before stays.
+
+    Plain terminals share one self file, so only a join takes a handle from an agent that still runs.
+    """
+    if not joins and is_anothers(home, environ, handle):
+        return
+    pid, variable = agent_above(home.procs.pid())
     path = f"{folder(environ)}/{handle}.json"
     was = _read(home, path)
     session = session or environ.get(variable, "") or str(was.get("session", "") if was.get("pid") == pid else "")
@@ -58,6 +71,21 @@ def note(home: Home, environ: Mapping[str, str], handle: str, session: str = "",
         with suppress(OSError, UnicodeError):
             paths.make_folder(home.disk, folder(environ))
             home.disk.replace(f"{path}.{home.procs.pid()}", path, jsonline.encode(now).encode())
+
+
+def is_anothers(home: Home, environ: Mapping[str, str], handle: str) -> bool:
+    """Tell whether a handle outside the rows is that of a running agent which is not above this process."""
+    said = {} if environ.get("SOT_WORKSPACE_ID") else _read(home, f"{folder(environ)}/{handle}.json")
+    pid = said.get("pid")
+    if not isinstance(pid, int) or not pid or pid in processes.above(home.procs.pid()) or said.get("home") != home.path:
+        return False
+    if said.get("domain") != _domain(home) or _is_gone(home, said):
+        return False
+    if codex.SHARED not in processes.words_of(pid):
+        return True
+    # That server outlives its sessions; the lock of a thread goes with the thread.
+    its_folder = codex.TABLE.folder_in(processes.variables_of(pid, ("HOME", codex.TABLE.folder_variable)))
+    return os.path.exists(f"{its_folder}/{codex.LOCKS}/{said.get('session')}.lock")
 
 
 def read(home: Home, environ: Mapping[str, str], handles: Mapping[str, object]) -> dict[str, Link]:
@@ -81,7 +109,7 @@ def _read(home: Home, path: str) -> dict[str, object]:
         return {}
 
 
-def _agent_above(pid: int) -> tuple[int, str]:
+def agent_above(pid: int) -> tuple[int, str]:
     """Return the nearest agent's process, and the variable that names its session; 0 where none is above."""
     for other in processes.above(pid):
         program = catalog.program_in(processes.words_of(other))

@@ -10,9 +10,10 @@ import os
 from contextlib import suppress
 
 from sot_tui.agents import catalog, claude, codex, copilot
+from sot_tui.agents.doors import bells
 from sot_tui.agents.report import BLOCKED, IDLE
 from sot_tui.agents.sessions import claude_files, codex_files, copilot_files
-from sot_tui.agents.sessions.session import Files
+from sot_tui.agents.sessions.session import BY_BELL, Files
 from sot_tui.agents.table import expanded
 from sot_tui.base import paths, processes
 from sot_tui.base.light import TYPE_CHECKING
@@ -31,6 +32,9 @@ SCAN_SECS, RESCAN_SECS = 3.5, 120.0
 RETRY_SECS = 10.0
 """Seconds for which a server that does not answer is left alone."""
 
+LEFT_SECS = 70.0
+"""Seconds after which Codex has closed a thread that no terminal shows; until then nothing tells it from the others."""
+
 _SOCKET = "app-server-control/app-server-control.sock"
 _TABLES = {table.key: table for table in (claude.TABLE, codex.TABLE, copilot.TABLE)}
 
@@ -48,7 +52,12 @@ class Machine:
         self._scan_at = self._rescan_at = 0.0
         self._folders: list[tuple[str, str]] = []
         self._threads: dict[str, codex_files.Threads] = {}
-        self._servers: dict[str, Server] = {}
+        self.servers: dict[str, Server] = {}
+        """The servers of Codex, by their sockets."""
+        self.attends = False
+        """Whether what they ask is wanted too."""
+        self._doubts: dict[tuple[str, str | int], tuple[object, float]] = {}
+        self._reached: set[str] = set()
         self._retry_at: dict[str, float] = {}
         self._places: dict[tuple[str, int], tuple[tuple[int, ...], str, str, str]] = {}
         self.watched: set[str] = set()
@@ -59,19 +68,23 @@ class Machine:
     @property
     def descriptors(self) -> list[int]:
         """Return what becomes readable when a server has news."""
-        return [server.socket.fileno() for server in self._servers.values()]
+        return [server.socket.fileno() for server in self.servers.values()]
 
     def close(self) -> None:
         """Let go of the servers."""
-        while self._servers:
-            self._servers.popitem()[1].socket.close()
+        while self.servers:
+            self.servers.popitem()[1].socket.close()
+
+    def scan_next_time(self) -> None:
+        """Have the next look find the agents that have just started."""
+        self._scan_at = 0.0
 
     def look(self) -> list[Session]:
         """Return the sessions there are; one that another session has started is that one's business."""
         if self._home.clock.monotonic() >= self._scan_at:
             self._scan()
         self._files.next_look()
-        self.watched, self.fault = set(), ""
+        self.watched, self._reached, self.fault = set(), set(), ""
         found: list[Session] = []
         readers = {claude.TABLE.key: self._claude, codex.TABLE.key: self._codex, copilot.TABLE.key: self._copilot}
         for agent, folder in self._folders:
@@ -79,6 +92,8 @@ class Machine:
                 found += readers[agent](folder)
             except OSError as error:
                 self.fault = f"the sessions in {folder} could not be read: {error.strerror}"
+        for gone in self.servers.keys() - self._reached:
+            self.servers.pop(gone).socket.close()
         self.watched = set(filter(os.path.isdir, self.watched))
         keys = [(one.id, one.pid) for one in found]
         self._places = {key: self._places.get(key) or _place(key[1]) for key in keys}
@@ -86,7 +101,8 @@ class Machine:
         for one in found:
             above, terminal, pane, row = self._places[one.id, one.pid]
             if pids.isdisjoint(above):
-                placed.append(one._replace(terminal=terminal, pane=pane, row=row))
+                door = one.door or (BY_BELL if one.pid and bells.of(self._home, self._environ, one.id).hangs else "")
+                placed.append(one._replace(terminal=terminal, pane=pane, row=row, door=door))
         return placed
 
     # -- each agent --------------------------------------------------------------------------------------------------
@@ -105,42 +121,65 @@ class Machine:
         threads = self._threads.setdefault(folder, codex_files.Threads(self._files, self._home.disk, folder))
         by_file = {one.id: one for one in threads.sessions()}
         self.watched |= {f"{folder}/{codex_files.FOLDER}", *map(os.path.dirname, threads.logs.values())}
-        served = [_with_words(one, by_file.pop(one.id, None)) for one in self._served(folder)]
+        served = [_with_words(one, by_file.pop(one.id, None)) for one in self._served(f"{folder}/{_SOCKET}")]
+        holders = {one.pid: processes.words_of(one.pid) for one in by_file.values()}
+        for pid, words in holders.items():
+            if socket := codex.own_socket(words):
+                by_file |= {
+                    one.id: _with_words(one, by_file.get(one.id))._replace(pid=pid) for one in self._served(socket)
+                }
         own: dict[int, Session] = {}
         # A terminal keeps the locks of the threads that it has left: the one that counts is the one that changed last.
-        for one in sorted(by_file.values(), key=lambda one: one.report.since):
-            if "app-server" in processes.words_of(one.pid):
+        for one in sorted(by_file.values(), key=lambda one: (one.report.asks, one.report.since)):
+            if codex.SERVER in holders[one.pid] and not codex.own_socket(holders[one.pid]):
                 served.append(one)
             else:
                 own[one.pid] = one
-        return [*own.values(), *(one._replace(pid=self._client(folder, one, served, own)) for one in served)]
+        for pid, one in own.items():
+            its = [other.id for other in by_file.values() if other.pid == pid]
+            own[pid] = one._replace(maybe_left=self._is_in_doubt((folder, pid), its, 1))
+        found = [*own.values(), *(self._with_client(folder, one, served, own) for one in served)]
+        places = {*own, *(one.folder for one in served)}
+        self._doubts = {key: doubt for key, doubt in self._doubts.items() if key[0] != folder or key[1] in places}
+        return found
 
-    def _served(self, folder: str) -> list[Session]:
-        clock, path = self._home.clock, f"{folder}/{_SOCKET}"
+    def _is_in_doubt(self, place: tuple[str, str | int], threads: list[str], terminals: int) -> bool:
+        """Tell whether a place has lately come to have more threads than terminals."""
+        now, stands = self._home.clock.monotonic(), (frozenset(threads), terminals)
+        if self._doubts.get(place, (None,))[0] != stands:
+            self._doubts[place] = (stands, now)
+        return len(threads) > terminals and now - self._doubts[place][1] < LEFT_SECS
+
+    def _served(self, path: str) -> list[Session]:
+        clock = self._home.clock
+        self._reached.add(path)
         try:
-            if folder not in self._servers:
-                if clock.monotonic() < self._retry_at.get(folder, 0.0) or not os.path.exists(path):
+            if path not in self.servers:
+                if clock.monotonic() < self._retry_at.get(path, 0.0) or not os.path.exists(path):
                     return []
                 from sot_tui.agents.sessions.codex_server import Server  # noqa: PLC0415  (only where one listens)
 
-                self._servers[folder] = Server(clock)
-                self._servers[folder].connect(path)
-            return self._servers[folder].sessions()
+                self.servers[path] = Server(clock)
+                self.servers[path].connect(path, attends=self.attends)
+            return self.servers[path].sessions(attends=self.attends)
         except OSError as error:  # its threads are still known by their files
-            if folder in self._servers:
-                self._servers.pop(folder).socket.close()
+            if path in self.servers:
+                self.servers.pop(path).socket.close()
             if isinstance(error, TimeoutError):
-                self._retry_at[folder] = clock.monotonic() + RETRY_SECS
+                self._retry_at[path] = clock.monotonic() + RETRY_SECS
             return []
 
-    def _client(self, folder: str, one: Session, served: list[Session], own: Iterable[int]) -> int:
-        """Return the process that shows a thread of the server, which does not say: the only one in its folder."""
+    def _with_client(self, folder: str, one: Session, served: list[Session], own: Iterable[int]) -> Session:
+        """Return a thread with the process that shows it, which the server does not say: the only one in its folder."""
         taken = {"", *map(processes.terminal_of, own)}
         there = (pid for pid, what in self._running.items() if what == (one.agent, folder))
         clients = {processes.terminal_of(pid): pid for pid in there if processes.folder_of(pid) == one.folder}
         free = [pid for terminal, pid in clients.items() if terminal not in taken]
+        free = [pid for pid in free if not codex.own_socket(processes.words_of(pid))]
+        threads = [other.id for other in served if other.folder == one.folder]
         newest = max((other for other in served if other.folder == one.folder), key=lambda other: other.report.since)
-        return free[0] if len(free) == 1 and one is newest else 0
+        doubt = self._is_in_doubt((folder, one.folder), threads, len(free))
+        return one._replace(pid=free[0] if len(free) == 1 and one is newest else 0, maybe_left=doubt)
 
     # -- the folders -------------------------------------------------------------------------------------------------
 
@@ -156,8 +195,6 @@ class Machine:
         self._folders = sorted(folders | set(filter(None, self._running.values())))
         for gone in self._threads.keys() - {folder for _, folder in self._folders}:
             del self._threads[gone]
-            if gone in self._servers:
-                self._servers.pop(gone).socket.close()
 
     def _named(self, table: Table) -> set[str]:
         found = [expanded(table.folder, self._environ), table.folder_in(self._environ), *self._more]
@@ -178,8 +215,10 @@ class Machine:
 def _with_words(served: Session, logged: Session | None) -> Session:
     """Return a session of the server, which says no words, with those of its log where they are of the same thing."""
     report = served.report
-    if logged is None or report.state == IDLE:
+    if logged is None:
         return served
+    if report.state == IDLE:
+        return served._replace(report=report._replace(kind=logged.report.kind if logged.report.state == IDLE else ""))
     if report.state == BLOCKED and logged.report.unsure:
         return served._replace(report=report._replace(says=f"approve: {logged.report.says}"))
     same = logged.report.state == report.state

@@ -20,6 +20,10 @@ if TYPE_CHECKING:
 READ_BYTES = 1 << 20
 """Bytes of one file that are read, from its beginning or its end."""
 
+BY_BELL, BY_SERVER, BY_QUEUE = "bell", "server", "queue"
+INTERRUPTED = "interrupted"
+"""The kind of an `idle` report after a turn that the person stopped."""
+
 _LAST_MOMENT = 1 << 35
 _LAST_PID = 1 << 22
 
@@ -41,6 +45,10 @@ class Session(NamedTuple):
     """Its pane, where it runs in tmux."""
     row: str = ""
     """The row that it runs in."""
+    door: str = ""
+    """How it can be told something while it is idle; empty when it cannot."""
+    maybe_left: bool = False
+    """Its terminal may have gone on to another thread, or have closed."""
 
 
 class Files:

@@ -2,11 +2,12 @@
 
 Nothing starts unless this account owns the folders and no other can enter them (docs/wire.md). A socket that takes a
 connection belongs to a live daemon and is never taken from it; only one that refuses is stale, and it is removed only
-by whoever holds the lock of the state root. The socket is 0600 from its first moment. Every function here blocks.
+by whoever holds the lock of the state root. The socket is 0600 from its first moment. All but `opened` block.
 """
 
 from __future__ import annotations
 
+import asyncio
 import errno
 import os
 import socket
@@ -17,10 +18,12 @@ from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.disk import FILE_MODE
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import Refused, SotError
 from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable
+
     from sot_tui.comm.home import Home
 
 BACKLOG = 1024
@@ -92,6 +95,17 @@ def listen(home: Home, path: str) -> Listener:
         listener.close()
         raise Refused(f"{path}: could not listen there: {error.strerror or error}") from error
     return Listener(listener, path, (made.st_dev, made.st_ino))
+
+
+async def opened(home: Home, in_thread: Awaitable[Listener]) -> Listener:
+    """Wait for a thread that opens a listener; when this is given up meanwhile, no listener is left behind."""
+    listening = asyncio.ensure_future(in_thread)
+    try:
+        return await asyncio.shield(listening)
+    except asyncio.CancelledError:
+        with suppress(SotError, OSError):
+            close(home, await listening)
+        raise
 
 
 def taken(path: str) -> str:

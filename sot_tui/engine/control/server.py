@@ -165,7 +165,9 @@ class Server:
 
     async def serve(self, well: Callable[[], None]) -> None:
         """Listen and serve until it is cancelled or the socket is gone; raises Refused where nobody may listen."""
-        self._listener = await self._listened()
+        self._listener = await listeners.opened(
+            self._home, self._pool.run(lambda: listeners.listen(self._home, self.site.path))
+        )
         self._unhear_rows = self._rows.listen(self._row_changed)
         unhear_fleet = self._client.listen(self.fleet_changed)
         try:
@@ -193,16 +195,6 @@ class Server:
             if self._listener is not None:
                 listeners.close(self._home, self._listener)
                 self._listener = None
-
-    async def _listened(self) -> Listener:
-        """Listen; when this is given up meanwhile, no listener is left behind."""
-        listening = asyncio.create_task(self._pool.run(lambda: listeners.listen(self._home, self.site.path)))
-        try:
-            return await asyncio.shield(listening)
-        except asyncio.CancelledError:
-            with suppress(SotError):
-                listeners.close(self._home, await listening)
-            raise
 
     async def drain(self, seconds: float = DRAIN_SECS) -> None:
         """Take no further connection and no further request, and let those under way come to their end."""

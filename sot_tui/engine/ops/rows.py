@@ -16,6 +16,7 @@ from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.comm import names, registry
 from sot_tui.engine.ops.request import Asked, Control, Reply, refusal, refused
+from sot_tui.engine.ops.window_ops import unless_person
 from sot_tui.engine.rows.row import Phase, Refused, Row, Wanted
 
 if TYPE_CHECKING:
@@ -114,6 +115,9 @@ class Typing:
             return Reply({"ok": True, "runtime": "capsule", "bytes": 0, "enter": "not_sent"})
         turn = self._turns.setdefault(row.id, asyncio.Lock())
         async with turn:
+            seen = control.client.fleet.rows.get(row.id)
+            if seen and (seen.report.asks or seen.screen.asks) and (denied := await unless_person(control, asked.peer)):
+                return denied
             return await self._typed(control, row, data, enter=enter)
 
     @staticmethod

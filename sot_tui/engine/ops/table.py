@@ -34,6 +34,7 @@ def ops() -> Mapping[str, Op]:
         "fe.sessions": about.sessions,
         "tui.fleet": window_ops.fleet,
         "tui.rows": window_ops.rows,
+        "tui.needs": window_ops.needs,
         "tui.window": window_ops.window,
         "tui.state": window_ops.state,
         "tui.do": window_ops.do,

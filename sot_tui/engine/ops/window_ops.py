@@ -13,10 +13,13 @@ import json
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.engine.client import Outcome, RestWrites
+from sot_tui.agents.doors.form import listed
+from sot_tui.engine.client import ANSWERS, Outcome, ReadScreens, RestWrites
 from sot_tui.engine.ops import deltas, values
 from sot_tui.engine.ops.request import Asked, BadPayload, Control, Reply, refused
 from sot_tui.fleet import as_json
+from sot_tui.fleet.needs import listed as listed_needs
+from sot_tui.session import person
 
 if TYPE_CHECKING:
     from sot_tui.engine.ops.request import Peer
@@ -39,6 +42,25 @@ async def fleet(control: Control, asked: Asked) -> Reply:
 async def rows(control: Control, _asked: Asked) -> Reply:
     """Return the rows as the fleet has them, for our own verbs to weigh."""
     return Reply({"rows": list(control.client.fleet.rows.values())})
+
+
+async def needs(control: Control, asked: Asked) -> Reply:
+    """Return what waits for the person: as many as fit, of those that the asker does not have yet."""
+    on_screens = dict((await control.client.do(ReadScreens())).requests)
+    have, found, room = listed(asked.record().get("have")), list[object](), PART_CHARS
+    for need in listed_needs(control.client.fleet, on_screens, control.client.now()):
+        if need["id"] not in have:
+            room -= len(json.dumps(need))
+            if found and room < 0:
+                break
+            found.append(need)
+    return Reply({"needs": found, "more": room < 0, "away": control.client.fleet.away})
+
+
+async def unless_person(control: Control, peer: Peer) -> Reply | None:
+    """Return the refusal for a process that may not answer an agent."""
+    why = await control.in_thread(partial(person.why_not, control.home, control.environ, peer.pid))
+    return refused("not_a_person", f"only a person may do this, and not this process: {why}") if why else None
 
 
 def _tell_next(control: Control, peer: Peer, newest: Fleet) -> None:
@@ -79,6 +101,8 @@ async def do(control: Control, asked: Asked) -> Reply:
         command = values.decoded(kind, _fields(text) if text else asked.record().get("fields") or {})
     except values.BadValue as error:
         return refused("bad_command", f"{name}: {error}")
+    if isinstance(command, ANSWERS) and (denied := await unless_person(control, asked.peer)):
+        return denied
     why = await _not_a_person(control, asked.peer)
     if why:
         return refused("not_a_person", f"{name} is not done for {why}")

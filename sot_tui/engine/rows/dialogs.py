@@ -52,16 +52,21 @@ class Dialogs:
 
     async def read(self, rows: Rows, key: str, *, whole: bool = False) -> RowDialog:
         """Return the dialog that a row shows; with `whole`, also what has no room there."""
+        seen = await self.offer(rows, key, whole=whole)
+        if isinstance(seen, str):
+            return RowDialog(fault=seen)
+        return RowDialog(seen.lines, seen.keys, "", () if seen.numbered else seen.labels, seen.cut)
+
+    async def offer(self, rows: Rows, key: str, *, whole: bool) -> Offer | str:
+        """Return the same with all of its answers, or why there is none."""
         lane = _lane(rows, key)
         if isinstance(lane, str):
-            return RowDialog(fault=lane)
+            return lane
         try:
             async with self._shown(key, lane, whole=whole) as seen:
-                if isinstance(seen, str) or (whole and seen.cut):
-                    return RowDialog(fault=seen if isinstance(seen, str) else CUT)
-                return RowDialog(seen.lines, seen.keys, "", () if seen.numbered else seen.labels, seen.cut)
+                return CUT if isinstance(seen, Offer) and whole and seen.cut else seen
         except LaneGone as gone:
-            return RowDialog(fault=gone.sentence)
+            return gone.sentence
 
     async def answer(self, rows: Rows, asked: AnswerDialog) -> Outcome:
         """Give an answer in a row, if it still shows the dialog that the person saw."""

@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, conversations, own_files
+from sot_tui.agents.doors import own_server
 from sot_tui.agents.table import Table, expanded
 from sot_tui.base import paths
 from sot_tui.comm import names
@@ -32,7 +33,11 @@ DEFAULT_ACCOUNT = "default"
 """How the account is called that Claude Code uses by itself."""
 _NEVER_INHERITED = frozenset(
     {
-        *(mark for table in catalog.SHIPPED.values() for mark in (*table.marks, table.session_variable)),
+        *(
+            mark
+            for table in catalog.SHIPPED.values()
+            for mark in (*table.marks, *table.telltales, table.session_variable)
+        ),
         "NO_COLOR",
         # What a service manager hands to the daemon alone.
         "NOTIFY_SOCKET",
@@ -118,12 +123,13 @@ class Launch:
     environ: dict[str, str]
     conversation: str = ""
     """Its id; empty where the agent chooses it."""
+    own: tuple[str, ...] = ()
+    """The agent's part of `words`, where something of ours stands before it."""
 
     @property
     def shown(self) -> str:
         """Return the agent's own command line, for a person."""
-        words = self.words[6:] if _JOIN_FIRST in self.words else self.words
-        return shlex.join(words).replace(self.environ["PATH"], "$PATH")
+        return shlex.join(self.own or self.words).replace(self.environ["PATH"], "$PATH")
 
 
 def plan(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resumes: bool) -> Launch:
@@ -147,12 +153,15 @@ def plan(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resum
         word.replace("{id}", conversation).replace("{path}", given["PATH"])
         for word in (*table.start, *(table.resume if old or needs_no_id else table.new))
     )
-    words = (_found(table.program, environ, *table.search), *said, *filter(None, [table.first_prompt]))
+    own = words = (_found(table.program, environ, *table.search), *said, *filter(None, [table.first_prompt]))
+    if table.server and {*table.serverless, table.client[0]}.isdisjoint(own):
+        door = paths.door_socket(paths.row_folder(environ, row.id))
+        words = (*own_server.launcher(table.key, door), *words)
     if table.joins_as:
         repo = names.reduced(os.path.basename(row.root), names.BASE_LIMIT)
         name = row.agent_name or f"{repo}-{table.joins_as}-{names.host_piece(here.host)}"
         words = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{here.program}/sot-tui", name, *words)
-    return Launch(words, given, conversation)
+    return Launch(words, given, conversation, own)
 
 
 def prepare(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resumes: bool) -> Launch:

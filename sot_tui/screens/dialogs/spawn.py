@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.desk import Desk
 
 AGENTS = (
-    *(Option(table.key, table.name) for table in (*catalog.HOOKED.values(), catalog.SHELL)),
+    *(Option(table.key, table.name) for table in (*catalog.IN_CONTRACT, catalog.SHELL)),
     Option("command", "a command"),
 )
 """What a row may run, as a person is asked for it; other agents follow where they are installed."""

@@ -7,7 +7,6 @@ lines, dimmed and with their age, and is never shown as an empty fleet.
 
 from __future__ import annotations
 
-from asyncio import get_running_loop
 from typing import TYPE_CHECKING
 
 from textual import on, work
@@ -18,17 +17,13 @@ from sot_tui.base.clock import age_text
 from sot_tui.comm.home import PROTOCOL_VERSION
 from sot_tui.comm.names import is_handle
 from sot_tui.engine.client import (
-    AnswerDialog,
     ClearDone,
     EndRow,
     Leave,
     OpenMail,
     Outcome,
-    ReadDialog,
-    ReadWholeDialog,
     ResumeLine,
     ResumeRow,
-    RowDialog,
     SetAside,
 )
 from sot_tui.fleet import explanation, filters, state as rules
@@ -37,7 +32,8 @@ from sot_tui.fleet.values import Agent, Reading, Stance, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.list import handles, nav_words
-from sot_tui.screens.place import MEDIUM_FROM, WIDE_FROM, Place
+from sot_tui.screens.list.answering import Answering
+from sot_tui.screens.place import MEDIUM_FROM, WIDE_FROM
 from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
 from sot_tui.screens.widgets.filter import FilterLine
 from sot_tui.screens.widgets.lines import Lines, Piece
@@ -58,7 +54,7 @@ _HEADER_GAPS = 8
 _LAST_LETTERS = 2
 
 
-class NavScreen(Place[None]):
+class NavScreen(Answering):
     """The first screen."""
 
     WHERE = Where.NAV
@@ -71,14 +67,6 @@ class NavScreen(Place[None]):
         self._columns_for: tuple[object, ...] = ()
         self._last: tuple[str, tuple[Letter, ...]] = ("", ())
         self._looked_for: tuple[object, ...] = ()
-        self._dialog: tuple[str, RowDialog] = ("", RowDialog())
-        """A row, and the dialog that was read on its screen."""
-        self._fits = False
-        """Whether the detail has room for all of it."""
-        self._reading = ""
-        """The row whose screen is being read."""
-        self._replaced = 0.0
-        """When another dialog took the place of one, by the loop's clock: a key may be meant for the one before."""
         self._row = ("", "")
         """The row of the selected line; when a session joins in it, the selection goes along to the handle."""
         self._settled = False
@@ -149,8 +137,8 @@ class NavScreen(Place[None]):
         self._show_header(fleet, now)
         self._show_banners(fleet, now)
         self._show_lines(fleet, now)
-        self._show_detail(fleet, now)
         self._look_for_dialog()
+        self._show_detail(fleet, now)
 
     def _show_header(self, fleet: Fleet, now: float) -> None:
         width = self.size.width
@@ -189,8 +177,10 @@ class NavScreen(Place[None]):
 
     def _show_banners(self, fleet: Fleet, now: float) -> None:
         stance_banner = self.piece("stance-banner", show.Words)
-        stance_banner.display = fleet.stance is not Stance.HOST
-        if stance_banner.display:
+        stance_banner.display = fleet.stance is not Stance.HOST or fleet.away
+        if fleet.stance is Stance.HOST and fleet.away:
+            stance_banner.say(show.ours("[b]away[/] · press [b]A[/] when you are back"))
+        elif stance_banner.display:
             stance_banner.say(show.ours("[b]$stance[/] · $why", stance=fleet.stance.value, why=fleet.stance_why))
         registry = fleet.registry
         unreadable = registry.reading is Reading.UNREADABLE
@@ -252,11 +242,6 @@ class NavScreen(Place[None]):
         one = self._one(fleet)
         self._row = (one.handle, self._row_id(fleet, one)) if one is not None else ("", "")
 
-    @staticmethod
-    def _row_id(fleet: Fleet, one: Agent) -> str:
-        row = rules.row_of(fleet, one)
-        return row.id if row else ""
-
     def _show_detail(self, fleet: Fleet, now: float) -> None:
         one = self._one(fleet)
         self.piece("detail", Vertical).set_class(bool(self._dialog_of(fleet, one).lines), "asking")
@@ -272,8 +257,10 @@ class NavScreen(Place[None]):
         reasons = [*([("says", said)] if said else []), *explanation.explain(fleet, one, now)]
         dialog = self._dialog_of(fleet, one)
         if dialog.lines:
+            if self._asked[1] and (session := rules.session_of(fleet, one)):
+                title.say(show.ruled(show.plain(f"{handle} · {session.agent} in {session.folder}"), width))
             room = int(self.size.height * _ASKING_PART) - 1
-            body, self._fits = nav_words.asking(reasons, dialog, width, room)
+            body, self._fits = nav_words.asking(reasons, dialog, width, room, by_keys=self._asked[1] is None)
         elif width < MEDIUM_FROM:
             body = nav_words.narrow(reasons, width)
         else:
@@ -367,6 +354,8 @@ class NavScreen(Place[None]):
             return self._why_no_need()
         if name not in _ABOUT_ONE:
             return ""
+        if name == "answer" and one is not None:
+            return self._why_no_answer(fleet, one)
         return "no handle is selected" if one is None else self._why_not_this(name, fleet, one)
 
     def offers(self, name: str) -> bool:
@@ -381,7 +370,7 @@ class NavScreen(Place[None]):
     def _why_not_this(self, name: str, fleet: Fleet, one: Agent) -> str:
         you = one.handle == fleet.operator
         outside = nav_words.outside(fleet, one)
-        if outside and (name in {"answer", "look"} or (one.label and name in _ABOUT_ROW)):
+        if outside and (name == "look" or (one.label and name in _ABOUT_ROW)):
             return outside
         if outside and one.label and name in _ABOUT_MAIL:
             return f"{rules.named(one)} has not joined, so it gets no mail; have it run sot-tui join"
@@ -412,12 +401,6 @@ class NavScreen(Place[None]):
             return f"{rules.named(one)} has no row on this box"
         if name == "run_again" and not rules.end_of(row):
             return f"row '{row.label}' is not over (phase: {row.phase})"
-        if name == "answer" and not self._is_blocked(one):
-            return f"{rules.named(one)} is not blocked, so there is nothing to answer"
-        if name == "answer" and get_running_loop().time() - self._replaced < nav_words.READ_SECS:
-            return f"row '{row.label}' asks something else now; read it first"
-        if name == "answer" and not self._dialog_of(fleet, one).lines:
-            return f"row '{row.label}': {self._dialog[1].fault or 'its screen is being read; press the key again'}"
         return ""
 
     def _why_no_need(self) -> str:
@@ -575,69 +558,6 @@ class NavScreen(Place[None]):
         if await self.ask("confirm", f"Run row '{row.label}' again?", lines, "Run", ends_nothing=True):
             self.desk.say(await self.desk.client.do(ResumeRow(row.id)))
 
-    def action_answer(self, key: str) -> None:
-        """Give an answer to the dialog of the selected row."""
-        row, dialog = self._dialog
-        body = self.piece("detail-body", show.Words).region
-        if self._fits and all(
-            room.contains_region(body) for room in (self.piece("detail", Vertical).region, self.region)
-        ):
-            self._answer(row, key, dialog)
-        elif not any(worker.group == "whole" and not worker.is_finished for worker in self.workers):
-            self._show_whole(self._chosen(), row, dialog)
-
-    @work(group="whole", exit_on_error=False)
-    async def _show_whole(self, one: Agent, row: str, dialog: RowDialog) -> None:
-
-        if dialog.cut:
-            dialog = await self.desk.client.do(ReadWholeDialog(row))
-        if dialog.fault:
-            self.desk.refuse(f"{rules.named(one)}: {dialog.fault}")
-        elif self.is_active and (key := await self.ask("whole dialog", rules.called(one), dialog)):
-            self._answer(row, key, dialog)
-
-    def _is_blocked(self, one: Agent) -> bool:
-        return rules.verdict(self.desk.fleet, one, self.desk.now()).state is State.BLOCKED
-
-    @work(group="answer", exit_on_error=False)
-    async def _answer(self, row: str, key: str, dialog: RowDialog) -> None:
-        outcome = await self.desk.client.do(AnswerDialog(row, key, dialog.lines))
-        self.desk.say(outcome)
-        asked = rules.line_of(self.desk.fleet, rules.row_key(row))
-        # What an agent reports now is a new question; only the registry's word lags behind the answer.
-        if outcome.good and asked is not None and rules.verdict(self.desk.fleet, asked, self.desk.now()).fact:
-            self.desk.have_answered(asked.handle)
-        self._look_for_dialog()
-
-    def _dialog_of(self, fleet: Fleet, one: Agent | None) -> RowDialog:
-        """Return the dialog of a line whose handle is blocked, as it was read last; none for any other."""
-        row, dialog = self._dialog
-        if one is None or not self._is_blocked(one) or not row or self._row_id(fleet, one) != row:
-            return RowDialog()
-        return dialog
-
-    def _look_for_dialog(self) -> None:
-        """Read the screen of the selected row while its handle is blocked."""
-        one = self._one(self.desk.fleet)
-        row = self._row_id(self.desk.fleet, one) if one is not None and self._is_blocked(one) else ""
-        if not row:
-            self._dialog = ("", RowDialog())
-        elif self.is_current and row != self._reading:  # begun anew at each change, a read would never end
-            self._reading = row
-            self._read_dialog(row)
-
-    @work(group="dialog", exclusive=True, exit_on_error=False)
-    async def _read_dialog(self, row: str) -> None:
-        try:
-            was, found = self._dialog, (row, await self.desk.client.do(ReadDialog(row)))
-        finally:
-            self._reading = "" if self._reading == row else self._reading
-        if was[1].lines and found[1].lines and found != was:
-            self._replaced = get_running_loop().time()
-        self._dialog = found
-        if self.is_open:
-            self._show_detail(self.desk.fleet, self.desk.now())
-
     @work(group="leave", exit_on_error=False)
     async def _ask_to_remove(self, one: Agent) -> None:
 
@@ -650,17 +570,6 @@ class NavScreen(Place[None]):
         )
         if await self.ask("confirm", f"Remove @{one.handle} here?", lines, "Remove"):
             self.desk.say(await self.desk.client.do(Leave(one.handle)))
-
-    def _chosen(self) -> Agent:
-        """Return the selected agent, of which `why_not` has said that there is one."""
-        one = self._one(self.desk.fleet)
-        if one is None:
-            raise LookupError("no handle is selected")
-        return one
-
-    def _one(self, fleet: Fleet) -> Agent | None:
-        selected = self.piece("fleet", Lines).selected
-        return rules.line_of(fleet, selected) if selected is not None else None
 
     def _open(self, handle: str) -> None:
 

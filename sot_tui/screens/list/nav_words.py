@@ -10,7 +10,7 @@ from textual.content import Content
 
 from sot_tui.base.clock import seconds_of
 from sot_tui.base.program import own_command
-from sot_tui.engine.client import Kind
+from sot_tui.engine.client import Kind, RowDialog
 from sot_tui.fleet import explanation, state as rules
 from sot_tui.fleet.state import BY_HAND, MADE_ANEW
 from sot_tui.fleet.values import Reading
@@ -22,8 +22,8 @@ from sot_tui.screens.place import MEDIUM_FROM
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.engine.client import Letter, RowDialog
-    from sot_tui.fleet.values import Agent, Fleet, RowSeen
+    from sot_tui.engine.client import Letter
+    from sot_tui.fleet.values import Agent, Fleet, Request, RowSeen
 
 READ_SECS = 0.6
 """Seconds in which no key answers what has just come into sight: nobody reads it in less."""
@@ -116,7 +116,9 @@ def ended(one: Agent, row: RowSeen, unread: int, shown: rules.Shown) -> tuple[tu
     )
 
 
-def asking(reasons: list[tuple[str, str]], dialog: RowDialog, width: int, room: int) -> tuple[Content, bool]:
+def asking(
+    reasons: list[tuple[str, str]], dialog: RowDialog, width: int, room: int, *, by_keys: bool = True
+) -> tuple[Content, bool]:
     """Return why a row is blocked, its dialog and the keys that answer it in so many lines, and whether all fits."""
     wide = width >= MEDIUM_FROM
     told = [
@@ -132,9 +134,22 @@ def asking(reasons: list[tuple[str, str]], dialog: RowDialog, width: int, room: 
     if len(lines) > left:
         more = "and more" if dialog.cut else f"{len(lines) - left + 1} more lines"
         lines = [*lines[: left - 1], f"  {show.ELLIPSIS} {more}"]
-    said = "type the number; the screen is read again before it is sent" if wide else "type the number"
+    said = "type the number; the screen is read again before it is sent" if wide and by_keys else "type the number"
     keys = answer_keys(dialog, said if whole else "shows all of it first", width)
     return Content("\n").join([*told, *map(Content, lines), keys]), whole
+
+
+def as_dialog(asked: Request, further: int) -> RowDialog:
+    """Return a request as it is shown; its last number opens a field for words."""
+    labels = (*asked.options, f"{'Several numbers, or your own words' if asked.several else asked.words} …")
+    about = (asked.asker and f"asked by its sub-agent {asked.asker}", f"{further} more waiting" if further > 0 else "")
+    lines = (*filter(None, [" · ".join(filter(None, about))]), *asked.lines, "")
+    keys = tuple(str(number) for number in range(1, len(labels) + 1))
+    return RowDialog(tuple(map(_one_line, lines)), keys, "", tuple(map(_one_line, labels)))
+
+
+def _one_line(text: str) -> str:
+    return text.replace("\n", "␊")
 
 
 def dialog_lines(dialog: RowDialog, width: int) -> list[str]:

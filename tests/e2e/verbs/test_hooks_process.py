@@ -35,6 +35,11 @@ GOOD: dict[str, dict[str, Any]] = {
     "stop-gently": {"hook_event_name": "Stop", "background_tasks": []},
     "interrupt": {"hook_event_name": "Interrupt"},
     "failure": {"hook_event_name": "StopFailure", "last_assistant_message": "API Error: 400"},
+    "ask": {"tool_name": "Bash"},
+    "after-tool": {"tool_name": "Bash"},
+    "tool-failed": {"tool_name": "Bash"},
+    "watch": {"source": "startup"},
+    "bell": {},
 }
 
 
@@ -307,7 +312,7 @@ def test_hooks_when_turned_off_then_they_read_and_write_nothing(hooked: Box) -> 
 
 @pytest.mark.parametrize("row", ["", "ws-stray-1"])
 def test_hooks_of_a_refused_process_then_nothing_is_written_under_the_comm_home(hooked: Box, row: str) -> None:
-    """SUB-12: below two agents, or in an unproven row, hooks leave the comm home untouched."""
+    """SUB-14: below two agents, or in an unproven row, hooks leave the comm home untouched."""
     hooked.mail(MAIL)
     hooked.comm.joinpath("state", "askq-t.marker").touch()
     before = listing(hooked.comm)
@@ -401,7 +406,7 @@ def test_settings_when_installed_and_taken_out_then_they_are_as_they_were_byte_f
     assert settings.read_bytes() == before
     code, out, err = agents.run("hooks", "install")
     assert (code, err) == (0, b"")
-    assert f"claude: 8 hooks stand in {settings}; as it was: {settings}.".encode() in out
+    assert f"claude: 12 hooks stand in {settings}; as it was: {settings}.".encode() in out
     assert f"codex: 5 hooks stand in {codex}\n".encode() in out
     there = settings.read_bytes()
     code, out, err = agents.run("hooks", "install")
@@ -410,7 +415,7 @@ def test_settings_when_installed_and_taken_out_then_they_are_as_they_were_byte_f
     assert agents.run("hooks", "status")[0] == 0
     assert agents.run("hooks", "diff") == (0, b"", b"")
     shown = json.loads(agents.run("hooks", "status", "--json")[1])["agents"]
-    assert [(one["agent"], one["hooks"], one["missing"]) for one in shown] == [("claude", 8, []), ("codex", 5, [])]
+    assert [(one["agent"], one["hooks"], one["missing"]) for one in shown] == [("claude", 12, []), ("codex", 5, [])]
     assert [one["skills"] for one in shown] == [{"sot-comm": "ours", "sot-session-start": "ours"}] * 2
     assert (home / ".codex/skills/sot-comm/SKILL.md").is_file()
     assert agents.run("hooks", "uninstall")[0] == 0
@@ -423,12 +428,12 @@ def test_notifiers_hooks_when_asked_for_or_a_topic_is_configured_then_they_stand
     settings = Path(agents.env["HOME"]) / ".claude" / "settings.json"
     before = settings.read_bytes()
     bare = agents.run("hooks", "install")[1]
-    assert (b"claude: 8 hooks stand" in bare, b"push" in bare) == (True, False)
+    assert (b"claude: 12 hooks stand" in bare, b"push" in bare) == (True, False)
     six = settings.read_bytes()
     assert agents.run("hooks", "status", "--notify")[1].count(b"  missing: ") == 3
     code, out, err = agents.run("hooks", "install", "--notify")
     assert (code, err) == (0, b"")
-    assert f"claude: 10 hooks stand in {settings}".encode() in out
+    assert f"claude: 14 hooks stand in {settings}".encode() in out
     assert b"they push nothing before STEWARD_NTFY_URL, or STEWARD_NTFY_URL_FILE, is set" in out
     assert b"none of them pushes: the notifier knows no codex" in out
     eight = settings.read_bytes()
@@ -442,10 +447,10 @@ def test_notifiers_hooks_when_asked_for_or_a_topic_is_configured_then_they_stand
     assert agents.run("hooks", "status")[0] == 1
     shown = json.loads(agents.run("hooks", "status", "--json")[1])["agents"][0]
     assert (shown["hooks"], [(one["event"], one["verb"]) for one in shown["missing"]]) == (
-        10,
+        14,
         [("Stop", "hook"), ("Notification", "notify"), ("SessionEnd", "notify")],
     )
-    assert b"only 7 of 10 stand in" in agents.run("doctor")[1]
+    assert b"only 11 of 14 stand in" in agents.run("doctor")[1]
     code, out, _ = agents.run("hooks", "install")
     assert (code, b"push nothing" in out, settings.read_bytes()) == (0, False, eight)
     assert agents.run("hooks", "uninstall")[0] == 0
@@ -507,7 +512,8 @@ def test_newcomer_when_the_pages_three_commands_are_typed_then_a_push_comes_and_
         env = {**agents.env, "PATH": f"{Path(COMMAND).parent}:{os.defpath}"}
         ran = subprocess.run(["sh", "-ec", script], env=env, cwd=agents.work, capture_output=True, check=False)
     assert (ran.returncode, ran.stderr) == (0, b"")
-    assert ran.stdout.startswith(b"delivered: the server answered 200\nclaude: 10 hooks stand in ")
+    assert ran.stdout.startswith(b"delivered: the server answered 200\n--- ")
+    assert b"\nclaude: 14 hooks stand in " in ran.stdout
     assert len(topic.got) == 1
 
 
@@ -557,7 +563,7 @@ def test_commands_when_the_agents_run_them_as_installed_then_the_hooks_act(agent
                 for group in events[wanted.event]
                 if group.get("matcher", "") == wanted.matcher
                 for one in group["hooks"]
-                if one["command"] != "mine"
+                if one["command"].endswith(f" hook {wanted.words}")
             ]
             given = {**GOOD[wanted.words.split()[0]], "session_id": "s", "hook_event_name": wanted.event}
             ran = fed(agents, ["sh", "-c", command], given)
@@ -592,7 +598,7 @@ def test_hooks_verb_when_its_words_are_wrong_then_it_says_which_would_do(box: Bo
     assert b"Usage: sot-tui hooks" in err
 
 
-def test_program_when_it_is_on_the_search_path_then_its_name_is_installed_else_its_path(agents: Box) -> None:
+def test_program_when_it_is_on_the_search_path_then_that_link_is_installed_else_its_own_path(agents: Box) -> None:
     settings = Path(agents.env["HOME"]) / ".claude" / "settings.json"
 
     def installed(path: str) -> str:
@@ -602,21 +608,47 @@ def test_program_when_it_is_on_the_search_path_then_its_name_is_installed_else_i
         assert len(json.loads(settings.read_text())["hooks"]["Stop"]) == 2
         return found
 
-    assert installed(os.defpath) == f"{COMMAND} hook stop-gently"
+    guarded = "test -x {0} || exit 0; exec {0} hook stop-gently"
+    assert installed(os.defpath) == guarded.format(COMMAND)
     own, other = str(Path(COMMAND).parent), agents.work / "bin"
-    assert installed(f"{own}:{os.defpath}") == "sot-tui hook stop-gently"
     other.mkdir()
+    (other / "sot-tui").symlink_to(COMMAND)
+    linked = installed(f"{other}:{os.defpath}")
+    assert linked == guarded.format(other / "sot-tui")
+    (other / "sot-tui").unlink()
+    absent = fed(agents, ["sh", "-c", linked], {})
+    assert (absent.returncode, absent.stdout, absent.stderr) == (0, b"", b"")
     (other / "sot-tui").write_text("#!/bin/sh\n")
     (other / "sot-tui").chmod(0o755)
-    assert installed(f"{other}:{own}:{os.defpath}") == f"{COMMAND} hook stop-gently"
+    assert installed(f"{other}:{own}:{os.defpath}") == guarded.format(COMMAND)
 
 
 def test_diff_when_a_whole_install_of_the_first_release_stands_then_it_shows_what_is_new_and_ends_with_0(box):
     path = Path(os.environ["HOME"], ".codex", "hooks.json")
-    box.run("hooks", "install", "--agent", "codex")
-    for event, code in (("Interrupt", 0), ("Stop", 1)):
-        settings = json.loads(path.read_text())
-        del settings["hooks"][event]
-        path.write_text(json.dumps(settings))
+    path.parent.mkdir()
+    box.env["PATH"] = os.defpath
+    for events, code in ((("prompt", "permission", "heartbeat", "stop"), 0), (("prompt", "permission"), 1)):
+        handlers = {event: {"type": "command", "command": f"{COMMAND} hook {event} --agent codex"} for event in events}
+        hooks = {GOOD[event]["hook_event_name"]: [{"hooks": [one]}] for event, one in handlers.items()}
+        path.write_text(json.dumps({"hooks": hooks}))
         ended, out, _ = box.run("hooks", "diff")
         assert (ended, b"hook interrupt" in out) == (code, True)
+
+
+@pytest.mark.parametrize(
+    ("agent", "name"), [("codex", "rules/sot-tui.rules"), ("copilot", "extensions/sot-tui/extension.mjs")]
+)
+def test_rules_and_extension_when_uninstalled_then_they_go_unless_a_person_changed_them(box, agent, name):
+    path, install = Path(box.env["HOME"], f".{agent}", name), ("hooks", "install", "--agent", agent)
+    assert box.run(*install)[0] == 0
+    assert path.exists() is (agent != "codex")  # rules need consent
+    assert box.run(*install, "--sandbox")[0] == 0
+    text = path.read_text()
+    assert f'["{COMMAND}"' in text
+    assert text.splitlines()[-1].startswith(("# ", "// "))
+    assert (box.run("hooks", "uninstall")[0], path.exists()) == (0, False)
+    box.run(*install, "--sandbox")
+    path.write_text("mine\n" + text)
+    box.run(*install, "--sandbox")
+    box.run("hooks", "uninstall")
+    assert path.read_text() == "mine\n" + text

@@ -29,6 +29,7 @@ WORDS: dict[str, list[str]] = {
     "relay": ["send", "@beta-box", "hi"],
     "explain": ["@beta-box"],
     "status": ["working", "x"],
+    "answer": ["3fa9c210", "1"],
     "hook": ["prompt"],
     "hooks": ["status"],
     "despawn": ["alpha"],

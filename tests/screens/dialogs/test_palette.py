@@ -14,6 +14,7 @@ from sot_tui.screens.actions import TABLE, Where
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.confirm import Confirm
 from sot_tui.screens.dialogs.help import HelpScreen
+from sot_tui.screens.dialogs.own_words import OwnWords
 from sot_tui.screens.dialogs.recover import RecoverDialog
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.list.nav import NavScreen
@@ -41,6 +42,7 @@ SCREENS: dict[Where, type[Place[Any]]] = {
     Where.EVENTS: EventsScreen,
     Where.FAR: RemoteRowScreen,
     Where.HELP: HelpScreen,
+    Where.OWN_WORDS: OwnWords,
 }
 
 
@@ -154,7 +156,8 @@ def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None
     for action in TABLE:
         # Any key that a person might press closes the help; Enter in a list of locks goes into the first of them.
         keys = {"escape"} if action.where is Where.HELP else set(action.keys)
-        if (action.where, action.name) == (Where.LOCKS, "recover"):
+        # In a field of one line, Enter sends.
+        if (action.where, action.name) in {(Where.LOCKS, "recover"), (Where.OWN_WORDS, "send")}:
             keys.discard("enter")
         for key in keys:
             meanings.setdefault(key, set()).add(_meaning(action))

@@ -19,6 +19,7 @@ from sot_tui.comm.home import Home, ensure_home
 from sot_tui.engine import client, hosting
 from sot_tui.engine.client import (
     AnswerDialog,
+    AnswerNeed,
     Broadcast,
     BroadcastDone,
     ClearDone,
@@ -44,6 +45,7 @@ from sot_tui.engine.client import (
     ReadDialog,
     ReadEvents,
     ReadLetter,
+    ReadScreens,
     ReadWholeDialog,
     Recover,
     Recovered,
@@ -54,6 +56,7 @@ from sot_tui.engine.client import (
     Search,
     Send,
     SetAside,
+    SetAway,
     Sheet,
     TakeUp,
     What,
@@ -244,10 +247,10 @@ def test_every_command_when_it_is_new_then_is_said_to_write_or_to_look() -> None
     """A command that nobody thought of must not write where nothing may be written."""
     made = {kind for kind in vars(client).values() if isinstance(kind, type) and issubclass(kind, Command)} - {Command}
     looks = {ListFolders, LoadDrafts, LookAtLock, LookAtLocks, LookElsewhere, OpenMail, ReadDialog, ReadEvents,
-             ReadWholeDialog,
+             ReadScreens, ReadWholeDialog,
              ReadLetter, ResumeLine, Search}  # fmt: skip
     writes = {AnswerDialog, Broadcast, ClearDone, CreateRow, DropDraft, EndRow, KeepDraft, LayOut, Leave, Listed,
-              MarkOpened, Recover, RestWrites, ResumeRow, Send, SetAside, TakeUp}  # fmt: skip
+              MarkOpened, Recover, RestWrites, ResumeRow, Send, SetAside, TakeUp, AnswerNeed, SetAway}  # fmt: skip
     assert made == looks | writes
     assert not looks & writes
     letter = Letter(1, Kind.DIRECTED, "", "", "", "", "", read=False)

@@ -13,6 +13,7 @@ from sot_tui.base.errors import Refused
 from sot_tui.hooks import hook_entries
 
 AGENTS = tuple(HOOKED)
+GUARD = "test -x sot-tui || exit 0; exec "
 
 
 def hook(command: str, **more: object) -> dict[str, Any]:
@@ -21,7 +22,7 @@ def hook(command: str, **more: object) -> dict[str, Any]:
 
 def commands(settings: dict[str, Any]) -> list[tuple[str, str, str]]:
     return [
-        (event, group.get("matcher", ""), one.get("command", ""))
+        (event, group.get("matcher", ""), one.get("command", "").removeprefix(GUARD))
         for event, groups in settings.get("hooks", {}).items()
         for group in groups
         for one in group.get("hooks", [])
@@ -74,7 +75,7 @@ def test_entries_when_of_another_place_or_version_then_an_install_puts_the_right
 ) -> None:
     older = hook_entries.installed({}, agent, "'/old place/bin/sot-tui'")
     older["hooks"].setdefault("SubagentStop", []).append({"hooks": [hook("/old/sot-tui hook retired-event")]})
-    older["hooks"]["Stop"][0]["hooks"].append(hook("mine"))
+    older["hooks"].setdefault("Stop", [{"hooks": []}])[0]["hooks"].append(hook("mine"))
     older["hooks"]["Stop"].append({"hooks": [hook("sot-tui hook stop", timeout=999)]})
     there = hook_entries.installed(older, agent, "sot-tui")
     assert sorted(commands(there)) == sorted(
@@ -109,13 +110,17 @@ def test_claudes_entries_when_listed_then_they_are_the_contracts_and_the_subagen
     """WRK-14, SUB-02: Claude Code gets hooks for prompts, questions, turn ends, heartbeats and subagent commands."""
     assert commands(hook_entries.installed({}, "claude", "sot-tui")) == [
         ("SessionStart", "", "sot-tui hook session-start"),
+        ("SessionStart", "", "sot-tui hook watch"),
         ("UserPromptSubmit", "", "sot-tui hook prompt"),
         ("PreToolUse", "AskUserQuestion", "sot-tui hook blocked"),
         ("PreToolUse", "Bash", "sot-tui hook subagent"),
-        ("PermissionRequest", "", "sot-tui hook permission"),
-        ("PostToolUse", "", "sot-tui hook heartbeat"),
+        ("PermissionRequest", "", "sot-tui hook ask"),
+        ("PostToolUse", "", "sot-tui hook after-tool"),
         ("Stop", "", "sot-tui hook stop-gently"),
         ("StopFailure", "", "sot-tui hook failure"),
+        ("CwdChanged", "", "sot-tui hook watch"),
+        ("PostToolUseFailure", "", "sot-tui hook tool-failed"),
+        ("FileChanged", "", "sot-tui hook bell"),
     ]
 
 
@@ -128,8 +133,8 @@ def test_codexs_entries_when_listed_then_they_are_the_contracts_and_nothing_stan
     assert list(there) == ["hooks"]
     assert commands(there) == [
         ("UserPromptSubmit", "", "sot-tui hook prompt --agent codex"),
-        ("PermissionRequest", "", "sot-tui hook permission --agent codex"),
-        ("PostToolUse", "", "sot-tui hook heartbeat --agent codex"),
+        ("PermissionRequest", "", "sot-tui hook ask --agent codex"),
+        ("PostToolUse", "", "sot-tui hook after-tool --agent codex"),
         ("Stop", "", "sot-tui hook stop --agent codex"),
         ("Interrupt", "", "sot-tui hook interrupt --agent codex"),
     ]
@@ -194,7 +199,7 @@ def test_notifiers_entries_when_installed_and_taken_out_then_the_settings_are_as
 def test_notifiers_entries_when_they_stand_and_nobody_asks_then_an_install_keeps_and_renews_them() -> None:
     older = hook_entries.installed({}, "claude", "/old/sot-tui", notify=True)
     assert pushes(hook_entries.installed(older, "claude", "sot-tui")) == PUSHES
-    assert len(hook_entries.missing(older, "claude", "sot-tui")) == 10
+    assert len(hook_entries.missing(older, "claude", "sot-tui")) == 14
     del older["hooks"]["Notification"]
     assert pushes(hook_entries.installed(older, "claude", "sot-tui"))[0] == PUSHES[0]
     assert len(pushes(hook_entries.installed(older, "claude", "sot-tui"))) == 3

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import sot_tui
-from sot_tui.cli import VERBS
+from sot_tui.cli import VERBS, module_of
 from sot_tui.comm.facts import Verb
 from sot_tui.comm.home import Home
 from sot_tui.hooks import skills, turn_report
@@ -26,7 +26,7 @@ def test_skill_when_read_then_it_tells_how_to_send_poll_declare_and_join() -> No
 @pytest.mark.parametrize(("verb", "words"), COMMANDS)
 def test_skill_when_it_names_a_command_then_the_verb_and_its_options_are_there(verb: str, words: str) -> None:
     assert verb in VERBS
-    usage = __import__(f"sot_tui.verbs.{verb.replace('-', '_')}", fromlist=["USAGE"]).USAGE
+    usage = __import__(module_of(verb), fromlist=["USAGE"]).USAGE
     assert all(option in usage for option in re.findall(r"--[a-z]+", words))
     if verb == "status":
         assert words.split(maxsplit=1)[0] in {one.value for one in Verb}

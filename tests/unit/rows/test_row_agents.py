@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.agents import catalog, conversations
+from sot_tui.agents.doors import own_server
 from sot_tui.base import paths
 from sot_tui.comm.home import Home
 from sot_tui.engine.rows import launch
@@ -90,7 +91,8 @@ def test_codex_when_started_then_joins_by_name_first(programs: dict[str, str]) -
     words = argv(row, programs, resumes=True)
     assert words[:2] == ("/bin/sh", "-c")
     path = launch.environment(row, catalog.DEFAULT, programs, HERE)["PATH"]
-    codex = (f"{programs['PATH'][9:]}/codex", "--no-daemon", "-c", f"shell_environment_policy.set.PATH={path}")
+    server = own_server.launcher("codex", paths.door_socket(paths.row_folder(programs, row.id)))
+    codex = (*server, f"{programs['PATH'][9:]}/codex", "-c", f"shell_environment_policy.set.PATH={path}")
     assert words[4:] == ("/opt/sot/bin/sot-tui", "My-Repo-cx-box", *codex)
     named = argv(replace(row, agent_name="mine"), programs, resumes=False)
     assert named[5:] == ("mine", *codex)

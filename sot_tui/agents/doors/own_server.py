@@ -1,0 +1,61 @@
+"""Starts an agent's server for one row, and then becomes the agent's terminal program.
+
+`python -m sot_tui.agents.doors.own_server AGENT SOCKET PROGRAM ARGUMENTS...`.
+
+Told to end, Codex' server would finish its turns first, and a row can be killed. So a shell beside it waits on a pipe
+that only the terminal program holds open, and ends the server when that closes.
+Where no server comes up, the agent runs without one.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import socket
+import sys
+import time
+
+from sot_tui.agents import catalog
+
+START_SECS, LEAVE_SECS = 10.0, 3.0
+_KEEPER = (
+    """("$@" </dev/null; kill -KILL 0) & read -r _; trap '' TERM; kill 0; sleep 0.2; kill 0; sleep 1; kill -KILL 0"""
+)
+
+
+def launcher(agent: str, path: str) -> tuple[str, ...]:
+    """Return what stands before an agent's command line, so that it gets a server at `path`."""
+    return (sys.executable, "-P", "-m", __name__, agent, path)
+
+
+def main(agent: str, path: str, program: str, *arguments: str) -> None:
+    """Never return."""
+    import subprocess  # noqa: PLC0415  (whoever only names this program needs none)
+
+    table = catalog.SHIPPED[agent]
+    deadline = time.monotonic() + LEAVE_SECS
+    while _listens(path) and time.monotonic() < deadline:  # that of the row's last run
+        time.sleep(0.05)
+    theirs, ours = os.pipe()
+    words = ["/bin/sh", "-c", _KEEPER, "sh", program, *(word.format(socket=path) for word in table.server)]
+    keeper = subprocess.Popen(
+        words, stdin=theirs, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True
+    )
+    deadline = time.monotonic() + START_SECS
+    while not (is_up := _listens(path)) and keeper.poll() is None and time.monotonic() < deadline:
+        time.sleep(0.05)
+    os.set_inheritable(ours, is_up)
+    first = [word.format(socket=path, root=os.getcwd()) for word in (table.client if is_up else table.serverless)]
+    for ignored_by_python in (signal.SIGPIPE, signal.SIGXFSZ):
+        signal.signal(ignored_by_python, signal.SIG_DFL)
+    os.execvp(program, [program, *first, *arguments])  # noqa: S606  (the row's own program)
+
+
+def _listens(path: str) -> bool:
+    with socket.socket(socket.AF_UNIX) as probe:
+        probe.settimeout(1.0)
+        return probe.connect_ex(path) == 0
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

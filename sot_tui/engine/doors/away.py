@@ -1,0 +1,44 @@
+"""Whether the person has said that they are away: a file that is there or not, so that the next engine knows."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from sot_tui.base import paths
+from sot_tui.engine.client import Outcome
+from sot_tui.engine.fold import AwayIs
+
+if TYPE_CHECKING:
+    from sot_tui.engine.core import Core
+
+AWAY = "you are away: agents that can ask in only one place now ask in the list, not in their terminals"
+BACK = "you are back: every agent shows its dialogs in its terminal"
+
+
+async def load(core: Core) -> None:
+    """Put what was said last into the fleet."""
+    core.tell(AwayIs(await core.run("desk", lambda: os.path.exists(_path(core)))))
+
+
+async def say(core: Core, *, away: bool) -> Outcome:
+    """Keep what the person says."""
+
+    def write() -> None:
+        paths.make_own_state(core.home.disk, core.environ)
+        with suppress(FileNotFoundError):
+            core.home.disk.unlink(_path(core))
+        if away:
+            core.home.disk.put(_path(core), b"")
+
+    try:
+        await core.run("desk", write)
+    except OSError as error:
+        return Outcome(good=False, sentence=f"{_path(core)} could not be written: {error.strerror}")
+    core.tell(AwayIs(away))
+    return Outcome(good=True, sentence=AWAY if away else BACK)
+
+
+def _path(core: Core) -> str:
+    return f"{paths.own_state(core.environ)}/away"

@@ -1,0 +1,164 @@
+"""Tells idle sessions of their mail through their doors, as `fleet.telling` rules it.
+
+A bell is only rung: its hook claims the batch, and until it has, the bell is rung again after growing pauses. For Codex
+the engine claims the batch itself, and gives it back where the notice was not taken.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import subprocess
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import codex
+from sot_tui.agents.doors import bells
+from sot_tui.agents.sessions.session import BY_BELL, BY_SERVER
+from sot_tui.agents.table import DAY_S
+from sot_tui.base import processes
+from sot_tui.comm import inbox
+from sot_tui.engine.client import What
+from sot_tui.engine.duties import give_up, until
+from sot_tui.engine.fold import Happened
+from sot_tui.fleet import telling
+from sot_tui.session import told
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.engine.core import Core
+    from sot_tui.engine.executors import InThread
+    from sot_tui.engine.session_watch import SessionWatch
+
+PAUSE_SECS, TICK_SECS = 0.1, 1.0
+"""Seconds between two looks at least, and at most while some mail is unread."""
+AGAIN_SECS, LONGEST_SECS = 3.0, 300.0
+QUEUE_SECS = 20.0
+
+
+@dataclass(slots=True)
+class _Batch:
+    """What is known of the unread mail of one session."""
+
+    session: str
+    total: int = -1
+    count: inbox.Count | None = None
+    rests_since: float | None = None
+    """Since when the session has been at rest with news."""
+    tries: int = 0
+    not_before: float = 0.0
+
+
+class Notices:
+    """The duty."""
+
+    def __init__(self, core: Core, sessions: SessionWatch, blocking: InThread) -> None:
+        self._core, self._home, self._sessions, self._blocking = core, core.home, sessions, blocking
+        self._batches: dict[str, _Batch] = {}
+        self._tasks: dict[str, asyncio.Task[None]] = {}
+
+    async def run(self, well: Callable[[], None]) -> None:
+        """Look for ever; a session that is slow to take its notice delays no other."""
+        core, changed = self._core, asyncio.Event()
+        unheard = core.listen(changed.set)
+        try:
+            await self._sessions.look_again()
+            sweep_at = 0.0
+            while True:
+                if self._home.clock.now() >= sweep_at:
+                    sweep_at, known = self._home.clock.now() + DAY_S, {one.id for one in core.fleet.sessions.values()}
+                    await self._blocking(partial(bells.sweep, self._home, core.environ, known))
+                changed.clear()
+                for handle in [handle for handle, task in self._tasks.items() if task.done()]:
+                    self._tasks.pop(handle).result()
+                due = {
+                    name: one for name, one in telling.reachable(core.fleet).items() if core.fleet.mail_of(name).unread
+                }
+                self._batches = {
+                    name: one for name, one in self._batches.items() if name in due and due[name].id == one.session
+                }
+                for handle in due.keys() - self._tasks.keys():
+                    self._tasks[handle] = asyncio.create_task(self._tell(handle, due[handle]), name="sot-notice")
+                well()
+                await asyncio.sleep(PAUSE_SECS)
+                await until(changed, TICK_SECS if due else None)
+        finally:
+            unheard()
+            await give_up(*self._tasks.values())
+
+    async def _tell(self, handle: str, session: Session) -> None:
+        fleet, batch = self._core.fleet, self._batches.setdefault(handle, _Batch(session.id))
+        count = await self._blocking(partial(self._news, handle, session, batch, fleet.mail_of(handle).total))
+        if count is None or handle not in fleet.agents:
+            batch.rests_since, batch.tries, batch.not_before = None, 0, 0.0
+            return
+        now = self._home.clock.monotonic()
+        batch.rests_since = batch.rests_since or now
+        is_typed = telling.is_typed(fleet, fleet.agents[handle])
+        if now < batch.not_before or (is_typed and now - batch.rests_since < telling.HELD_BACK_SECS):
+            return
+        if session.door != BY_BELL:  # no hook has the last word here, and the look may be seconds old
+            await self._sessions.look_again()
+            if session not in self._core.fleet.sessions.values():
+                return
+        batch.not_before, batch.tries = now + min(LONGEST_SECS, AGAIN_SECS * 2 ** min(batch.tries, 9)), batch.tries + 1
+        try:
+            words, good = await self._through_door(session, count), True
+        except OSError as error:
+            words, good = f"not told of its mail by its {session.door}: {error.strerror or error}", False
+        if words and batch.tries == 1:
+            self._core.tell(Happened(What.WAKE, f"@{handle}: {words}, {count.unread} unread", good))
+
+    def _news(self, handle: str, session: Session, batch: _Batch, total: int) -> inbox.Count | None:
+        """Return the count of a session's mail, if it is at rest and was not told of all of it."""
+        bell = bells.of(self._home, self._core.environ, session.id)
+        if not telling.is_at_rest(session, in_turn=bell.has(bells.TURN)):
+            return None
+        if batch.total == total and batch.count and not told.is_news(self._home, session.id, batch.count):
+            return None  # mail that stays unread is not counted every second
+        count = inbox.unread(self._home, handle)
+        if not isinstance(count, inbox.Count):
+            return None
+        if batch.count and not told.is_news(self._home, session.id, batch.count):
+            batch.tries, batch.not_before = 0, 0.0
+        batch.total, batch.count = total, count
+        return count if told.is_news(self._home, session.id, count) else None
+
+    async def _through_door(self, session: Session, count: inbox.Count) -> str:
+        """Return what was done; raises OSError."""
+        if session.door == BY_BELL:
+            await self._blocking(bells.of(self._home, self._core.environ, session.id).ring)
+            return "rang its bell"
+        by_server = session.door == BY_SERVER
+
+        def queue() -> str:
+            if not told.claim(self._home, session.id, count):
+                return ""
+            try:
+                if not (self._by_server(session) if by_server else _by_command(session)):
+                    raise ConnectionError("Codex did not take the notice")
+            except (TimeoutError, subprocess.TimeoutExpired):
+                return "queued a notice that Codex has not confirmed yet"
+            except OSError:
+                told.take_back(self._home, session.id)
+                raise
+            return "told it by its server" if by_server else "told it by codex queue"
+
+        return await (self._sessions.speak if by_server else self._blocking)(queue)
+
+    def _by_server(self, session: Session) -> bool:
+        return any(one.has(session.id) and one.queue(session.id, told.NOTICE) for one in self._sessions.servers())
+
+
+def _by_command(session: Session) -> bool:
+    """Run `codex queue` by the session's own program, on its own folder."""
+    program = os.readlink(f"/proc/{session.pid}/exe")
+    if os.path.basename(program) != codex.TABLE.program:
+        return False
+    environ = processes.variables_of(session.pid, ("HOME", codex.TABLE.folder_variable))
+    words = [program, "queue", "--thread", session.id, "--message", told.NOTICE]
+    ran = subprocess.run(words, env=environ, cwd="/", input=b"", capture_output=True, timeout=QUEUE_SECS, check=False)
+    return ran.returncode == 0

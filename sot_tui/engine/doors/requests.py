@@ -1,0 +1,128 @@
+"""The requests that wait at a door, whichever it is: each takes one answer, which goes back the way it came."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+from unicodedata import category
+
+from sot_tui.agents.doors.form import PERMISSION, Form, Reply, as_text
+from sot_tui.agents.report import NAME_LIMIT, WORDS_LIMIT
+from sot_tui.base.errors import Refused
+from sot_tui.engine.client import Outcome
+from sot_tui.engine.fold import RequestsAre
+from sot_tui.fleet import needs, state as rules
+from sot_tui.fleet.values import Request
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from sot_tui.engine.client import AnswerNeed
+    from sot_tui.engine.core import Core
+
+TOO_LATE = "it was answered at its terminal first, or has ended; your answer was not used"
+NOT_KNOWN = "its agent did not confirm the answer; look at its terminal"
+MOST_WORDS = 20_000
+
+
+@dataclass(slots=True)
+class Waiting:
+    """One request, at the question that it has come to."""
+
+    id: str
+    session: str
+    asker: str
+    door: str
+    since: float
+    form: Form
+    send: Callable[[Reply], Awaitable[str]]
+    """Returns why the agent has not taken the reply, if so; raises Refused where the request still waits."""
+    answered: bool = False
+
+    @property
+    def request(self) -> Request:
+        """Return it as the fleet holds it."""
+        form, whose = self.form, (self.id, self.session, self.door, self.since)
+        what = (
+            form.kind,
+            " ".join(form.title[:WORDS_LIMIT].split()),
+            tuple(map(_in_sight, form.lines)),
+            tuple(map(_in_sight, form.options)),
+        )
+        return Request(*whose, *what, form.words, form.several, self.asker[:NAME_LIMIT])
+
+
+def _in_sight(text: str) -> str:
+    """Name the signs that take no room: in a command they make another word of what looks the same."""
+    return (
+        text if text.isascii() else "".join(f"<U+{ord(sign):04X}>" if category(sign) == "Cf" else sign for sign in text)
+    )
+
+
+class Requests:
+    """All that wait in one engine."""
+
+    def __init__(self, core: Core) -> None:
+        self._core = core
+        self._waiting: list[Waiting] = []
+
+    def add(self, one: Waiting) -> None:
+        """Offer a request."""
+        self._waiting.append(one)
+        self._show()
+
+    def remove(self, one: Waiting) -> None:
+        """Offer it no longer."""
+        self._waiting.remove(one)
+        self._show()
+
+    async def answer(self, given: AnswerNeed) -> Outcome | None:
+        """Give an answer; None when nothing waits here under its id. Raises Refused for one that does not fit."""
+        one = next((one for one in self._offered() if one.id == given.id), None)
+        if one is None:
+            return None
+        asked, fleet = one.request, self._core.fleet
+        who = next((rules.named(it) for it in rules.lines(fleet) if asked in rules.requests_of(fleet, it)), "a session")
+        numbers = chosen(asked, given)
+        what = ", ".join(f"“{asked.options[number][:NAME_LIMIT]}”" for number in numbers)
+        what = what or ("a no with your words" if asked.kind == PERMISSION else "your words")
+        after = one.form.after(numbers, as_text(given.text))
+        if isinstance(after, Form):
+            one.form, one.id = after, needs.id_of(one.id)
+            self._show()
+            return Outcome(good=True, sentence=f"noted {what}; {who} has another question ({one.id})")
+        one.answered = True
+        try:
+            why = await one.send(after)
+        except Refused:
+            one.answered = False
+            raise
+        finally:
+            self._show()
+        about = asked.title.removeprefix("approve ")[:NAME_LIMIT]
+        return Outcome(not why, f"{who}: {why}" if why else f"sent {what} to {who} ({about})")
+
+    def _offered(self) -> list[Waiting]:
+        found = (one for one in self._waiting if not one.answered and one.form.is_whole)
+        return sorted(found, key=lambda one: one.since)
+
+    def _show(self) -> None:
+        self._core.tell(RequestsAre(tuple(one.request for one in self._offered())))
+
+
+def chosen(asked: Request, given: AnswerNeed) -> list[int]:
+    """Return the options of an answer, from 0, and none for one in words; raises Refused where it does not fit."""
+    numbers = sorted(set(given.numbers))
+    if bool(numbers) == bool(given.text.strip()):
+        raise Refused("an answer is either a number or some words")
+    if not numbers and not asked.words:
+        raise Refused(f"{asked.id} is answered by keys, so it takes a number and no words")
+    if len(given.text) > MOST_WORDS:
+        raise Refused(f"an answer has up to {MOST_WORDS:,} characters")
+    if len(numbers) > 1 and not asked.several:
+        raise Refused(f"{asked.id} takes only one answer")
+    words = ", and takes words" if asked.words else ""
+    for number in numbers:
+        if not 1 <= number <= len(asked.options):
+            raise Refused(f"{asked.id} has no answer {number}; it has {len(asked.options)}{words}")
+    return [number - 1 for number in numbers]

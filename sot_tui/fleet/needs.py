@@ -1,0 +1,64 @@
+"""What waits for the person, as `sot-tui needs` lists it: each with an id, whole, and with its answers. Pure."""
+
+from __future__ import annotations
+
+from hashlib import sha256
+
+from sot_tui.base.clock import stamp
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.fleet import explanation, state as rules
+from sot_tui.fleet.state import Why
+from sot_tui.fleet.values import Request
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from typing import Any
+
+    from sot_tui.fleet.values import Agent, Fleet
+
+HOOK, SERVER, KEYS = "hook", "server", "keys"
+"""The doors of an answer."""
+
+
+def id_of(*facts: object) -> str:
+    """Return the id of what these facts tell from everything else; the next engine comes to the same."""
+    return sha256(ascii(facts).encode()).hexdigest()[:8]
+
+
+def listed(fleet: Fleet, by_keys: Mapping[str, Request], now: float) -> list[dict[str, Any]]:
+    """Return the needs, those with answers first; `by_keys` has the dialogs on screens, by their lines."""
+    found = []
+    for need in rules.needs_you(fleet, now):
+        one = rules.line_of(fleet, need.handle)
+        asked = rules.requests_of(fleet, one) if one else []
+        if not asked:
+            words = (rules.derive(fleet, one, now).summary if one else "") or need.why.value
+            name = id_of(need.handle, need.why.name, one and need.since)
+            plain = Request(name, "", "", need.since or 0.0, need.why.name.lower(), words, (words,), ())
+            asked = [by_keys.get(need.handle, plain)]
+        found += [_object(fleet, one, request, is_blocked=need.why is Why.BLOCKED) for request in asked]
+    return sorted(found, key=lambda need: not need["door"])
+
+
+def _object(fleet: Fleet, one: Agent | None, asked: Request, *, is_blocked: bool) -> dict[str, Any]:
+    row, session = (rules.row_of(fleet, one), rules.session_of(fleet, one)) if one else (None, None)
+    where = f"row '{row.label}'" if row else explanation.where(session) if session else one and one.host
+    return {
+        "id": asked.id,
+        "kind": asked.kind,
+        "name": rules.called(one) if one else "the registry",
+        "handle": one.handle if one and not one.label else None,
+        "row": row.id if row else None,
+        "agent": session.agent if session else rules.program_of(row) or None,
+        "session": session.id if session else None,
+        "folder": (session.folder if session else one and one.root) or None,
+        "subagent": asked.asker or None,
+        "since": stamp(asked.since) if asked.since else None,
+        "title": asked.title,
+        "text": "\n".join(line.replace("\n", "␊") for line in asked.lines),
+        "answers": [{"number": number, "label": label} for number, label in enumerate(asked.options, 1)],
+        "several": asked.several,
+        "words": asked.words or None,
+        "door": asked.door or None,
+        "where": (where or None) if is_blocked else None,
+    }

@@ -1,0 +1,66 @@
+"""What is different for a command or a hook of Codex: whose environment it has, and what it may start.
+
+On the shared server both have the environment of whoever started that server, perhaps another session's row. There a
+session is known by its id alone: it gets a self file of its own when it joins.
+"""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.agents import catalog, codex
+from sot_tui.agents.conversations import is_id
+from sot_tui.agents.sessions import links
+from sot_tui.base import paths, processes
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.program import NO_PROGRAMS
+from sot_tui.comm import names
+from sot_tui.session import identity
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, MutableMapping
+
+    from sot_tui.comm.home import Home
+
+UNSANDBOXED = frozenset({"join", "send", "poll", "status"})
+"""The verbs that `agents/files/sot-tui.rules` lets out."""
+_OF_THE_STARTER = (
+    "SOT_WORKSPACE_ID",
+    "SOT_COMM_SELF_FILE",
+    "SOT_COMM_NAME",
+    "SOT_COMM_EXPERTISE",
+    "CLAUDE_PROJECT_DIR",
+)
+
+
+def nearest_agent(pid: int) -> list[str]:
+    """Return the command line of the nearest agent above a process."""
+    lines = map(processes.words_of, processes.above(pid))
+    return next((words for words in lines if catalog.running(catalog.program_in(words))), [])
+
+
+def own_environment(home: Home, environ: MutableMapping[str, str], thread: str, *, joins: bool = False) -> None:
+    """On the shared server, take the starter's identity out of an environment, and put the thread's own in."""
+    if codex.SHARED not in nearest_agent(home.procs.pid()):
+        return
+    for name in (*_OF_THE_STARTER, catalog.DEFAULT.session_variable):
+        environ.pop(name, None)
+    slot = f"{paths.own_state(environ)}/threads/{thread}.txt"
+    if is_id(thread) and (joins or os.path.exists(slot) or _is_shared_slot_taken(home, environ)):
+        paths.make_folder(home.disk, os.path.dirname(slot))
+        environ["SOT_COMM_SELF_FILE"] = slot
+
+
+def _is_shared_slot_taken(home: Home, environ: Mapping[str, str]) -> bool:
+    """Tell whether the self file of all plain terminals is another agent's, and not that of a join in the shell."""
+    slot = f"{home.selves}/{names.declared_host(environ, home.procs)}__{identity.NO_ROW}.txt"
+    handle = identity.handle_in_slot(home, slot)
+    return names.is_file_safe(handle) and links.is_anothers(home, environ, handle)
+
+
+def before_verb(home: Home, environ: MutableMapping[str, str], verb: str) -> None:
+    """Make the environment of a verb that Codex runs."""
+    own_environment(home, environ, environ[codex.TABLE.session_variable], joins=verb in {"join", "session-start"})
+    rules = f"{codex.TABLE.folder_in(environ)}/{codex.TABLE.sandbox_rules}"
+    if verb in UNSANDBOXED and os.path.exists(rules):
+        environ[NO_PROGRAMS] = "1"

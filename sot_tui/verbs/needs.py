@@ -1,0 +1,67 @@
+"""`sot-tui needs`: what waits for the person, whole, each with an id and its answers."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.errors import Exit
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.text import visible
+from sot_tui.comm.home import home_here
+from sot_tui.fleet import needs
+from sot_tui.verbs.shared import fleet_look
+from sot_tui.verbs.shared.console import failed, misused, say, say_json, tell
+from sot_tui.wire.own_engine import NO_ENGINE, OwnEngine
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from typing import Any
+
+USAGE = """\
+Examples:
+  sot-tui needs           what waits for you; what can be answered comes first
+  sot-tui needs --json    the same for a program (docs/json.md)
+
+Usage: sot-tui needs [--json]
+
+Each need has an id; sot-tui answer ID NUMBER answers it. What cannot be answered from here says where to go.
+"""
+
+
+def main(argv: list[str]) -> int:
+    """List them; the exit code is 0, 1 (they are not known) or 2 (usage)."""
+    if unknown := [word for word in argv if word != "--json"]:
+        return misused(USAGE, f"sot-tui needs: unknown argument {unknown[0]}")
+    home = home_here()
+    engine = OwnEngine(home, os.environ)
+    if engine.endpoint:
+        found = engine.needs()
+    elif not os.path.lexists(home.path):
+        return failed(f"sot-tui needs: {NO_ENGINE}")
+    else:
+        fleet = fleet_look.read(home)
+        if fleet is None:
+            return Exit.FAILED
+        found = {"away": None, "needs": needs.listed(fleet, {}, home.clock.now())}
+    if argv:
+        say_json(found)
+    else:
+        told = ("".join(f"{visible(line, len(line))}\n" for line in _lines(need)) for need in found["needs"])
+        say("\n".join(told) or "nobody needs you\n")
+    if not engine.endpoint and any(need["where"] for need in found["needs"]):
+        tell(f"note: nothing can be answered, as {NO_ENGINE}")
+    return Exit.OK
+
+
+def _lines(need: dict[str, Any]) -> Iterator[str]:
+    who = f"@{need['handle']}" if need["handle"] else need["name"]
+    who += f" ({need['agent']} in {need['folder']})" if need["agent"] and need["folder"] else ""
+    yield f"{need['id']}  {who}{f', sub-agent {name}' if (name := need['subagent']) else ''}: {need['kind']}"
+    yield from (f"  > {line}".expandtabs(4) for line in need["text"].split("\n"))
+    yield from (f"  {one['number']}  {one['label']}" for one in need["answers"])
+    if need["several"]:
+        yield "  1,2  Several of them"
+    if need["words"]:
+        yield f"  --text WORDS  {need['words']}"
+    if need["where"] and not need["door"]:
+        yield f"  answer it where it runs: {need['where']}"

@@ -1,0 +1,55 @@
+"""This box's own engine, as a person's verbs ask it. Each function raises Refused with the reason."""
+
+from __future__ import annotations
+
+from sot_tui.base.errors import Refused
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.comm import names
+from sot_tui.wire import client, endpoints
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from typing import Any
+
+    from sot_tui.comm.home import Home
+
+NO_ENGINE = "no daemon runs; open sot-tui, or start one with: sotd run"
+_SECS = 35.0
+
+
+class OwnEngine:
+    """The way to it; without an `endpoint` none runs."""
+
+    def __init__(self, home: Home, environ: Mapping[str, str]) -> None:
+        self._home = home
+        self.endpoint = endpoints.of_this_box(home, {**environ, "SOT_SPAWN_ENDPOINT": ""}).endpoint
+        self._asker = client.caller(environ, names.declared_host(environ, home.procs), "", home.path)
+
+    def ask(self, op: str, **payload: object) -> Mapping[str, Any]:
+        """Return the answer to an op."""
+        if not self.endpoint:
+            raise Refused(NO_ENGINE)
+        answer = client.ask(self._home.clock, self.endpoint, self._asker, op, payload, _SECS)
+        if isinstance(answer, client.NoAnswer):
+            raise Refused(answer.why)
+        if answer.error.startswith(("unknown op", "there is no command")):
+            raise Refused("the daemon that runs is older than this command; restart it (sotd stop)")
+        if answer.error:
+            raise Refused(answer.error)
+        return answer.payload
+
+    def do(self, name: str, /, **fields: object) -> Mapping[str, Any]:
+        """Return the outcome of a command that went well."""
+        outcome: Mapping[str, Any] = self.ask("tui.do", command=name, fields=fields)["outcome"]
+        if not outcome["good"]:
+            raise Refused(outcome["sentence"])
+        return outcome
+
+    def needs(self) -> dict[str, Any]:
+        """Return all that waits for the person, and whether they are away."""
+        found: list[dict[str, Any]] = []
+        while True:
+            said = self.ask("tui.needs", have=[need["id"] for need in found])
+            found += said["needs"]
+            if not said["more"]:
+                return {"away": said["away"], "needs": found}

@@ -1,0 +1,83 @@
+"""A process named `claude` with a session file, which runs the real hooks and any other command as its children."""
+
+import json
+import os
+import shlex
+import time
+from itertools import count
+from uuid import uuid4
+
+from tests.e2e.box import COMMAND
+from tests.machine import until
+
+SILENT = (0, "", "")
+_LOOP = 'exec 3<>"$0/jobs"; echo $$ >"$0/pid"; while read -r job <&3; do sh "$job" & done'
+
+
+def written(path):
+    """Return a file's text once its line is whole."""
+    until(lambda: path.exists() and path.read_text().endswith("\n"), path.__str__)
+    return path.read_text()
+
+
+class Job:
+    def __init__(self, path):
+        self.file = path.with_suffix
+
+    def is_over(self):
+        return self.file(".code").exists()
+
+    def result(self):
+        return int(written(self.file(".code"))), self.file(".out").read_text(), self.file(".err").read_text()
+
+    def decision(self):
+        code, out, err = self.result()
+        assert (code, err) == (0, "")
+        return json.loads(out)["hookSpecificOutput"]["decision"]
+
+
+class Scripted:
+    """Whoever starts `command` decides where it runs."""
+
+    def __init__(self, machine, name="claude"):
+        self.machine, self.id, self._numbers = machine, str(uuid4()), count()
+        self.folder = machine.folder / self.id
+        self.folder.mkdir()
+        os.mkfifo(self.folder / "jobs")
+        self.command = ["bash", "-c", 'exec -a "$0" bash -c "$@"', name, _LOOP, str(self.folder)]
+
+    @property
+    def pid(self):
+        return int(written(self.folder / "pid"))
+
+    def start(self, *words, given=""):
+        path = self.folder / str(next(self._numbers))
+        path.with_suffix(".in").write_text(given)
+        path.write_text(f'{shlex.join(map(str, words))} <"$0.in" >"$0.out" 2>"$0.err"; echo $? >"$0.code"')
+        assert self.pid
+        (self.folder / "jobs").write_text(f"{path}\n")
+        return Job(path)
+
+
+class Claude(Scripted):
+    def becomes(self, status):
+        said = {"sessionId": self.id, "cwd": str(self.machine.project), "status": status}
+        said |= {"statusUpdatedAt": int(time.time() * 1000), "waitingFor": "permission prompt"}
+        draft = self.machine.write(".claude/sessions/draft", said)
+        draft.rename(draft.with_name(f"{self.pid}.json"))
+
+    def hook(self, event, *variables, **fields):
+        return self.start(
+            "env", *variables, COMMAND, "hook", event, given=json.dumps({"session_id": self.id, **fields})
+        )
+
+    def ask(self, *variables, **fields):
+        """Open a dialog, and return its hook."""
+        if self.machine.daemon:
+            until(door_of(self.machine).exists)
+        self.becomes("waiting")
+        return self.hook("ask", *variables, tool_name="Bash", tool_input={"command": "make clean"}, **fields)
+
+
+def door_of(machine):
+    return machine.folder / "state/sot/tui/door.sock"

@@ -1,0 +1,254 @@
+"""Real agents answered through their doors, in plain terminals and in rows."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import signal
+import time
+
+import pytest
+
+from sot_tui.base import processes
+from tests.e2e.box import COMMAND
+from tests.live.set_ups import COLOURS
+from tests.live.stand_in import Call
+from tests.machine import until
+
+pytestmark = pytest.mark.live
+quick = pytest.mark.quick
+both = pytest.mark.parametrize("agent", ["claude", "codex"])
+everywhere = pytest.mark.parametrize("place", ["terminal", "row"])
+SIZE = {"question": "Which size?", "header": "Size", "options": [{"label": one, "description": one} for one in "SML"]}
+
+
+def command(agent, line):
+    """Return a call that needs a permission."""
+    if agent == "claude":
+        return Call("Bash", {"command": line})
+    return Call(
+        "exec_command", {"cmd": line, "sandbox_permissions": "require_escalated", "justification": "for a test"}
+    )
+
+
+def running(machine, words):
+    return [pid for pid in machine.pids() if words in " ".join(processes.words_of(pid))]
+
+
+def is_quiet(one):
+    return not re.search(r"hook.{0,20}(failed|error|problem)", one.text(), re.IGNORECASE)
+
+
+@quick
+@both
+@everywhere
+def test_permission_when_given_each_kind_of_answer_then_the_agent_does_just_that(machine, session, agent, place):
+    one, made = session(agent, place), machine.project / "made"
+    one.api.calls["do it"] = command(agent, "truncate -s +1 made")
+    one.say("do it, first")
+    one.reply("truncate -s +1 made", "No")
+    one.becomes("done")
+    one.say("do it, second")
+    machine.run("answer", one.asks()["id"], "--text", "use make test")
+    until(lambda: one.api.heard("use make test"), one.text)
+    one.becomes("done")
+    one.say("do it, third")
+    one.reply("truncate", "No, and stop")
+    one.becomes("idle")
+    assert not made.exists()
+    one.say("do it, fourth")
+    one.reply("truncate", "Yes")
+    one.becomes("done")
+    assert made.stat().st_size == 1
+    one.say("do it, fifth")
+    assert re.search("don't ask again.* for .*truncate", one.reply("truncate", "don't ask again"))
+    one.becomes("done")
+    one.say("do it, sixth")
+    until(lambda: made.stat().st_size == 3, one.text)
+    assert is_quiet(one)
+
+
+@both
+@everywhere
+def test_questions_and_edits_when_answered_then_the_agent_has_each_answer(machine, session, agent, place):
+    one, outside = session(agent, place), machine.project / ".git" / "note"
+    if agent == "claude":
+        asked = Call(
+            "AskUserQuestion", {"questions": [{**COLOURS, "multiSelect": False}, {**SIZE, "multiSelect": True}]}
+        )
+        edit = Call("Write", {"file_path": str(outside), "content": "first\nlast words\n"})
+    else:
+        asked = Call("request_user_input", {"questions": [{**COLOURS, "id": "a"}, {**SIZE, "id": "b"}]})
+        patch = f"*** Begin Patch\n*** Add File: {outside}\n+first\n+last words\n*** End Patch"
+        edit = Call("exec_command", {"cmd": f"apply_patch <<'EOF'\n{patch}\nEOF"})
+    one.api.calls |= {"two things": asked, "edit it": edit}
+    one.say("two things")
+    machine.run("answer", one.asks("(1 of 2)")["id"], "--text", "mauve")
+    machine.run("answer", one.asks("Which size?")["id"], "1,3" if agent == "claude" else "3")
+    until(lambda: one.api.heard("mauve") and one.api.heard("S, L" if agent == "claude" else '[\\"L\\"]'), one.text)
+    one.becomes("done")
+    for label in ("No", "Yes"):
+        one.say(f"edit it, {label}")
+        one.reply("last words", label)
+        one.becomes("done")
+        assert outside.exists() == (label == "Yes")
+
+
+@quick
+def test_two_requests_when_the_hidden_one_is_answered_then_only_that_one_closes(machine, session):
+    one = session("claude")
+    first, second = (machine.write(name, f"secret of {name}") for name in ("first", "second"))
+    one.api.calls["read both"] = Call("Read", {"file_path": str(first)}, Call("Read", {"file_path": str(second)}))
+    one.say("read both")
+    one.shows("1 of 2")
+    one.reply(str(second), "Yes")
+    one.reply(str(first), "No")
+    one.becomes("done")
+    assert (one.api.heard("secret of first"), one.api.heard("secret of second")) == (0, 1)
+    one.say("read both again")
+    until(lambda: len(machine.asked()) == 2)
+    time.sleep(0.6)
+    one.type("1")
+    until(lambda: len(machine.asked()) == 1, one.text)
+    one.shows(machine.asked()[0]["text"].rpartition(" ")[2] + ")")
+
+
+def test_subagent_and_plan_when_they_ask_then_they_are_named_and_answered(machine, session):
+    one = session("claude")
+    one.api.calls["delegate"] = Call("Agent", {"description": "Help", "prompt": "make one", "run_in_background": True})
+    machine.run("away")
+    one.say("delegate")
+    assert one.asks("touch one")["subagent"] == "general-purpose"
+    one.reply("touch one", "Yes")
+    until((machine.project / "one").exists)
+    one.shows("finished")
+    one.say("/plan")
+    one.shows("plan mode on")
+    one.say("think")
+    file = until(lambda: re.search(r"\.claude/plans/[\w-]+\.md", json.dumps(one.api.asked[-3:])))[0]
+    machine.write(file, "Step one.\nStep two.")
+    one.api.calls["show the plan"] = Call("ExitPlanMode", {})
+    one.becomes("done")
+    one.say("show the plan")
+    one.asks("Step two.")
+    machine.write(file, "Step three.")
+    until(lambda: not machine.asked())
+    one.type("\x1b")
+    one.becomes("idle")
+    one.say("show the plan again")
+    one.reply("Step three.", "Yes")
+    until(lambda: one.api.heard("approved"), one.text)
+
+
+@both
+@everywhere
+def test_engine_when_killed_or_absent_then_no_hook_complains_or_stays(machine, session, agent, place):
+    one = session(agent, place)
+    one.say("make one")
+    before = one.asks()
+    machine.daemon.kill()
+    machine.stop()
+    machine.start()
+    assert one.asks()["id"] == before["id"]
+    one.reply("touch one", "No")
+    one.becomes("done")
+    if place == "terminal":
+        machine.stop()
+        one.say("make one, alone")
+        one.shows("1. Yes")
+        until(lambda: not running(machine, "hook ask"))
+        time.sleep(0.6)
+        one.type("1")
+        machine.start()
+        one.becomes("done")
+    one.say("make one, at last")
+    one.asks()
+    assert is_quiet(one), one.text()
+    for pid in running(machine, "--remote" if (agent, place) == ("codex", "row") else agent):
+        os.kill(pid, signal.SIGKILL)
+    until(lambda: not (running(machine, "hook ask") or running(machine, "app-server") or machine.asked()))
+
+
+@quick
+def test_codex_row_when_it_is_ended_in_a_command_then_its_server_and_its_work_end(machine, session):
+    row = session("codex", "row")
+    row.api.calls["go on"] = command("codex", "sot-tui context > who; sleep 987")
+    row.say("go on")
+    row.reply("sleep", "Yes")
+    until(lambda: running(machine, "sleep 987") and "Api-box" in "".join(map(read, machine.project.glob("who"))))
+    machine.do("end_row", row=row.id, remove=False)
+    until(lambda: not running(machine, "sleep 987") and not running(machine, "app-server"))
+
+
+def read(path):
+    return path.read_text()
+
+
+@pytest.mark.parametrize("words", [("codex", "terminal", "--no-daemon"), ("copilot",)], ids=["codex", "copilot"])
+def test_hook_when_it_hides_the_dialog_then_it_waits_only_while_the_person_is_away(machine, session, words):
+    one = session(*words)
+    machine.run("away")
+    one.say("make one, first")
+    one.becomes("blocked", "touch one")
+    machine.run("answer", one.asks()["id"], "--text", "use make test")
+    until(lambda: one.api.heard("use make test"), one.text)
+    until(lambda: one.line()["state"] in {"idle", "done"})
+    one.say("make one, second")
+    one.reply("touch one", "Yes")
+    until(lambda: (machine.project / "one").exists() and one.line()["state"] in {"idle", "done"})
+    if words[0] == "copilot":
+        one.say("make one, and stop")
+        one.asks()
+        turns = len(one.api.asked)
+        one.reply("touch one", "stop")
+        one.becomes("idle")
+        assert len(one.api.asked) == turns
+    one.say("make one, third")
+    one.asks()
+    assert "1. Yes" not in one.text()
+    machine.run("away", "off")
+    one.shows("1. Yes")
+    assert not machine.asked()
+    assert "answer it where it runs" in machine.run("needs")
+
+
+@pytest.mark.parametrize("agent", ["claude", "codex", "copilot"])
+def test_command_of_an_agent_when_it_answers_then_it_is_refused(machine, session, agent):
+    one = session(agent)
+    machine.run("away")
+    line = f"{COMMAND} answer x 1 2>a; setsid -f {COMMAND} answer x 1 2>b; sleep 2"
+    one.api.calls["try it"] = (
+        Call("bash", {"command": line, "description": "x"}) if agent == "copilot" else command(agent, line)
+    )
+    one.say("try it")
+    one.reply("setsid", "Yes")
+    until(
+        lambda: ["only a person" in read(path) for path in machine.project.glob("[ab]")] == [True, True],
+        lambda: [read(path) for path in machine.project.glob("[ab]")],
+    )
+
+
+@both
+def test_hooks_when_the_program_is_absent_then_the_agent_shows_nothing(machine, session, agent):
+    link = machine.home / ".local/bin/sot-tui"
+    link.parent.mkdir(parents=True)
+    link.symlink_to(COMMAND)
+    one = session(agent)
+    link.unlink()
+    one.say("make one")
+    one.shows("1. Yes")
+    time.sleep(0.6)
+    one.type("1")
+    until((machine.project / "one").exists)
+    one.becomes("idle")
+    assert is_quiet(one), one.text()
+
+
+@both
+def test_doctor_when_it_tries_then_both_doors_are_proved_and_its_row_is_gone(machine, set_up, agent):
+    set_up(agent, hooks=agent == "claude")
+    machine.start()
+    found = {one["what"]: one["level"] for one in json.loads(machine.run("doctor", "--try", "--json"))["findings"]}
+    assert (found[f"answers to {agent}"], found[f"mail to {agent}"]) == ("ok", "ok")
+    assert not machine.ask("workspace.list")["workspaces"]

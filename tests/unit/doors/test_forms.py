@@ -1,0 +1,96 @@
+"""What each request offers, and what each answer sends back."""
+
+import pytest
+
+from sot_tui.agents.doors import form, hook_forms, server_forms
+from sot_tui.agents.doors.form import NO, STOP, YES, Reply
+from sot_tui.agents.doors.server_forms import COMMAND, EDIT, QUESTION, RIGHTS, TOOL
+
+BASH = {"tool_name": "Bash", "tool_input": {"description": "tidy", "command": "ls\nreason: none", "new": [1]}}
+DENY = {"behavior": "deny", "message": "The user refused this."}
+RULE = {"type": "addRules", "behavior": "allow", "destination": "session"}
+PREFIX = {"acceptWithExecpolicyAmendment": {"execpolicy_amendment": ["make", "a b"]}}
+QUESTIONS = [
+    {"id": "a", "question": "Which?", "multiSelect": True, "options": [{"label": "x"}, {"label": "y"}]},
+    {"id": "b", "question": "Why?"},
+]
+
+
+def offered(asked):
+    return {label: asked.after([number], "").data for number, label in enumerate(asked.options)}
+
+
+def printed(**decision):
+    return {"hookSpecificOutput": {"hookEventName": "PermissionRequest", "decision": decision}}
+
+
+@pytest.mark.parametrize(("agent", "shape"), [("claude", printed), ("codex", printed), ("copilot", dict)])
+def test_permission_when_a_hook_asks_then_it_is_whole_and_each_answer_is_in_its_agents_form(agent, shape):
+    asked = hook_forms.form_of(agent, BASH)
+    stop = {} if agent == "codex" else {STOP: shape(**DENY, interrupt=True)}
+    assert asked.lines == ("Allow Bash?", "command:", "  | ls", "  | reason: none", "description: tidy", "new: [1]")
+    assert offered(asked) == {YES: shape(behavior="allow"), NO: shape(**DENY), **stop}
+
+
+@pytest.mark.parametrize(
+    ("change", "named"),
+    [
+        ({**RULE, "rules": [{"toolName": "Bash", "ruleContent": "ls:*"}]}, "for Bash(ls:*) in this session"),
+        ({**RULE, "rules": [{"toolName": "Bash"}]}, "any use of Bash"),
+        ({"type": "setMode", "mode": "acceptEdits", "destination": "userSettings"}, "acceptEdits in all your projects"),
+        ({"type": "addDirectories", "directories": ["/a", "/b"], "destination": "session"}, "/a, /b"),
+        ({**RULE, "rules": [], "destination": "new"}, '"destination": "new"'),
+    ],
+)
+def test_proposal_when_offered_then_it_is_named_in_full_and_sent_back_as_it_came(change, named):
+    asked = hook_forms.form_of("claude", {**BASH, "permission_suggestions": [change]})
+    assert named in asked.options[1]
+    assert asked.after([1], "").data == printed(behavior="allow", updatedPermissions=[change])
+
+
+def test_questions_when_there_are_two_then_the_agent_hears_both_answers_at_once():
+    given = {"questions": QUESTIONS}
+    by_hook = hook_forms.form_of("claude", {"tool_name": "AskUserQuestion", "tool_input": given})
+    assert (by_hook.title, by_hook.several) == ("Which? (1 of 2)", True)
+    assert [one.after([0, 1], "").after([], "so").data for one in (by_hook, server_forms.form_of(QUESTION, given))] == [
+        printed(behavior="allow", updatedInput={**given, "answers": {"Which?": "x, y", "Why?": "so"}}),
+        {"answers": {"a": {"answers": ["x", "y"]}, "b": {"answers": ["so"]}}},
+    ]
+
+
+@pytest.mark.parametrize(
+    ("method", "params", "shown", "yes", "no"),
+    [
+        (COMMAND, {"command": "ls"}, "command: ls", {"decision": "accept"}, {"decision": "decline"}),
+        (COMMAND, {"availableDecisions": ["cancel", PREFIX]}, "make 'a b'", {"decision": PREFIX},
+         {"decision": "decline"}),
+        (EDIT, {}, "a (update to b): +x", {"decision": "accept"}, {"decision": "decline"}),
+        (RIGHTS, {"permissions": {"net": 1}}, '{"net": 1}', {"permissions": {"net": 1}, "scope": "turn"},
+         {"permissions": {}}),
+        (TOOL, {"message": "Go?", "requestedSchema": {"properties": {}}}, "Go?", {"action": "accept", "content": {}},
+         {"action": "decline"}),
+    ],
+)  # fmt: skip
+def test_permission_when_a_server_asks_then_the_first_answer_allows_and_words_refuse(method, params, shown, yes, no):
+    changes = [{"path": "a", "kind": {"type": "update", "move_path": "b"}, "diff": "+x"}]
+    asked = server_forms.form_of(method, params, changes)
+    assert shown in "\n".join(asked.lines + asked.options)
+    assert (asked.after([0], ""), asked.after([], "later"), offered(asked)[NO]) == (Reply(yes), Reply(no, "later"), no)
+
+
+@pytest.mark.parametrize(
+    ("door", "kind", "fields"),
+    [
+        (hook_forms, "claude", {"tool_name": "Bash", "tool_input": "ls"}),
+        (hook_forms, "claude", {"tool_name": "AskUserQuestion", "tool_input": {"questions": 7}}),
+        (hook_forms, "claude", {"tool_name": "Bash", "tool_input": {"command": "x" * form.MOST_CHARS}}),
+        (server_forms, EDIT, {}),
+        (server_forms, QUESTION, {"questions": [{"isSecret": True}]}),
+        (server_forms, QUESTION, {"questions": [{"options": [{"label": "x"}] * 9}]}),
+        (server_forms, TOOL, {"requestedSchema": {"properties": {"name": {}}}}),
+        (server_forms, "item/new", {"questions": QUESTIONS}),
+    ],
+)
+def test_request_when_unknown_secret_or_too_long_then_it_is_left_to_its_terminal(door, kind, fields):
+    asked = door.form_of(kind, fields)
+    assert asked is None or not asked.is_whole

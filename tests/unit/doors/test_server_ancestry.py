@@ -1,0 +1,26 @@
+"""A terminal of Codex and its server are one agent; a Codex that another has started is a second one."""
+
+import pytest
+
+from sot_tui.session.ancestry import Process, Walk, judge
+
+OWN, SHARED = "codex app-server --listen unix:///a", "codex app-server --listen unix:// --managed-daemon"
+
+
+@pytest.mark.parametrize(
+    ("above", "agents"),
+    [
+        ([OWN, "sh", "codex --remote unix:///a"], 1),
+        ([OWN, f"node /bin/{OWN}", "sh", "node /bin/codex --remote unix:///a"], 1),
+        ([SHARED, "codex"], 1),
+        ([OWN, "sh", "codex --remote unix:///b"], 2),
+        ([OWN, OWN], 2),
+        ([SHARED, "sh", "codex"], 2),
+        ([SHARED, "claude"], 2),
+        (["codex app-server", "codex"], 2),
+        (["codex exec", "sh", SHARED, "codex"], 2),
+    ],
+)
+def test_walk_when_a_server_stands_in_it_then_only_its_own_terminal_is_the_same_agent(above, agents):
+    walk = Walk(tuple(Process(tuple(line.split())) for line in above), complete=True)
+    assert len(judge(walk, "").agents) == agents

@@ -1,0 +1,89 @@
+"""When and by which way a session is told of mail, and that a batch is told once."""
+
+import pytest
+
+from sot_tui.agents.report import Report
+from sot_tui.agents.sessions.session import BY_BELL, BY_QUEUE, BY_SERVER, INTERRUPTED, Session
+from sot_tui.base.disk import Disk
+from sot_tui.comm.home import home_here
+from sot_tui.comm.inbox import Count
+from sot_tui.fleet import explanation, telling
+from sot_tui.session import told
+from tests.screens.fleets import NOW, with_rows
+
+BATCH = Count(2, 5, newest=5)
+
+
+@pytest.mark.parametrize(
+    ("agent", "report", "in_turn", "rests"),
+    [
+        ("claude", Report("idle"), False, True),
+        ("claude", Report("idle"), True, False),  # after an Esc
+        ("claude", Report("working"), False, True),  # only a sub-agent works
+        ("claude", Report("blocked"), False, False),
+        ("codex", Report("idle"), False, True),
+        ("codex", Report("error"), False, True),
+        ("codex", Report("working"), False, False),
+        ("codex", Report("idle", kind=INTERRUPTED), False, False),
+        ("copilot", Report(), False, False),
+    ],
+)
+def test_session_when_its_main_turn_ended_by_itself_then_it_is_at_rest(agent, report, in_turn, rests):
+    assert telling.is_at_rest(Session(agent, "s", report=report), in_turn=in_turn) is rests
+
+
+@pytest.mark.parametrize(
+    ("handle", "agent", "door", "way"),
+    [
+        ("MyRepo-box", "claude", "", "a typed line"),
+        ("MyRepo-box", "claude", BY_BELL, "a typed line; its bell when its prompt has not been free for a minute"),
+        ("Docs-box", "claude", BY_BELL, "its bell"),
+        ("Docs-box", "codex", BY_SERVER, "its server"),
+        ("Docs-box", "codex", BY_QUEUE, "codex queue"),
+        ("Docs-box", "gemini", "", "its hooks"),
+        ("Docs-box", "opencode", "", ""),
+    ],
+)
+def test_way_when_a_row_is_typed_into_then_that_comes_first_and_else_its_door(handle, agent, door, way):
+    one = with_rows().agents[handle]
+    fleet = with_rows(
+        sessions={f"row:{one.workspace_id}" if one.workspace_id else handle: Session(agent, "s", door=door)}
+    )
+    assert dict(explanation.explain(fleet, one, NOW)).get("told by", "").partition(",")[0] == way
+    assert (handle in telling.reachable(fleet)) is bool(door)
+
+
+@pytest.mark.parametrize(
+    ("count", "news"),
+    [(BATCH, False), (Count(0, 6), False), (Count(2, 6, newest=5), False), (Count(3, 6, newest=6), True),
+     (Count(1, 1, newest=1), True)],
+    ids=["the same", "read", "a line for another", "one more", "cut back"],
+)  # fmt: skip
+def test_claim_when_a_batch_was_told_then_only_newer_mail_is_news(count, news):
+    home = home_here()
+    assert told.claim(home, "s", BATCH)
+    assert told.claim(home, "s", count) is news
+    told.take_back(home, "s")
+    assert told.claim(home, "s", BATCH)
+
+
+@pytest.mark.parametrize("step", [1, 2, 3, 4])
+def test_claim_when_a_rival_comes_between_any_two_steps_then_one_of_them_tells(step):
+    home, steps, claims = home_here(), [], []
+
+    def rival():
+        steps.append(None)
+        if len(steps) == step:
+            claims.append(told.claim(home, "s", BATCH))
+
+    class Raced(Disk):
+        def open(self, *words, **more):
+            rival()
+            return super().open(*words, **more)
+
+        def lock(self, *words):
+            rival()
+            return super().lock(*words)
+
+    claims.append(told.claim(home._replace(disk=Raced()), "s", BATCH))
+    assert sorted(claims) == [False, True]
