@@ -34,11 +34,12 @@ TABLE = Table(
         Entry("UserPromptSubmit", "prompt --agent codex"),
         Entry("PermissionRequest", "ask --agent codex", timeout_s=DAY_S),
         Entry("PostToolUse", "after-tool --agent codex"),
-        Entry("Stop", "stop --agent codex", timeout_s=30),
+        Entry("Stop", "stop-gently --agent codex", timeout_s=30),
         Entry("Interrupt", "interrupt --agent codex", timeout_s=3),
     ),
     newer_hooks=(
         ("interrupt --agent codex", ""),
+        ("stop-gently --agent codex", "stop --agent codex"),
         ("ask --agent codex", "permission --agent codex"),
         ("after-tool --agent codex", "heartbeat --agent codex"),
     ),

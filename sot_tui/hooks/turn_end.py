@@ -46,6 +46,8 @@ class TurnEnd(NamedTuple):
     last_message: str
     cap: int = CAP_DEFAULT
     """Holds in a row that the agent allows; 0 or less for no bound."""
+    told_later: bool = False
+    """A door tells of new mail once the turn is over, so it is not held."""
 
 
 class Hold(NamedTuple):
@@ -89,7 +91,8 @@ def check(home: Home, here: Context, end: TurnEnd) -> Hold | Ended:
     mail = _mail(home, here.name, end.session)
     notes = (mail.note,) if mail.note else ()
     told_before = _told_in_this_turn(home, end)
-    if mail.reason and not 0 < end.cap <= len(told_before):
+    is_left = end.told_later and [name for name, _ in mail.memory] == [mark_of(end.session)]
+    if mail.reason and not is_left and not 0 < end.cap <= len(told_before):
         hold = _hold(home, end, mail)
         if hold is not None:
             return hold._replace(notes=notes)

@@ -76,5 +76,8 @@ def _is_untold(fleet: Fleet, one: Agent, need: Need, now: float, hooks_push: Cal
             not table.push_hooks or known.screen.kind in {"trust", "api-key", "login"} or not hooks_push()
         )
     if need.why is Why.ERROR:  # Codex reports a failure first, and writes its words down after
-        return bool(known.spoken.says) or known.written.state == ERROR or now - since >= DIALOG_SECS
+        return (
+            bool(known.spoken.says or (known.written.state == ERROR and known.written.says))
+            or now - since >= DIALOG_SECS
+        )
     return need.why is Why.CRASHED

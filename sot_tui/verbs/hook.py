@@ -313,6 +313,7 @@ def _end_turn(home: Home, here: Context, call: _Call) -> bool:
         call.input.text("transcript_path"),
         call.input.text("last_assistant_message"),
         turn_end.cap_said(os.environ),
+        _is_told_later(home, call),
     )
     outcome = turn_end.check(home, here, end)
     tell(*outcome.notes)
@@ -324,6 +325,14 @@ def _end_turn(home: Home, here: Context, call: _Call) -> bool:
             raise
         turn_end.told(home, outcome)
     return isinstance(outcome, turn_end.Hold)
+
+
+def _is_told_later(home: Home, call: _Call) -> bool:
+    """Tell whether the engine queues the notice: Codex shows every held turn as "Blocked by hook"."""
+    from sot_tui.wire import door  # noqa: PLC0415  (as above)
+
+    is_codex = (call.event, call.agent) == ("stop-gently", codex.TABLE.key)
+    return is_codex and door.connect(home, door.state_of(home.procs.pid(), os.environ)) is not None
 
 
 def _holding(call: _Call, reason: str) -> dict[str, object]:

@@ -7,6 +7,7 @@ import os
 import re
 import signal
 import time
+from contextlib import suppress
 
 import pytest
 
@@ -166,7 +167,8 @@ def test_engine_when_killed_or_absent_then_no_hook_complains_or_stays(machine, s
     one.asks()
     assert is_quiet(one), one.text()
     for pid in running(machine, "--remote" if (agent, place) == ("codex", "row") else agent):
-        os.kill(pid, signal.SIGKILL)
+        with suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
     until(lambda: not (running(machine, "hook ask") or running(machine, "app-server") or machine.asked()))
 
 

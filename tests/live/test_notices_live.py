@@ -54,7 +54,7 @@ def test_mail_when_the_session_is_idle_asks_or_was_stopped_then_each_batch_is_to
     machine.mail()
     time.sleep(QUIET_SECS)
     one.type("1")
-    until(lambda: one.api.heard(NOTICE) == 2, one.text)
+    until(lambda: notices(one) == 2, one.text)
     at_rest(one)
     one.say(SLOWLY)
     until(one.api.streaming.is_set)
@@ -74,6 +74,7 @@ def test_mail_when_the_session_is_idle_asks_or_was_stopped_then_each_batch_is_to
     until(lambda: notices(one) == 3, one.text)
     time.sleep(QUIET_SECS)
     assert notices(one) == 3
+    assert "Blocked by hook" not in one.text()
 
 
 def test_row_when_a_draft_holds_the_typed_line_back_then_the_bell_rings_after_a_minute(machine, session):

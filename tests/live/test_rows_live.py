@@ -9,6 +9,7 @@ import time
 
 import pytest
 
+from sot_tui.session.told import NOTICE
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.live.stand_in import BADLY, REFUSAL, SLOWLY
 from tests.machine import until
@@ -148,7 +149,8 @@ def test_turn_when_work_goes_on_behind_it_then_it_works_is_woken_and_pushes_once
     until(lambda: topic.bodies)
     row.say(f"please {prompt}")
     row.becomes("working", words)
-    row.becomes("working", words, done=True)
+    row.shows("still running" if words else "Waiting for 1 background agent")
+    row.becomes("working", words, done=True, turn_by=None)
     machine.mail()
     until(
         lambda: "numbers please" in json.dumps(row.api.asked), lambda: machine.run("explain", "@Api-box") + row.text()
@@ -161,7 +163,7 @@ def test_turn_when_work_goes_on_behind_it_then_it_works_is_woken_and_pushes_once
 
 
 @quick
-def test_mail_when_it_comes_in_a_turn_then_nothing_is_typed_and_its_end_tells_it_as_no_problem(machine, ready):
+def test_mail_when_it_comes_in_a_turn_then_nothing_is_typed_and_its_tools_result_tells_it_as_no_problem(machine, ready):
     row = ready("claude")
     row.say("please wait for go")
     row.becomes("working", "Running the test suite")
@@ -169,7 +171,7 @@ def test_mail_when_it_comes_in_a_turn_then_nothing_is_typed_and_its_end_tells_it
     until(lambda: "not woken" in machine.run("explain", "@Api-box"))
     assert WAKE_LINE not in row.text()
     (machine.project / "go").touch()
-    until(lambda: "New sot-comm mail" in json.dumps(row.api.asked), row.text)
+    until(lambda: row.api.heard(NOTICE), row.text)
     row.becomes("done")
     assert "reported a problem" not in row.text()
 

@@ -4,6 +4,7 @@
 
 Told to end, Codex' server would finish its turns first, and a row can be killed. So a shell beside it waits on a pipe
 that only the terminal program holds open, and ends the server when that closes.
+A server that crashes takes the terminal program along, which would otherwise try to reconnect for ever.
 Where no server comes up, the agent runs without one.
 """
 
@@ -18,9 +19,12 @@ import time
 from sot_tui.agents import catalog
 
 START_SECS, LEAVE_SECS = 10.0, 3.0
-_KEEPER = (
-    """("$@" </dev/null; kill -KILL 0) & read -r _; trap '' TERM; kill 0; sleep 0.2; kill 0; sleep 1; kill -KILL 0"""
-)
+_KEEPER = """
+trap 'kill -KILL ${row:+$row -$row} 0' USR1
+("$@" </dev/null; kill -USR1 $$) &
+read -r row && read -r _
+trap '' TERM USR1; kill 0; sleep 0.2; kill 0; sleep 1; kill -KILL 0
+"""
 
 
 def launcher(agent: str, path: str) -> tuple[str, ...]:
@@ -44,7 +48,9 @@ def main(agent: str, path: str, program: str, *arguments: str) -> None:
     deadline = time.monotonic() + START_SECS
     while not (is_up := _listens(path)) and keeper.poll() is None and time.monotonic() < deadline:
         time.sleep(0.05)
-    os.set_inheritable(ours, is_up)
+    if is_up:
+        os.write(ours, b"%d\n" % os.getpid())
+        os.set_inheritable(ours, True)
     first = [word.format(socket=path, root=os.getcwd()) for word in (table.client if is_up else table.serverless)]
     for ignored_by_python in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(ignored_by_python, signal.SIG_DFL)

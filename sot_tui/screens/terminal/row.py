@@ -127,7 +127,7 @@ class RowScreen(Place[None]):
         self._show_frame()
         self._lay_out()
         if row is not None:
-            self._look_at(row.id)
+            self._look_at(row.id, again=int(row.phase == "ready"))  # a busy machine may miss the first try
 
     @work(group="attach", exclusive=True, exit_on_error=False)
     async def _look_at(self, row: str, *, again: int = 0) -> None:

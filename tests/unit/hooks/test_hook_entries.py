@@ -135,7 +135,7 @@ def test_codexs_entries_when_listed_then_they_are_the_contracts_and_nothing_stan
         ("UserPromptSubmit", "", "sot-tui hook prompt --agent codex"),
         ("PermissionRequest", "", "sot-tui hook ask --agent codex"),
         ("PostToolUse", "", "sot-tui hook after-tool --agent codex"),
-        ("Stop", "", "sot-tui hook stop --agent codex"),
+        ("Stop", "", "sot-tui hook stop-gently --agent codex"),
         ("Interrupt", "", "sot-tui hook interrupt --agent codex"),
     ]
 
