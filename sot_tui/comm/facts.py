@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
 FACTS = ("floor", "dialog", "question", "waiting", "done", "note")
 """The facts of an entry; a fact that is not present is not set."""
+_RETIRED = ("sticky", "sticky_at", "turn_origin")
+"""What older clients wrote; left in an entry, it would bring an old `waiting` back for them."""
 
 
 class State(NamedTuple):
@@ -119,6 +121,7 @@ def apply(entry: dict[str, Any], verb: Verb, text: str | None, origin: str, now:
 def restamped(entry: dict[str, Any], now: Stamp) -> dict[str, Any]:
     """Return `entry` with both stamps new and no fact changed, as a heartbeat writes it; it is not changed itself."""
     after = dict(entry)
+    _clear(after, *_RETIRED)
     after["state"], after["summary"] = derive(after)
     after["status_at"] = after["last_seen"] = now
     return after
