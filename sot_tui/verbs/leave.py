@@ -25,7 +25,9 @@ def main(argv: list[str]) -> int:
     here = who_am_i(home)
     if here.refusal:
         return failed(f"comm-leave.sh: {here.refusal}")
-    outcome = joining.leave(home, here) if not values else joining.remove(home, here, values["--name"])
+    handle = values.get("--name", here.name)
+    is_own = here.name in {handle, handle.removeprefix("@")}
+    outcome = joining.leave(home, here) if is_own else joining.remove(home, here, handle)
     tell(*outcome.notes)
     if isinstance(outcome, joining.NotLeft):
         return failed(outcome.sentence)
