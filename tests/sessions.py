@@ -75,8 +75,8 @@ class Session:
         self.folder = folder
         self.cwd = folder / project
         self.cwd.mkdir(parents=True, exist_ok=True)
-        # Without it the daemon of whoever runs the tests would be asked.
-        self.environ = {"XDG_RUNTIME_DIR": os.environ["XDG_RUNTIME_DIR"]}
+        # Without it the daemon of whoever runs the tests would be asked, and their own folders be used.
+        self.environ = {name: os.environ[name] for name in ("XDG_RUNTIME_DIR", "HOME")}
         self.home = Home(str(folder / "comm"), disk=Above(), clock=Still(), procs=Machine())
 
     def under(self, *above: list[str]) -> Session:

@@ -80,6 +80,11 @@ class NotWritten(NamedTuple):
     sentence: str
     """The whole FAILED or ERROR line."""
 
+    @property
+    def locked_out(self) -> bool:
+        """Whether the lock was not to be had."""
+        return self.sentence.startswith("ERROR: ")
+
 
 def registry_bytes(home: Home) -> bytes | Unread:
     """Return the registry's bytes, reading again after a failed or an empty read.

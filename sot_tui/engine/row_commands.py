@@ -7,8 +7,10 @@ its outcome, word for word. Nothing is decided here, and no row is touched but b
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from typing import TYPE_CHECKING
 
+from sot_tui.comm import names
 from sot_tui.engine.client import (
     AnswerDialog,
     AnswerNeed,
@@ -87,13 +89,18 @@ class RowCommands:
                 raise TypeError(f"no such command: {command!r}")
 
     async def _made(self, rows: Rows, asked: CreateRow) -> RowDone:
-        planned = await self._in_thread(lambda: making.plan(self._home, self._environ, asked))
-        if isinstance(planned, Refused):
-            return RowDone(good=False, sentence=planned.sentence, code=planned.code)
-        made = await rows.create(making.wanted(planned, asked))
+        tries = len(names.TIERS)  # a spawn at the same moment may be first to a handle
+        while True:
+            tries -= 1
+            planned = await self._in_thread(lambda: making.plan(self._home, self._environ, asked))
+            if isinstance(planned, Refused):
+                return RowDone(good=False, sentence=planned.sentence, code=planned.code)
+            made = await rows.create(making.wanted(planned, asked))
+            if not tries or not isinstance(made, Refused) or made.code != "handle_in_use":
+                break
         if isinstance(made, Refused):
             return RowDone(good=False, sentence=made.sentence, code=made.code)
-        for note in await self._in_thread(lambda: spawning.announce(self._home, planned, made.id, made.agent)):
+        for note in await self._in_thread(partial(spawning.announce, self._home, planned, made.id, made.agent)):
             self._noted(note)
         whose = f" of @{planned.handle}" if planned.handle else ""
         return RowDone(good=True, sentence=f"started row '{made.label}'{whose} in {made.root}", row=made.id)

@@ -48,6 +48,8 @@ class TurnEnd(NamedTuple):
     """Holds in a row that the agent allows; 0 or less for no bound."""
     told_later: bool = False
     """A door tells of new mail once the turn is over, so it is not held."""
+    is_anothers: bool = False
+    """Whether another running agent has the handle, and so the mail."""
 
 
 class Hold(NamedTuple):
@@ -88,7 +90,8 @@ def cap_said(environ: Mapping[str, str]) -> int:
 def check(home: Home, here: Context, end: TurnEnd) -> Hold | Ended:
     """Check the end of a turn of the joined session `here`."""
     _mark(home, here)
-    mail = _mail(home, here.name, end.session)
+    scratch.remove(home, _blind_file(end))
+    mail = _Mail("") if end.is_anothers else _mail(home, here.name, end.session)
     notes = (mail.note,) if mail.note else ()
     told_before = _told_in_this_turn(home, end)
     is_left = end.told_later and [name for name, _ in mail.memory] == [mark_of(end.session)]
@@ -97,6 +100,24 @@ def check(home: Home, here: Context, end: TurnEnd) -> Hold | Ended:
         if hold is not None:
             return hold._replace(notes=notes)
     return Ended((*notes, *_pass(home, here, end, told_before)))
+
+
+def check_blind(home: Home, here: Context, end: TurnEnd) -> Hold | Ended:
+    """Check while the registry is unreadable: unread mail holds one turn end, and does not count as told by that."""
+    if end.is_anothers or scratch.exists(home, _blind_file(end)):
+        return Ended()
+    count = inbox.unread(home, here.name, most=1)
+    if not isinstance(count, inbox.Count) or not count.unread:
+        return Ended()
+    reason = (
+        f"New sot-comm mail for @{here.name}, but the registry could not be read. The mail is kept, and comm-poll.sh "
+        "shows it once the registry can be read. Tell the user (sot-tui doctor says what to do), then end the turn."
+    )
+    return _hold(home, end, _Mail(reason, ((_blind_file(end), ""),))) or Ended()
+
+
+def _blind_file(end: TurnEnd) -> str:
+    return f"registry-fault-{end.session}.tick"
 
 
 def told(home: Home, hold: Hold) -> None:

@@ -10,7 +10,7 @@ from __future__ import annotations
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm.facts import Verb
 from sot_tui.comm.registry_lock import Wait
-from sot_tui.session import stamping, start as session_start, turns
+from sot_tui.session import identity, joining, scratch, stamping, start as session_start, turns
 from sot_tui.session.stamping import Said
 
 if TYPE_CHECKING:
@@ -21,6 +21,10 @@ if TYPE_CHECKING:
 
 _SAME_SESSION = frozenset({"compact", "clear"})
 """Sources of a start in which the session's process goes on (Claude Code, SessionStart)."""
+
+START_SECS = 27.0
+"""What a start may spend on its joins: its hook is given 30 seconds."""
+_MOST_JOINS = 5
 
 _TEXT = """\
 You are @{handle} on sot-comm, where other sessions reach you ({repo} on {host}).
@@ -40,13 +44,38 @@ def greet(home: Home, here: Context, environ: Mapping[str, str], cwd: str, sourc
         return _text(here, here.name) if joined else ""
     turns.end(home, here.self_file)  # one that a process before this one was in the middle of is gone with it
     if here.row:
-        started = session_start.start(home, environ, cwd)
+        started = _start(home, here, environ, cwd)
         told = _text(here, started.handle) if started.handle else ""
         return "\n".join((*started.lines, *(() if started.handle else started.notes))) + "\n" + told
     if not joined:
         return ""
     stamping.say(home, here.name, here.row, [Said(Verb.JOIN)], Wait.RULED)
     return _text(here, here.name)
+
+
+def _start(home: Home, here: Context, environ: Mapping[str, str], cwd: str) -> session_start.Started:
+    """Start, and again while the lock is held and a whole wait for it still fits."""
+    # Beforehand, as the agent may end this hook while it waits.
+    scratch.write(home, scratch.join_owed(here.row), environ.get("SOT_COMM_NAME", ""))
+    last = home.clock.monotonic() + START_SECS - Wait.RULED.seconds
+    started = session_start.start(home, environ, cwd)
+    for _ in range(_MOST_JOINS - 1):
+        if not started.locked_out or home.clock.monotonic() > last:
+            break
+        started = session_start.start(home, environ, cwd)
+    return started
+
+
+def join_late(home: Home, environ: Mapping[str, str], cwd: str, row: str) -> tuple[str, ...]:
+    """Try the join that a row still owes, briefly, as the hook has its own work to do; return lines for stderr."""
+    here = identity.who_am_i(home, environ, cwd)
+    if here.refusal or here.row != row:
+        return ()
+    if stamping.entry_of(here) is not None:  # a join would wipe the facts of its turn
+        scratch.remove(home, scratch.join_owed(row))
+        return ()
+    wish = joining.Wish(scratch.read(home, scratch.join_owed(row)), wait=Wait.TOUCH)
+    return joining.join(home, environ, cwd, wish).notes
 
 
 def _text(here: Context, handle: str) -> str:

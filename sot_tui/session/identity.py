@@ -20,7 +20,7 @@ from sot_tui.comm import names, registry
 from sot_tui.comm.home import ensure_home
 from sot_tui.comm.registry import Registry, Unread
 from sot_tui.session import ancestry
-from sot_tui.session.slots import SELF_FILE_LIMIT, claim_in
+from sot_tui.session.slots import SELF_FILE_LIMIT, claim_in, is_damaged, owner_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -66,6 +66,7 @@ class SelfFile(NamedTuple):
     """The project it was claimed for; empty in the older forms."""
     older: str = ""
     """The slot an older version named by the raw host, when that is where all this stood."""
+    damaged: bool = False
 
     def claim(self) -> str:
         """Return what the slot was claimed for, as a refusal says it."""
@@ -114,6 +115,8 @@ class Context(NamedTuple):
     """Lines for stderr: why a handle was discarded, or a self file completed."""
     book: Registry | Unread = Unread(missing=False, why="not read")
     """The registry as it was read for this answer; a writer reads it afresh under the lock."""
+    lost_to: str = ""
+    """The root of another project that has since taken the handle its self file names."""
 
 
 def who_am_i(
@@ -137,7 +140,7 @@ def who_am_i(
         ensure_home(home)
     except OSError as error:
         raise Unreadable(f"the comm home {home.path} cannot be used: {told_by(error)}") from error
-    return _resolve(home, here._replace(self_file=_read_slot(home, slot, raw, project)), rebind=rebind)
+    return _resolve(home, environ, here._replace(self_file=_read_slot(home, slot, raw, project)), rebind=rebind)
 
 
 def row_binding(book: Registry | Unread, handle: str, row: str) -> tuple[Binding, str]:
@@ -159,6 +162,11 @@ def sender_fault(here: Context) -> str | None:
     """Return why this process may not send, or None; what is sent bears a handle that is verified its own."""
     if here.refusal:
         return here.refusal
+    if here.lost_to:
+        return (
+            f"@{here.self_file.handle} is held by {here.lost_to}, not by this project ('{here.project.root}'); "
+            "nothing was sent; join again under a handle of this project's own: comm-join.sh"
+        )
     if not here.name:
         return (
             "your sot-comm identity did not resolve — refusing to send with no verifiable from-handle (a reply would "
@@ -171,12 +179,6 @@ def sender_fault(here: Context) -> str | None:
         return (
             f"@{here.name} has no registry row, so no reply would find it; nothing was sent; "
             f"reclaim it with comm-join.sh --name {here.name}"
-        )
-    root = root_of(here.book, here.name)
-    if root and root != here.project.root:
-        return (
-            f"@{here.name} is held by {root}, not by this project ('{here.project.root}'); nothing was sent; "
-            "join again under a handle of this project's own: comm-join.sh"
         )
     return None
 
@@ -316,10 +318,13 @@ def _read_self_file(home: Home, path: str) -> bytes | None:
 
 def handle_in_slot(home: Home, path: str) -> str:
     """Return the handle that a self file names, empty when there is none; raises Unreadable."""
-    return claim_in(_read_self_file(home, path) or b"").handle
+    data = _read_self_file(home, path) or b""
+    return "" if is_damaged(data) else claim_in(data).handle
 
 
 def _parsed(slot: SelfFile, data: bytes) -> SelfFile:
+    if is_damaged(data):
+        return slot._replace(present=True, damaged=True)
     claim = claim_in(data)
     return slot._replace(present=True, handle=claim.handle, repo=claim.repo, root=claim.root)
 
@@ -327,9 +332,11 @@ def _parsed(slot: SelfFile, data: bytes) -> SelfFile:
 # -- the handle ---------------------------------------------------------------------------------------------------
 
 
-def _resolve(home: Home, here: Context, *, rebind: bool) -> Context:
+def _resolve(home: Home, environ: Mapping[str, str], here: Context, *, rebind: bool) -> Context:
     """Return the context with the handle its self file gives it, if that holds against project, registry and row."""
     slot = here.self_file
+    if slot.damaged:
+        return _note(here, f"self-file {slot.path} is damaged — discarding; join again")
     if not slot.handle:
         return here
     if not names.is_file_safe(slot.handle):
@@ -338,7 +345,9 @@ def _resolve(home: Home, here: Context, *, rebind: bool) -> Context:
     why_not = _distrust(slot, here.project, here.book)
     if why_not:
         return _note(here, why_not)
-    if not slot.root:
+    owner = "" if isinstance(here.book, Unread) else owner_of(home, environ, here.book, slot.handle)
+    is_lost = owner not in {"", here.project.root}
+    if not slot.root and not is_lost:
         here = _heal(home, here)
     binding, row = row_binding(here.book, slot.handle, here.row)
     if binding is Binding.OTHER and not (rebind and here.row):
@@ -347,6 +356,8 @@ def _resolve(home: Home, here: Context, *, rebind: bool) -> Context:
             here._replace(held_by=row),
             f"@{slot.handle} belongs to row {row}; this process carries {carried}, so it is not this row's inbox",
         )
+    if is_lost and binding is not Binding.OTHER:
+        return _note(here._replace(lost_to=owner), f"@{slot.handle} was taken by {owner} — discarding; join again")
     return here._replace(name=slot.handle)
 
 

@@ -8,6 +8,7 @@ projects; nothing is written before it is made, and a join that fails leaves no 
 from __future__ import annotations
 
 import os
+import shlex
 
 from sot_tui.agents.sessions import links
 from sot_tui.base.clock import stamp
@@ -18,7 +19,8 @@ from sot_tui.comm.facts import Verb
 from sot_tui.comm.home import PROTOCOL_VERSION
 from sot_tui.comm.registry import NotWritten, Registry
 from sot_tui.comm.registry_lock import Wait
-from sot_tui.session import identity, row_claims, scratch, turns
+from sot_tui.session import identity, row_claims, scratch, slots, turns
+from sot_tui.session.holders import UNKNOWN, Holders
 from sot_tui.session.identity import Binding, Context
 from sot_tui.session.row_claims import NOT_ASKED, Clearance
 
@@ -38,6 +40,9 @@ class Wish(NamedTuple):
     expertise: Sequence[str] = ()
     repin: bool = False
     """Whether a slot claimed for a different project may be written over."""
+    wait: Wait = Wait.RULED
+    watched: bool = False
+    """Whether somebody reads along; a program gets no advice beside the contract's lines (decision 0040)."""
 
 
 def expertise_in(text: str) -> list[str]:
@@ -73,6 +78,7 @@ class NotJoined(NamedTuple):
 
     notes: tuple[str, ...]
     code: Exit
+    locked_out: bool = False
 
 
 class _Choice(NamedTuple):
@@ -91,17 +97,31 @@ def join(home: Home, environ: Mapping[str, str], cwd: str, wish: Wish, pin: Pin 
     here = identity.who_am_i(home, environ, cwd, pin)
     if here.refusal:
         return NotJoined((f"comm-join.sh: REFUSING to bind: {here.refusal}",), Exit.FAILED)
-    # The last note says that a row holds the self file's name; the join has its own words for that.
-    said = here.notes[:-1] if here.held_by else here.notes
+    outcome = _join(home, environ, here, wish, is_session=pin is None)
+    if here.row and isinstance(outcome, Joined):
+        scratch.remove(home, scratch.join_owed(here.row))
+    elif here.row and isinstance(outcome, NotJoined) and outcome.code is Exit.FAILED and not _has_entry(here):
+        scratch.write(home, scratch.join_owed(here.row), wish.name)
+    return outcome
+
+
+def _has_entry(here: Context) -> bool:
+    return isinstance(here.book, Registry) and here.book.entry(here.name) is not None
+
+
+def _join(home: Home, environ: Mapping[str, str], here: Context, wish: Wish, *, is_session: bool) -> Joined | NotJoined:
+    # The last note says who holds the self file's name; the join has its own words for that.
+    said = here.notes[:-1] if here.held_by or here.lost_to else here.notes
     refused = _refused_before(here, wish)
     if refused:
         return refused._replace(notes=(*said, *refused.notes))
     choice = _Choice("")
     cleared = NOT_ASKED
+    holders = Holders(home, environ, here.project, here.self_file.path)
 
     def take(book: Registry) -> bool:
         nonlocal choice
-        choice = _choose(book, here, wish, home.clock.now(), cleared)
+        choice = _choose(_Seen(book, holders, cleared, home.clock.now()), here, wish)
         if not choice.handle:
             return False
         entry = _entry(here, wish, stamp(home.clock.now()))
@@ -117,19 +137,49 @@ def join(home: Home, environ: Mapping[str, str], cwd: str, wish: Wish, pin: Pin 
     if not here.row:  # before the lock: nobody waits for a daemon while holding it
         cleared = row_claims.asked(home, environ, here, _candidates(here, wish))
         said = (*said, *cleared.notes)
-    written = registry.replace(home, take, Wait.RULED)
+    written = registry.replace(home, take, wish.wait)
     if isinstance(written, NotWritten):
-        return NotJoined((*said, written.sentence), Exit.FAILED)
+        return NotJoined((*said, written.sentence), Exit.FAILED, written.locked_out)
     notes = (*said, *choice.notes)
     if not choice.handle:
         return NotJoined(notes, Exit.FAILED)
     joined = _settle_in(home, here, choice.handle, written.registry, notes)
     if isinstance(joined, NotJoined):
         return joined
-    if pin is None:  # the person at the dashboard has no session
+    if is_session:  # the person at the dashboard has none
+        if loser := _put_out(home, environ, joined, written.registry, watched=wish.watched):
+            own = (
+                holders.free(written.registry, here.handle_host, but=written.registry.agents)
+                if loser == choice.handle
+                else ""
+            )
+            joined = joined._replace(notes=(*joined.notes, *_taken_over(home, loser, own or choice.handle)))
+        slots.note_owner(home, environ, choice.handle, here.project.root)
         links.note(home, environ, choice.handle, asked="", joins=True)
     untold = row_claims.declared(home, environ, here, choice.handle) if here.row else ""
     return joined._replace(stranded=choice.stranded, notes=(*joined.notes, *untold.splitlines()))
+
+
+def _put_out(home: Home, environ: Mapping[str, str], joined: Joined, book: Registry, *, watched: bool) -> str:
+    """Return the handle of a session in another plain terminal that loses its address by this join, or nothing."""
+    if links.is_anothers(home, environ, joined.handle):
+        return joined.handle
+    slot = joined.context.self_file
+    entry = book.entry(slot.handle) if slot.shared and names.is_file_safe(slot.handle) else None
+    if entry is None or slot.handle == joined.handle or joined.context.held_by or joined.context.lost_to:
+        return ""
+    return slot.handle if watched or links.is_anothers(home, environ, slot.handle) else ""
+
+
+def _taken_over(home: Home, loser: str, own: str) -> tuple[str, ...]:
+    slot = f"{home.selves}/own-{names.hash6(own)}.txt"  # a handle with `__` in a file's name would name a row
+    return (
+        (
+            f"comm-join.sh: WARNING — this join takes over the address of the terminal that joined as @{loser}. To "
+            f"keep both, run `sot-tui join --name {loser}` there, and in this terminal, before its agent starts:"
+        ),
+        f"  export SOT_COMM_SELF_FILE={shlex.quote(slot)}; sot-tui join --name {own}",
+    )
 
 
 def _refused_before(here: Context, wish: Wish) -> NotJoined | None:
@@ -164,46 +214,67 @@ def _candidates(here: Context, wish: Wish) -> Iterator[str]:
     if wish.name:
         yield wish.name
         return
-    own = here.name or (here.self_file.handle if here.held_by else "")
-    if own:
+    if own := _own(here):
         yield own
     for tier in names.TIERS:
         yield names.derived(here.project.folder, here.handle_host, tier)
 
 
-def _choose(book: Registry, here: Context, wish: Wish, now: float, cleared: Clearance) -> _Choice:
+def _own(here: Context) -> str:
+    """Return the handle that the self file names for this project, whoever holds it now."""
+    return here.name or (here.self_file.handle if here.held_by or here.lost_to else "")
+
+
+class _Seen(NamedTuple):
+    """All that a choice is made from."""
+
+    book: Registry
+    holders: Holders
+    cleared: Clearance
+    now: float
+
+
+def _choose(seen: _Seen, here: Context, wish: Wish) -> _Choice:
     """Return the handle to take from this registry."""
+    book, _, cleared, _ = seen
     if wish.name:
         row = _held(book, wish.name, here, cleared)
-        return _Choice("", (_refusal(wish.name, row),)) if row else _Choice(wish.name)
-    own = here.name or (here.self_file.handle if here.held_by else "")
+        return _Choice("", (_refusal(wish.name, row),)) if row else _Choice(wish.name, _taken_from(seen, wish.name))
+    own = _own(here)
     if not own:
-        return _derive(book, here, now, cleared)
+        return _derive(seen, here)
     # A name known only from the self file pins nothing: we skip it like a derived one (HLD-11).
     if _held(book, own, here, cleared):
         step = _Step(f"comm: @{own} (named by this session's self file) is held by a row; {_FROM_OUTSIDE}")
-    elif _is_anothers(book, own, here):
-        step = _collision(book, own, now)
+    elif _is_anothers(book, own, here) or (here.lost_to and seen.holders.other(book, own)):
+        step = _collision(seen, own)
     else:
         return _Choice(own)
-    derived = _derive(book, here, now, cleared)
+    derived = _derive(seen, here)
     return step.choice(derived.handle) if derived.handle else derived
 
 
-def _derive(book: Registry, here: Context, now: float, cleared: Clearance) -> _Choice:
+def _taken_from(seen: _Seen, handle: str) -> tuple[str, ...]:
+    """Return the warning for a handle that is taken by name (NAM-10) while another project has it."""
+    other = seen.holders.other(seen.book, handle)
+    if not other or (other == UNKNOWN and not registry.is_live(seen.book.entry(handle), seen.now)):
+        return ()
+    return (f"comm-join.sh: WARNING — @{handle} was held by {other}; from now on its mail is read here, and not there",)
+
+
+def _derive(seen: _Seen, here: Context) -> _Choice:
     """Return the first of the three derived handles that this project may take, and why not an earlier one.
 
     A row's handle is stepped past from outside; one that another project's root holds is stepped past by anybody.
     """
     handle = row = ""
     first: _Step | None = None
-    for tier in names.TIERS:
-        handle = names.derived(here.project.folder, here.handle_host, tier)
-        row = _held(book, handle, here, cleared)
+    for handle in seen.holders.tiers(seen.book, here.handle_host):
+        row = _held(seen.book, handle, here, seen.cleared)
         if row:
             first = first or _Step(f"comm: @{handle} is held by a row; {_FROM_OUTSIDE}")
-        elif _is_anothers(book, handle, here, rootless=True):
-            first = first or _collision(book, handle, now)
+        elif seen.holders.other(seen.book, handle):
+            first = first or _collision(seen, handle)
         else:
             return first.choice(handle) if first else _Choice(handle)
     if row:
@@ -227,9 +298,9 @@ class _Step(NamedTuple):
         return _Choice(handle, (line, _stranding(self.live, handle)), True) if self.live else _Choice(handle, (line,))
 
 
-def _collision(book: Registry, handle: str, now: float) -> _Step:
-    holder = identity.root_of(book, handle) or "an unknown project"
-    live = handle if registry.is_live(book.entry(handle), now) else ""
+def _collision(seen: _Seen, handle: str) -> _Step:
+    holder = seen.holders.other(seen.book, handle)
+    live = handle if registry.is_live(seen.book.entry(handle), seen.now) else ""
     return _Step(f"comm: '@{handle}' is already held by {holder} — joining as '@", "' instead", live)
 
 
@@ -240,12 +311,9 @@ def _stranding(live: str, taken: str) -> str:
     )
 
 
-def _is_anothers(book: Registry, handle: str, here: Context, *, rootless: bool = False) -> bool:
-    """Tell whether another project holds a handle; `rootless` says whether an entry that names no root is another's."""
-    if book.entry(handle) is None:
-        return False
-    root = identity.root_of(book, handle)
-    return root != here.project.root if root else rootless
+def _is_anothers(book: Registry, handle: str, here: Context) -> bool:
+    """Tell whether a handle's entry names another project."""
+    return identity.root_of(book, handle) not in {"", here.project.root}
 
 
 def _held(book: Registry, handle: str, here: Context, cleared: Clearance) -> str:
@@ -332,6 +400,10 @@ def leave(home: Home, here: Context) -> Left | NotLeft:
 
     An entry that has come to another project or row meanwhile is not this session's any more, and stays.
     """
+    if here.row:
+        scratch.remove(home, scratch.join_owed(here.row))
+    if here.lost_to:
+        here = here._replace(name=here.self_file.handle)
     if not here.name:
         return Left("Not joined — nothing to do.")
     if isinstance(here.book, registry.Unread):

@@ -43,6 +43,11 @@ def asking(tool_use_id: str) -> str:
     return f"askq-{key(tool_use_id)}.marker"
 
 
+def join_owed(row: str) -> str:
+    """Return the name of the mark of a row whose join has yet to succeed; it holds the handle that was asked for."""
+    return f"join-{key(row)}.marker"
+
+
 def read(home: Home, name: str) -> str:
     """Return what a scratch file holds, nothing when there is none or it cannot be read."""
     try:

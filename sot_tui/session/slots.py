@@ -1,19 +1,26 @@
 """Identity slots: what stands in a self file, and the audit of whether each row's slot names its own project.
 
 The audit checks that a slot keyed by a workspace has a matching `repo=`, allowing for a suffix or a path added to tell
-names apart (VRB-06). A slot that names a different project sends its row's mail to the wrong reader. Nothing is written
-here.
+names apart (VRB-06). A slot that names a different project sends its row's mail to the wrong reader. An inbox outlives
+its entry and its slot, so the project that last joined as a handle is noted below the state root.
 """
 
 from __future__ import annotations
 
+import os
+from contextlib import suppress
 from enum import Enum
 
+from sot_tui.base import paths
+from sot_tui.base.jsonline import text_at
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from sot_tui.comm.home import Home
+    from sot_tui.comm.registry import Registry
 
 SELF_FILE_LIMIT = 1 << 16
 """Bytes of a self file that are read; a real one has three lines."""
@@ -57,6 +64,35 @@ def claim_in(data: bytes) -> Claim:
     handle, *lines = data.decode("utf-8", "replace").split("\n")
     said = {key: value for key, sign, value in (line.partition("=") for line in reversed(lines)) if sign}
     return Claim(handle, said.get("repo", ""), said.get("root", ""))
+
+
+def is_damaged(data: bytes) -> bool:
+    """Tell whether a self file has no root and yet is of neither older form: a handle alone, or with its `repo=`."""
+    claim = claim_in(data)
+    lines = data.removesuffix(b"\n").count(b"\n") + 1
+    return not claim.root.startswith("/") and lines > (2 if claim.repo else 1)
+
+
+def owner_of(home: Home, environ: Mapping[str, str], book: Registry, handle: str) -> str:
+    """Return the root that last joined as a handle, by its entry or else by the note; "" when that is not known."""
+    if (entry := book.entry(handle)) is not None:
+        return text_at(entry, "root")
+    try:
+        return home.disk.read_up_to(_owner_file(home, environ, handle), SELF_FILE_LIMIT).decode("utf-8", "replace")
+    except OSError:
+        return ""
+
+
+def note_owner(home: Home, environ: Mapping[str, str], handle: str, root: str) -> None:
+    """Note which project has joined as a handle; a state root that cannot be written fails no join."""
+    path = _owner_file(home, environ, handle)
+    with suppress(OSError):
+        paths.make_folder(home.disk, os.path.dirname(path))
+        home.disk.replace(f"{path}.{home.procs.pid()}", path, root.encode())
+
+
+def _owner_file(home: Home, environ: Mapping[str, str], handle: str) -> str:
+    return f"{paths.own_state(environ)}/owners/{handle}.{names.hash6(os.path.realpath(home.path))}"
 
 
 def audit(home: Home) -> list[Slot]:

@@ -15,6 +15,7 @@ from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry_lock import Wait
 from sot_tui.session import identity, rows
+from sot_tui.session.holders import Holders
 from sot_tui.session.rows import Daemon, NotDone, Row
 
 if TYPE_CHECKING:
@@ -29,6 +30,8 @@ START_WAIT = "SOT_COMM_SPAWN_CAPSULE_WAIT"
 """The variable that bounds the wait for a row to become ready."""
 START_SECS = 90.0
 """Seconds of that wait by default."""
+PROMISED = "is the handle of another row"
+"""How the daemon's refusal of a derived handle ends; the next one is tried then."""
 
 
 class Wish(NamedTuple):
@@ -75,14 +78,20 @@ def spawn(home: Home, environ: Mapping[str, str], here: Context, wish: Wish) -> 
     daemon = rows.daemon_of(home, environ, here, wish.endpoint)
     if isinstance(daemon, NotDone):
         return _not_spawned(daemon)
-    planned = _planned(daemon, here, book, project, wish)
-    if not isinstance(planned, Plan):
-        return planned._replace(notes=daemon.notes)
-    made = rows.create(daemon, _request(planned, wish))
+    tries = len(names.TIERS)  # a spawn at the same moment may be first to a handle
+    while True:
+        tries -= 1
+        planned = _planned(daemon, here, book, Holders(home, environ, project), wish)
+        if not isinstance(planned, Plan):
+            return planned._replace(notes=daemon.notes)
+        made = rows.create(daemon, _request(planned, wish))
+        if not tries or not isinstance(made, NotDone) or not made.why.endswith(PROMISED):
+            break
     if isinstance(made, NotDone):
         return _not_spawned(made, daemon.notes)
     notes = (*daemon.notes, *announce(home, planned, made, wish.agent))
-    registry.touch(home, here.name)
+    if here.name:
+        registry.touch(home, here.name)
     late = rows.until_ready(daemon, made, seconds)
     if late is None:
         return Done(f"Spawned @{planned.handle} (row {made}, '{planned.label}') at {project.root}.", notes)
@@ -92,7 +101,7 @@ def spawn(home: Home, environ: Mapping[str, str], here: Context, wish: Wish) -> 
 
 def despawn(home: Home, environ: Mapping[str, str], here: Context, target: str, endpoint: str = "") -> Done | Failed:
     """End the row that a handle, or a row's id, slug or label names, and remove what the registry says of it."""
-    refused = no_identity("comm-despawn.sh", here)
+    refused = _may_not("comm-despawn.sh", here)
     if refused:
         return Failed(refused)
     if isinstance(registry.read(home), registry.Unread):
@@ -123,6 +132,11 @@ def no_identity(script: str, here: Context) -> str:
     return f"{script}: your sot-comm identity did not resolve, so no row is touched. Join first: sot-tui join"
 
 
+def _may_not(script: str, here: Context) -> str:
+    """Return why a process may not start or end rows; a plain shell needs no handle for that."""
+    return no_identity(script, here) if here.refusal or here.row else ""
+
+
 def label_fault(label: str, repo: str) -> str:
     """Return why a row of a repository may not bear a label, "" when it may; an empty one stands for the repository's.
 
@@ -135,6 +149,8 @@ def label_fault(label: str, repo: str) -> str:
 
 def handle_fault(book: Registry, handle: str) -> str:
     """Return why a new row may not be given a handle, "" when it may: one with a registry row is never reused."""
+    if not handle:
+        return "REFUSING: every derived handle is held by another project; nothing was spawned"
     if book.entry(handle) is None:
         return ""
     return f"REFUSING: @{handle} has a registry row, and its owner may be alive; nothing was spawned"
@@ -155,7 +171,7 @@ class Plan(NamedTuple):
 
 def _project(home: Home, here: Context, wish: Wish) -> Project | Failed:
     """Return the project to make a row for, or what speaks against it before anybody is asked."""
-    refused = no_identity("comm-spawn.sh", here)
+    refused = _may_not("comm-spawn.sh", here)
     if refused:
         return Failed(refused)
     folder = os.path.realpath(wish.folder)
@@ -166,8 +182,9 @@ def _project(home: Home, here: Context, wish: Wish) -> Project | Failed:
     return Failed(f"comm-spawn.sh: {task_named}; say the task with --task") if task_named else project
 
 
-def _planned(daemon: Daemon, here: Context, book: Registry, project: Project, wish: Wish) -> Plan | Failed:
+def _planned(daemon: Daemon, here: Context, book: Registry, holders: Holders, wish: Wish) -> Plan | Failed:
     """Return the row to make, or what the daemon's rows or the registry have against it."""
+    project = holders.project
     host = rows.host_of(daemon)
     if isinstance(host, NotDone):
         return _not_spawned(host._replace(unknown=False))
@@ -178,9 +195,12 @@ def _planned(daemon: Daemon, here: Context, book: Registry, project: Project, wi
     if taken:
         return Failed(_second_row(project, taken))
     raw = here.handle_host if host.lower() == here.host.lower() else host
-    handle = wish.name or free_handle(book, project, raw)
+    handle = wish.name or holders.free(book, raw, but={here.name, *(row.handle for row in present)})
     if reused := handle_fault(book, handle):
-        return Failed(f"comm-spawn.sh: {reused}. If it is an orphan: comm-leave.sh --name {handle}")
+        way = f"If it is an orphan: comm-leave.sh --name {handle}" if handle else "Give one with --name"
+        return Failed(f"comm-spawn.sh: {reused}. {way}")
+    if any(row.handle == handle for row in present):
+        return Failed(f"comm-spawn.sh: REFUSING: @{handle} {PROMISED}; nothing was spawned")
     return Plan(project, host, wish.label or project.repo, handle)
 
 
@@ -196,12 +216,6 @@ def _request(plan: Plan, wish: Wish) -> dict[str, Any]:
         **({"account": wish.account} if wish.account else {}),
         "boot": True,
     }
-
-
-def free_handle(book: Registry, project: Project, raw: str) -> str:
-    """Return the derived handle, past those that another project's root holds."""
-    tiers = [names.derived(project.folder, raw, tier) for tier in names.TIERS]
-    return next((tier for tier in tiers if identity.root_of(book, tier) in {"", project.root}), tiers[-1])
 
 
 def _second_row(project: Project, row: Row) -> str:
@@ -248,17 +262,18 @@ def _not_spawned(why: NotDone, notes: tuple[str, ...] = ()) -> Failed:
 
 
 def _named(present: list[Row], target: str) -> Row | NotDone:
-    """Return the one row that a word names: a handle, else an id, a slug, a label."""
+    """Return the one row that a word names: a handle, else an id, else a slug or label."""
     handle = target.removeprefix("@")
     found = [row for row in present if row.handle == handle]
     if not target.startswith("@") and not found:
-        found = [row for row in present if target in {row.id, row.slug}] or [
-            row for row in present if row.label == target
+        found = [row for row in present if row.id == target] or [
+            row for row in present if target in {row.slug, row.label}
         ]
     if len(found) == 1:
         return found[0]
     if found:
-        return NotDone(f"more than one row is meant by '{target}': {', '.join(row.id for row in found)}")
+        both = ", ".join(f"{row.id} ({row.root})" for row in found)
+        return NotDone(f"more than one row is meant by '{target}': {both}")
     orphan = f" (comm-leave.sh --name {handle} removes an orphan's entry)" if target.startswith("@") else ""
     return NotDone(f"no row of this daemon is {target}{orphan}")
 

@@ -28,6 +28,8 @@ class Started(NamedTuple):
     """Lines for stdout, which the session reads; the last one is the BOOTSTRAP-ARM line."""
     notes: tuple[str, ...]
     """Lines for stderr."""
+    locked_out: bool = False
+    """Whether only the registry lock was in the way."""
 
 
 def start(home: Home, environ: Mapping[str, str], cwd: str, expertise: Sequence[str] = ()) -> Started:
@@ -49,14 +51,14 @@ def _start(home: Home, environ: Mapping[str, str], cwd: str, expertise: Sequence
     said = [f"@{here.self_file.handle} moved to row {moved}; joining again"] if moved else []
     outcome = joining.join(home, environ, cwd, Wish(pinned, expertise))
     if isinstance(outcome, joining.NotJoined):
-        return _failed(here.notes, (*said, *outcome.notes))
+        return _failed(here.notes, (*said, *outcome.notes))._replace(locked_out=outcome.locked_out)
     lines = (*said, *outcome.notes, *outcome.lines())
     return Started(outcome.handle, (*lines, _arm(outcome.handle, stranded=outcome.stranded)), here.notes)
 
 
 def _is_taken(here: Context) -> bool:
     """Tell whether the slot names an identity that is not this project's; one that a row holds has its own rules."""
-    return bool(here.self_file.handle) and not here.name and not here.held_by
+    return bool(here.self_file.handle) and not here.name and not here.held_by and not here.lost_to
 
 
 def _refusal(here: Context) -> str:

@@ -141,8 +141,20 @@ def _does_hold(home: Home, event: str, agent: str, data: bytes | Unfit) -> bool:
         from sot_tui.session import codex_thread  # noqa: PLC0415  (each hook loads what it needs)
 
         codex_thread.own_environment(home, os.environ, found.session)
+    _guarded(event, lambda: _join_late(home, event))
     call = _Call(event, agent, found, scratch.session_key(os.environ, found.text("session_id")))
     return _by_protocol(home, call) if event == "heartbeat" else _at_doors(home, call)
+
+
+def _join_late(home: Home, event: str) -> bool:
+    """In a row whose join has failed, try once more; not beside the start hook, nor in an interrupt's three seconds."""
+    row = os.environ.get("SOT_WORKSPACE_ID", "")
+    if row and event not in {"session-start", "watch", "interrupt"} and scratch.exists(home, scratch.join_owed(row)):
+        from sot_tui.session import greeting  # noqa: PLC0415  (as above)
+
+        folder = os.environ.get("SOT_WORKSPACE_ROOT") or _project_folder(os.environ)
+        tell(*greeting.join_late(home, os.environ, folder, row))
+    return False
 
 
 def _at_doors(home: Home, call: _Call) -> bool:
@@ -191,15 +203,16 @@ def _ask(home: Home, call: _Call, state: Mapping[str, str], bell: Bell) -> None:
 def _tell_of_mail(home: Home, call: _Call) -> bool:
     if not os.path.isdir(home.path):
         return False
+    from sot_tui.comm.registry import Unread  # noqa: PLC0415  (as above)
     from sot_tui.session import identity  # noqa: PLC0415  (as above)
 
-    handle = identity.who_am_i(home, os.environ, _project_folder(os.environ)).name
-    if not handle:
+    here = identity.who_am_i(home, os.environ, _project_folder(os.environ))
+    if not here.name or isinstance(here.book, Unread):  # a poll would fail, and the mail would count as told
         return False
     from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
     from sot_tui.session.told import NOTICE  # noqa: PLC0415  (as above)
 
-    if not mail_notice.is_due(home, handle, call.input):
+    if not mail_notice.is_due(home, here.name, call.input):
         return False
     if call.event == "bell":
         tell(NOTICE)
@@ -236,7 +249,7 @@ def _for_session(home: Home, call: _Call) -> bool:
 
     if here.name and isinstance(here.book, Unread):
         tell(f"sot-tui hook {call.event}: the registry could not be read ({here.book.why}); nothing was done")
-        return False
+        return call.event in _STOPS and _end_turn(home, here, call)
     if call.event != "heartbeat":
         _note_session(home, here, call)
     if call.event in _STOPS:
@@ -301,12 +314,16 @@ def _project_folder(environ: Mapping[str, str]) -> str:
 
 
 def _end_turn(home: Home, here: Context, call: _Call) -> bool:
+    from sot_tui.agents.sessions import links  # noqa: PLC0415  (as above)
+    from sot_tui.comm.registry import Unread  # noqa: PLC0415  (as above)
     from sot_tui.hooks import turn_end  # noqa: PLC0415  (as above)
     from sot_tui.session import stamping, turns  # noqa: PLC0415  (as above)
 
-    if stamping.entry_of(here) is None:
+    is_blind = bool(here.name) and isinstance(here.book, Unread)
+    if stamping.entry_of(here) is None and not is_blind:
         turns.end(home, here.self_file)
         return False
+    is_installed = call.event == "stop-gently" or call.agent != catalog.DEFAULT.key  # plain `stop` is the contract's
     end = turn_end.TurnEnd(
         call.session,
         call.input.is_true("stop_hook_active"),
@@ -314,8 +331,9 @@ def _end_turn(home: Home, here: Context, call: _Call) -> bool:
         call.input.text("last_assistant_message"),
         turn_end.cap_said(os.environ),
         _is_told_later(home, call),
+        is_installed and links.is_anothers(home, os.environ, here.name),
     )
-    outcome = turn_end.check(home, here, end)
+    outcome = (turn_end.check_blind if is_blind else turn_end.check)(home, here, end)
     tell(*outcome.notes)
     if isinstance(outcome, turn_end.Hold):
         try:

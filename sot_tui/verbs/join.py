@@ -37,6 +37,7 @@ def main(argv: list[str]) -> int:
         name or os.environ.get("SOT_COMM_NAME", ""),
         joining.expertise_in(expertise),
         repin,
+        watched=_is_watched(),
     )
     outcome = joining.join(home_here(), os.environ, identity.working_folder(), wish)
     if isinstance(outcome, joining.NotJoined):
@@ -46,3 +47,11 @@ def main(argv: list[str]) -> int:
         answer(line)
     tell(*outcome.notes)
     return Exit.OK
+
+
+def _is_watched() -> bool:
+    """Tell whether stderr goes to a terminal, or into one text with stdout."""
+    try:
+        return os.isatty(2) or os.path.sameopenfile(1, 2)
+    except OSError:
+        return False

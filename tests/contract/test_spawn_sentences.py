@@ -264,7 +264,7 @@ def test_rows_when_the_process_has_no_identity_then_none_is_touched(
         "probe": lambda: probe(session, "net"),
     }
     before = session.agents()
-    session.slot.unlink()
+    session.in_row("ws-2")
     assert acts[verb]().sentence == (
         f"comm-{verb}.sh: your sot-comm identity did not resolve, so no row is touched. Join first: sot-tui join"
     )
@@ -379,7 +379,7 @@ def test_despawn_when_no_row_or_more_than_one_is_meant_then_nothing_ends(session
     )
     assert despawn(session, "z") == Failed("FAILED: no row of this daemon is z; nothing was despawned")
     assert despawn(session, "same") == Failed(
-        "FAILED: more than one row is meant by 'same': ws-a-1, ws-b-2; nothing was despawned"
+        "FAILED: more than one row is meant by 'same': ws-a-1 (/x), ws-b-2 (/y); nothing was despawned"
     )
     assert not daemon.asks("workspace.destroy")
 

@@ -158,10 +158,14 @@ def plan(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resum
         door = paths.door_socket(paths.row_folder(environ, row.id))
         words = (*own_server.launcher(table.key, door), *words)
     if table.joins_as:
-        repo = names.reduced(os.path.basename(row.root), names.BASE_LIMIT)
-        name = row.agent_name or f"{repo}-{table.joins_as}-{names.host_piece(here.host)}"
+        name = row.agent_name or default_handle(row, table.joins_as, here)
         words = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{here.program}/sot-tui", name, *words)
     return Launch(words, given, conversation, own)
+
+
+def default_handle(row: Row, joins_as: str, here: Place) -> str:
+    """Return what a row that was made without a handle joins as, where no hook joins it (NAM-09)."""
+    return f"{names.reduced(os.path.basename(row.root), names.BASE_LIMIT)}-{joins_as}-{names.host_piece(here.host)}"
 
 
 def prepare(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resumes: bool) -> Launch:

@@ -19,6 +19,7 @@ from sot_tui.engine.client import FOLDERS_LIMIT, CreateRow, Folders
 from sot_tui.engine.rows import launch, start_checks
 from sot_tui.engine.rows.row import Refused, Wanted
 from sot_tui.session import identity, spawning
+from sot_tui.session.holders import Holders
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -51,7 +52,7 @@ def plan(home: Home, environ: Mapping[str, str], asked: CreateRow) -> spawning.P
     book = registry.read(home)
     if isinstance(book, registry.Unread):
         return Refused("registry_unread", "FAILED: the registry could not be read; nothing was spawned")
-    handle = asked.agent_name or spawning.free_handle(book, project, names.raw_host(environ, home.procs))
+    handle = asked.agent_name or Holders(home, environ, project).free(book, names.raw_host(environ, home.procs))
     if fault := spawning.handle_fault(book, handle):
         return Refused("handle_in_use", f"{fault}. If it is an orphan: select it and press x")
     return spawning.Plan(project, host, label, handle)

@@ -7,6 +7,7 @@ so it runs in a thread.
 from __future__ import annotations
 
 import os
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
@@ -14,6 +15,7 @@ from sot_tui.base import paths
 from sot_tui.comm import names
 from sot_tui.engine.rows import launch, store
 from sot_tui.engine.rows.row import Phase, Refused, Row, Wanted
+from sot_tui.session import spawning
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -22,17 +24,20 @@ if TYPE_CHECKING:
 
 _SLUG_IN_ID = 40
 """Characters of a slug that an id holds; the number after them tells the rows apart."""
+_SLUG_CHARS = 200
+"""Characters of a label in a slug, which names a file."""
 
 
 def check(
     home: Home, environ: Mapping[str, str], here: launch.Place, present: Sequence[Row], wanted: Wanted
 ) -> Row | Refused:
     """Return the row to make, or the first thing against it."""
-    slug = names.slug(wanted.label)
+    if refused := no_folder(wanted.root):
+        return refused
+    slug = _slug(wanted, present)
     same = next((row for row in present if row.slug == slug), None)
     refused = (
-        no_folder(wanted.root)
-        or _folder_taken(wanted.root, slug, present)
+        _folder_taken(wanted.root, slug, present)
         or _label_taken(home, environ, here, slug, same)
         or _unfit(wanted, environ)
     )
@@ -51,7 +56,31 @@ def check(
         command=wanted.command,
         phase=Phase.STARTING,
     )
-    return _cannot_run(home, environ, here, row) or row
+    others = [other for other in present if other is not same]
+    return _cannot_run(home, environ, here, row) or _with_handle(row, others, here, names.raw_host(environ, home.procs))
+
+
+def _slug(wanted: Wanted, present: Sequence[Row]) -> str:
+    """Return a row's slug: that of a second repository of one name gets the parent folder, then a hash."""
+    real, plain = os.path.realpath(wanted.root), names.slug(wanted.label)[:_SLUG_CHARS]
+    if spawning.label_fault(wanted.label, os.path.basename(real)):
+        return plain
+    parent = names.slug(os.path.basename(os.path.dirname(real))[: names.BASE_LIMIT])
+    tiers = (plain, f"{plain}-{parent}", f"{plain}-{names.hash6(real)}")
+    roots = {row.slug: os.path.realpath(row.root) for row in present if row.slug in tiers}
+    return min(tiers, key=lambda slug: (roots.get(slug) != real, slug in roots))
+
+
+def _with_handle(row: Row, others: Sequence[Row], here: launch.Place, raw: str) -> Row | Refused:
+    """Keep a new row off the derived handle of another; only here are two spawns at once seen one after the other."""
+    tiers = [names.derived(os.path.realpath(row.root), raw, tier) for tier in names.TIERS]
+    if row.agent_name in tiers and any(row.agent_name in {one.agent_name, one.agent_handle} for one in others):
+        return Refused("handle_in_use", f"@{row.agent_name} {spawning.PROMISED}")
+    joins_as = "" if row.agent_name else catalog.table_of(row.agent).joins_as
+    alike = (launch.default_handle(one, joins_as, here) for one in others if one.agent == row.agent)
+    return (
+        replace(row, agent_name=tiers[-1]) if joins_as and launch.default_handle(row, joins_as, here) in alike else row
+    )
 
 
 def no_folder(root: str) -> Refused | None:

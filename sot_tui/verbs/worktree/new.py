@@ -11,9 +11,10 @@ import os
 from sot_tui.agents import catalog
 from sot_tui.base.errors import Exit, Refused, SotError
 from sot_tui.base.light import TYPE_CHECKING
-from sot_tui.comm import names
+from sot_tui.comm import names, registry
 from sot_tui.comm.home import home_here
 from sot_tui.session import identity, spawning
+from sot_tui.session.holders import Holders
 from sot_tui.verbs.shared.console import answer, failed, misused, named, tell, who_am_i
 from sot_tui.verbs.spawn import told
 from sot_tui.wire import endpoints
@@ -59,7 +60,9 @@ def main(argv: list[str]) -> int:
         return failed(f"{_SAYS} {error.sentence}")
     if _NO_ROW not in argv and here.name and endpoints.of_this_box(home, os.environ).endpoint:
         return _row(home, here, path, values)
-    handle = names.derived(os.path.realpath(path), here.handle_host, 1)
+    book, project = registry.read(home), identity.make_project(os.path.realpath(path))
+    free = "" if isinstance(book, registry.Unread) else Holders(home, os.environ, project).free(book, here.handle_host)
+    handle = free or names.derived(project.folder, here.handle_host, 1)
     answer(f"  its session is @{handle}: start an agent there, and it joins by itself")
     return Exit.OK
 

@@ -228,6 +228,7 @@ def test_hooks_when_the_registry_is_unreadable_then_the_turn_goes_on_and_it_is_n
     registry = hooked.comm / "registry.json"
     registry.write_text(text)
     hooked.mail(MAIL)
+    assert b"once the registry can be read" in run(hooked, "stop")[1]  # mail holds it, once
     for event in EVENTS:
         code, out, err = run(hooked, event)
         assert (code, out) == (0, b""), event
@@ -537,6 +538,7 @@ def test_turn_when_it_is_held_for_new_mail_then_its_end_alone_is_pushed(hooked: 
         assert topic.bodies[1:] == ["off"]
         del hooked.env["SOT_COMM_HOOKS"]
         (hooked.comm / "registry.json").write_text("not a registry")
+        assert b"once the registry can be read" in run(hooked, "stop", end, "--notify")[1]
         code, out, err = run(hooked, "stop", {**end, "last_assistant_message": "still"}, "--notify")
         assert (code, out) == (0, b"")
         assert topic.bodies[2:] == ["still"]
