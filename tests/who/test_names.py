@@ -1,0 +1,188 @@
+"""A name belongs to one session: real commands, a real daemon, scripted agents."""
+
+import json
+import shlex
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+
+import pytest
+
+from sot_tui.comm import registry_lock
+from sot_tui.comm.home import home_here
+from sot_tui.session import greeting
+from tests.doors.scripted import Claude
+from tests.e2e.box import COMMAND, Box
+from tests.machine import machine
+from tests.seams import JumpingClock
+from tests.sessions import NOW, Session
+
+__all__ = ["machine"]
+pytestmark = pytest.mark.e2e
+LINE = b'{"from":"beta-box","to":"alpha-box","repo":"beta","msg":"secret","ts":"2026-01-02T03:04:05Z"}\n'
+
+
+@pytest.fixture
+def box(machine):
+    return Box(machine.folder)
+
+
+@pytest.fixture
+def alpha(box):
+    """Return a box whose shell has joined, and has mail."""
+    box.join()
+    box.mail(LINE)
+    return box
+
+
+def folder(box, name):
+    path = box.work.parent / name
+    path.mkdir(parents=True)
+    return path
+
+
+def terminal(box, name):
+    """Return what runs a command in another folder, with a self file of its own."""
+    path = folder(box, name)
+    return {"cwd": path, "env": {**box.env, "SOT_COMM_SELF_FILE": str(path / "self.txt")}}
+
+
+@contextmanager
+def lock_held():
+    held = registry_lock.take(home_here(), registry_lock.Wait.RULED)
+    assert isinstance(held, registry_lock.Held)
+    try:
+        yield
+    finally:
+        registry_lock.release(home_here(), held)
+
+
+def test_rows_when_their_names_are_alike_then_each_has_its_own_handle_and_slug(machine, box):
+    machine.start()
+    box.join()
+
+    def spawn(path):
+        process = box.start("spawn", str(path), "--agent", "none")
+        assert process.communicate()[1] == b""
+
+    for name in ("a/web", "b/web"):
+        spawn(folder(box, name))
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(spawn, [folder(box, f"my-company-frontend-{end}") for end in ("web", "admin")]))
+    rows = {row["slug"]: row for row in machine.ask("workspace.list")["workspaces"]}
+    assert len({row["agent_name"] for row in rows.values()}) == 4
+    assert (rows["web-b"]["label"], rows["web-b"]["agent_name"]) == ("web", "web-b-box")
+    code, _, err = box.run("despawn", "web")
+    assert (code, b"/a/web" in err, b"/b/web" in err) == (1, True, True)
+    late = {"label": "web", "project_root": str(folder(box, "c/web")), "agent_name": "web-box"}
+    assert machine.ask("workspace.create", **late)["code"] == "handle_in_use"
+    machine.stop()
+    assert b"as @web-d-box " in box.run("join", **terminal(box, "d/web"))[1]
+
+
+def test_spawn_when_a_plain_shell_asks_then_it_starts_joined_or_not(machine, box):
+    machine.start()
+    assert b"Spawned @alpha-box " in box.run("spawn", "--agent", "none")[1]
+    assert box.run("despawn", "alpha")[0] == 0
+    box.join()
+    assert b"Spawned @alpha-work-box " in box.run("spawn", "--agent", "none")[1]
+
+
+def test_join_when_it_names_anothers_handle_then_it_says_so_and_the_other_reads_no_more(alpha):
+    other = terminal(alpha, "other")
+    assert f"was held by {alpha.work}".encode() in alpha.run("join", "alpha-box", **other)[2]
+    assert alpha.run("poll")[:2] == (1, b"")
+    assert alpha.run("leave", **other)[0] == 0
+    assert alpha.run("poll")[:2] == (1, b"")
+    assert b"as @alpha-work-box " in alpha.run("join")[1]
+
+
+@pytest.mark.parametrize("third", [b"ro", b"root=\n", b"rXot=/elsewhere/alpha\n", b"\0\0\0"])
+def test_self_file_when_damaged_then_it_is_discarded_with_one_line(alpha, third):
+    alpha.run("leave")
+    other = terminal(alpha, "other/alpha")
+    (other["cwd"] / "self.txt").write_bytes(b"alpha-box\nrepo=alpha\n" + third)
+    assert alpha.run("poll", **other)[:2] == (1, b"")
+    (line,) = alpha.run("context", **other)[2].splitlines()
+    assert b"is damaged" in line
+    assert b"as @alpha-other-box " in alpha.run("join", **other)[1]
+
+
+def test_join_when_a_second_terminal_does_then_it_says_who_loses_and_its_line_helps(alpha):
+    first, alpha.work = alpha.work, folder(alpha, "second")
+    *_, warning, line = alpha.on_terminal("join")[1].decode().splitlines()
+    assert "joined as @alpha-box" in warning
+    assert alpha.run(*shlex.split(warning.split("`")[1])[1:], cwd=first)[0] == 0
+    subprocess.run(["sh", "-ec", f"{line}; sot-tui poll"], cwd=alpha.work, check=True)
+    assert b"secret" in alpha.run("poll", cwd=first)[1]
+
+
+def test_agents_when_two_share_a_folder_then_the_second_join_says_so_and_only_it_is_told(machine, alpha):
+    first, second = Claude(machine), Claude(machine)
+    with subprocess.Popen(first.command, cwd=alpha.work) as a, subprocess.Popen(second.command, cwd=alpha.work) as b:
+        try:
+            assert first.start(COMMAND, "join").result()[2] == ""
+            said = second.start(COMMAND, "join").result()[2]
+            assert first.hook("stop-gently").result() == (0, "", "")
+            assert "New sot-comm mail" in second.hook("stop-gently").result()[1]
+            assert "joined as @alpha-box" in said
+            assert said.endswith("; sot-tui join --name alpha-work-box\n")
+        finally:
+            a.kill()
+            b.kill()
+
+
+def test_start_when_the_lock_is_held_for_sixteen_seconds_then_it_joins_after_them(comm_home):
+    session = Session(comm_home.parent).in_row("ws-1").book({})
+    lock = comm_home / session.home.lock
+    lock.mkdir()
+
+    class Clock(JumpingClock):
+        def sleep(self, seconds):
+            super().sleep(seconds)
+            if self.monotonic() > began + 16 and lock.is_dir():
+                lock.rmdir()
+
+    home = session.home._replace(clock=Clock(NOW))
+    began = home.clock.monotonic()
+    assert "You are @alpha-" in greeting.greet(home, session.who_am_i(), session.environ, str(session.cwd), "startup")
+
+
+def test_row_when_its_start_could_not_join_then_later_hooks_try_until_it_joins_or_leaves(machine):
+    agent = Claude(machine)
+    machine.row("none", *agent.command)
+    with lock_held():
+        assert "identity=FAIL" in agent.hook("session-start", "SOT_LOCK_WAIT_SECS=0").result()[1]
+    agent.hook("prompt", prompt="go").result()
+    assert machine.entry().get("state") == "working"
+    assert agent.start(COMMAND, "leave").result()[0] == 0
+    with lock_held():
+        assert agent.start("env", "SOT_LOCK_WAIT_SECS=0", COMMAND, "join").result()[0] == 1
+    assert agent.start(COMMAND, "leave").result()[0] == 0
+    agent.hook("prompt", prompt="go").result()
+    assert not machine.entry()
+
+
+def test_stop_when_the_registry_is_unreadable_then_mail_holds_it_once_and_is_told_afterwards(alpha):
+    def hook(event):
+        return alpha.run("hook", event, body=b'{"session_id":"s"}')[1]
+
+    book = alpha.book()
+    (alpha.comm / "registry.json").write_text("{")
+    assert b"once the registry can be read" in hook("stop")
+    assert hook("stop") == hook("mail") == b""
+    (alpha.comm / "registry.json").write_text(json.dumps(book))
+    assert b"run comm-poll.sh now" in hook("stop")
+
+
+def test_leave_when_it_names_the_own_handle_then_it_is_a_plain_leave(alpha):
+    assert alpha.run("leave", "--name", "alpha-box")[1] == b"Left sot-comm (@alpha-box removed).\n"
+    assert alpha.run("poll")[:2] == (1, b"")
+
+
+def test_status_when_an_older_client_left_its_keys_then_they_go_and_others_stay(alpha):
+    book, old = alpha.book(), {"sticky": "waiting", "sticky_at": "then", "turn_origin": "user", "colour": "red"}
+    book["agents"]["alpha-box"] |= old
+    (alpha.comm / "registry.json").write_text(json.dumps(book))
+    assert alpha.run("status", "idle")[0] == 0
+    assert alpha.book()["agents"]["alpha-box"].keys() & old == {"colour"}
