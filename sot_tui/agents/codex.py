@@ -5,6 +5,9 @@ from sot_tui.agents.table import DAY_S, Entry, Table
 SERVER, SHARED, _UNIX = "app-server", "--managed-daemon", "unix://"
 """The arguments that make it a server, and the one that plain sessions share."""
 
+SETTINGS = frozenset({"-c", "--config", "--enable", "--disable"})
+"""Options with a value that may stand before a subcommand."""
+
 LOCKS = "thread-writer-locks"
 """Its folder with a lock for each open thread."""
 

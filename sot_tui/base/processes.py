@@ -7,7 +7,11 @@ import os
 from sot_tui.base.light import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator
+    from collections.abc import Collection, Iterator, Sequence
+
+ADOPTER = "sot-row:"
+"""With its agent's pid, the kernel's name for a capsule that adopts orphans: each other child of it is one."""
+ROW_VARIABLE = "SOT_WORKSPACE_ID"
 
 _MOST_ANCESTORS = 64
 _MOST_BYTES = 1 << 20
@@ -44,13 +48,51 @@ def terminal_of(pid: int) -> str:
 
 
 def above(pid: int) -> Iterator[int]:
-    """Yield a process's ancestors, the nearest first."""
+    """Yield a process's ancestors, the nearest first; a capsule that has only adopted it is none."""
+    parent = _status(pid)[1]
     for _ in range(_MOST_ANCESTORS):
-        fields = _read(pid, "stat").rpartition(")")[2].split()
-        if len(fields) < 2 or fields[1] == "0":
+        if not parent:
             return
-        pid = int(fields[1])
-        yield pid
+        name, following = _status(parent)
+        if has_adopted(name, pid):
+            return
+        yield parent
+        pid, parent = parent, following
+
+
+def has_adopted(name: str, child: int) -> bool:
+    """Tell whether a parent of this name is a capsule, and `child` is not its agent."""
+    return name.startswith(ADOPTER) and name != f"{ADOPTER}{child}"
+
+
+def row_of(pid: int) -> str | None:
+    """Return the row that a process came from, even if it let go of its parent; None when that cannot be read."""
+    named = variables_of(pid, [ROW_VARIABLE]).get(ROW_VARIABLE, "")
+    for _ in range(_MOST_ANCESTORS + 1):
+        words, parent = words_of(pid), _status(pid)[1]
+        if words and os.path.basename(words[0]) == "sot-capsule":
+            return next((os.path.basename(word) for word in words[1:] if word.startswith("/")), None)
+        if parent is None:
+            break
+        if not parent:
+            return named
+        pid = parent
+    return named or None
+
+
+def crowding(holders: Sequence[int], newcomer: int) -> int | None:
+    """Return which place of a full socket goes to a newcomer: the last of a process with over an eighth of them."""
+    most = max(set(holders), key=holders.count)
+    if holders.count(most) <= max(len(holders) // 8, holders.count(newcomer) + 1):
+        return None
+    return max(place for place, pid in enumerate(holders) if pid == most)
+
+
+def _status(pid: int) -> tuple[str, int | None]:
+    """Return the kernel's name for a process, and its parent."""
+    head, _, rest = _read(pid, "stat").rpartition(")")
+    fields = rest.split()
+    return head.partition("(")[2], int(fields[1]) if len(fields) > 1 else None
 
 
 def _read(pid: int, name: str) -> str:

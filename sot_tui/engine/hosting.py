@@ -1,8 +1,8 @@
 """Whether this engine writes: it hosts the duties, or it only looks, and why.
 
 One engine per state root and box hosts; a kernel lock decides which. Another one on the same state root only looks,
-with no stamp, no poll and no file of its own, until the first ends. A dashboard that was opened read-only, or below an
-agent, never asks for the lock. Whatever would write is then refused with the reason.
+with no stamp, no poll and no file of its own, until the first ends. A dashboard that was opened read-only, in a row or
+below an agent, never asks for the lock. Whatever would write is then refused with the reason.
 """
 
 from __future__ import annotations
@@ -73,12 +73,13 @@ def why_only_look(home: Home, *, asked: bool) -> str:
     """
     if asked:
         return READ_ONLY
-    judged = ancestry.judge(ancestry.walk_from(home, home.procs.pid()), "")
+    judged = ancestry.judge(ancestry.lineage(home, home.procs.pid()), "")
     if judged.agents:
         return f"this dashboard was started below {judged.agents[0]}, an agent, so it only looks"
     if judged.verdict is ancestry.Verdict.UNREAD:
         return "this process's ancestors cannot be read in full, so this dashboard only looks"
-    return ""
+    why = ancestry.not_a_person(home, home.procs.pid())
+    return f"this dashboard only looks: {why}" if why else ""
 
 
 class Hosting:

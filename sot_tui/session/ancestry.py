@@ -10,6 +10,7 @@ from __future__ import annotations
 from enum import Enum
 
 from sot_tui.agents import catalog, codex
+from sot_tui.base import processes
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -114,7 +115,12 @@ def _is_server_of(server: Process, terminal: Process, *, is_parent: bool) -> boo
     if codex.SERVER not in server.args or codex.SERVER in terminal.args:
         return False
     socket = codex.own_socket(server.args)
-    return socket == codex.own_socket(terminal.args) if socket else is_parent and codex.SHARED in server.args
+    if socket and socket == codex.own_socket(terminal.args):
+        return True
+    words = _hosted(server.args)[1] if _program(server.args[0]) == "node" else server.args[1:]
+    while words and words[0] in codex.SETTINGS:
+        words = words[2:]
+    return is_parent and (words[:1] == (codex.SERVER,) or codex.SHARED in words)
 
 
 def _program(path: str) -> str:
@@ -155,15 +161,15 @@ def _is_capsule_of(args: Sequence[str], row: str) -> bool:
 
 
 def walk_from(home: Home, pid: int) -> Walk:
-    """Read the ancestors of the process `pid`, nearest first."""
+    """Read the ancestors of the process `pid`, nearest first, as mail asks: up to `!end` or an adoption (ROW-06)."""
     listing = home.procs.listing()
     return _walk_in_proc(home, pid) if listing is None else walk_in_listing(listing, pid)
 
 
 def lineage(home: Home, pid: int) -> Walk:
-    """Read the process `pid` and its ancestors, itself first."""
-    above = walk_from(home, pid)
+    """Read the process `pid` and its ancestors, itself first, past `!end` and past an adoption."""
     listing = home.procs.listing()
+    above = _walk_in_proc(home, pid, to_the_root=True) if listing is None else walk_in_listing(listing, pid)
     own = _command_line(home, pid) if listing is None else _listed(listing, pid)
     return Walk((own, *above.chain), above.complete) if own is not None else Walk(above.chain, complete=False)
 
@@ -182,7 +188,11 @@ def not_a_person(home: Home, pid: int) -> str:
     if judged.verdict is Verdict.UNREAD or not all(process.args for process in walk.chain):
         return "its ancestors cannot be read in full"
     inside = any(process.args and _program(process.args[0]) == _CAPSULE for process in walk.chain)
-    return "it runs inside a row" if inside else ""
+    if inside:
+        return "it runs inside a row"
+    # What has outlived its row, or left a capsule that adopts nothing.
+    marked = any(processes.variables_of(pid, [processes.ROW_VARIABLE]).values())
+    return f"it has a row's {processes.ROW_VARIABLE} in its environment" if marked else ""
 
 
 def parent_name(home: Home, pid: int) -> str:
@@ -191,11 +201,11 @@ def parent_name(home: Home, pid: int) -> str:
     return _program(chain[0].args[0]) if chain and chain[0].args else ""
 
 
-def _walk_in_proc(home: Home, pid: int) -> Walk:
+def _walk_in_proc(home: Home, pid: int, *, to_the_root: bool = False) -> Walk:
     chain: list[Process] = []
     child = _status(home, pid)
     while child is not None:
-        parent, started = child
+        parent, started, _ = child
         if parent == 0:
             return Walk(tuple(chain), complete=True)
         if len(chain) == WALK_LIMIT:
@@ -204,29 +214,30 @@ def _walk_in_proc(home: Home, pid: int) -> Walk:
         # A parent that started after its child is a later process that got the same id.
         if seen is not None and seen[1] <= started:
             above = _command_line(home, parent)
-        if above is None:
+        if above is None or seen is None:
             # The parent may have just exited, and the child is another's now: only then is there something new to read.
             again = _status(home, pid)
             if again is None or again == child:
                 break
             child = again
             continue
-        if above.args == _TOP:
+        if not to_the_root and (above.args == _TOP or processes.has_adopted(seen[2], pid)):
             return Walk(tuple(chain), complete=True)
         chain.append(above)
         pid, child = parent, seen
     return Walk(tuple(chain), complete=False)
 
 
-def _status(home: Home, pid: int) -> tuple[int, int] | None:
-    """Return a process's parent and start tick, None when they cannot be read or it has ended."""
+def _status(home: Home, pid: int) -> tuple[int, int, str] | None:
+    """Return a process's parent, start tick and name, None when they cannot be read or it has ended."""
     try:
         status = home.disk.read(f"/proc/{pid}/stat")
     except OSError:
         return None
-    fields = status[status.rfind(b")") + 1 :].split()
+    head, _, rest = status.rpartition(b")")
+    fields, name = rest.split(), head.partition(b"(")[2].decode("utf-8", "replace")
     try:
-        return None if fields[0] in {b"Z", b"X"} else (int(fields[1]), int(fields[19]))
+        return None if fields[0] in {b"Z", b"X"} else (int(fields[1]), int(fields[19]), name)
     except (IndexError, ValueError):
         return None
 

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from ptyprocess import PtyProcess
 
+from sot_tui.base import processes
 from sot_tui.engine.rows.lane_wire import QUEUE_LIMIT
 
 if TYPE_CHECKING:
@@ -37,6 +38,8 @@ _IUTF8 = 0x4000
 """Linux and macOS: an erase takes a whole character (termios(3)); the module does not name it."""
 _OPEN_PEER = 0x5441
 """Linux: open the other end of a terminal (ioctl_tty(2), TIOCGPTPEER); the module does not name it."""
+_SET_CHILD_SUBREAPER = 36
+"""Linux: orphans below this process become its children (prctl(2))."""
 
 
 class Ended(NamedTuple):
@@ -62,10 +65,13 @@ class Child:
 
     def __init__(self, argv: Sequence[str], environ: Mapping[str, str], columns: int, lines: int) -> None:
         """Start it; raises the OSError of a program that cannot be run."""
+        _adopt_orphans()
         self._process = PtyProcess.spawn(
             list(argv), env=dict(environ), preexec_fn=_as_at_login, dimensions=(lines, columns)
         )
         self.pid = self._process.pid
+        with suppress(OSError), open("/proc/self/comm", "wb") as name:
+            name.write(f"{processes.ADOPTER}{self.pid}".encode())
         self.fd = self._process.fd
         self.ended: Ended | None = None
         self.waiting = bytearray()
@@ -144,17 +150,16 @@ class Child:
             os.killpg(os.tcgetpgrp(self.fd), signal.SIGWINCH)
 
     def reap(self) -> Ended | None:
-        """Return how it ended, None while it runs."""
-        if self.ended is None:
-            try:
-                pid, status = os.waitpid(self.pid, os.WNOHANG)
-            except ChildProcessError:  # reaped by nobody we know: it is gone, and nothing says how
-                pid, status = self.pid, -1
-            if pid:
-                code = os.waitstatus_to_exitcode(status) if status >= 0 else None
-                is_signal = code is not None and code < 0
-                self.ended = Ended(None if is_signal else code, -code if code is not None and is_signal else None)
-                self.waiting.clear()
+        """Return how it ended, None while it runs; what was adopted and has ended is reaped too."""
+        try:
+            while (found := os.waitpid(-1, os.WNOHANG))[0]:
+                if found[0] == self.pid and self.ended is None:
+                    code = os.waitstatus_to_exitcode(found[1])
+                    self.ended = Ended(None, -code) if code < 0 else Ended(code, None)
+        except ChildProcessError:  # if nobody we know has reaped it, it is gone, and nothing says how
+            self.ended = self.ended or Ended(None, None)
+        if self.ended is not None:
+            self.waiting.clear()
         return self.ended
 
     def press_to_end(self, since: float) -> float | None:
@@ -172,6 +177,15 @@ class Child:
         with suppress(OSError):
             self._process.fileobj.close()
         self._process.closed = True  # its own close would wait, and end what is not ours to end
+
+
+def _adopt_orphans() -> None:
+    """Keep below this process whatever lets go of its parent, so that it cannot pass for a person's (decision 0041)."""
+    if sys.platform == "linux":
+        with suppress(ImportError, OSError, AttributeError):
+            import ctypes  # noqa: PLC0415  (a Python may be built without it)
+
+            ctypes.CDLL(None).prctl(_SET_CHILD_SUBREAPER, *map(ctypes.c_ulong, (1, 0, 0, 0)))
 
 
 def _as_at_login() -> None:

@@ -8,9 +8,12 @@ from __future__ import annotations
 
 import base64
 import binascii
+import sys
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sot_tui.agents.signs import NO_SIGNS
+from sot_tui.base import processes
 from sot_tui.engine.rows import keys, lane_wire
 from sot_tui.engine.rows.emulation import modes_of
 from sot_tui.engine.rows.lane_wire import Malformed
@@ -27,6 +30,8 @@ if TYPE_CHECKING:
 PASTE_SECS = 10.0
 """Seconds after which a paste of which no more comes is taken for one that was given up."""
 
+_LOOKING = frozenset({"hello", "status", "watch", "follow", "snapshot", "history"})
+"""What a process of a row may ask. For the rest it has the control socket, which guards dialogs and names authors."""
 _REASON_LIMIT = 500
 """Characters of the reason for an end."""
 
@@ -109,7 +114,20 @@ class Answers:
             raise NotDone("unknown_op", "there is no such request")
         if not viewer.greeted and op not in {"hello", "status"}:
             raise NotDone("hello_first", "a hello comes first")
+        if op not in _LOOKING and not viewer.may_act:
+            if not self._may_act(viewer.pid):
+                raise NotDone("not_a_person", "a process of a row only looks here; nothing was done", accepted=False)
+            viewer.may_act = True
         return work
+
+    def _may_act(self, pid: int) -> bool:
+        """Tell whether a process is the engine, wherever that was started, or comes from no row."""
+        if sys.platform != "linux" or not pid:  # 0 is outside this pid namespace, where no row of it reaches
+            return True
+        with suppress(OSError), open(f"{self._place.row}/../../daemon.lock", "rb") as lock:
+            if lock.readline(32) == b"%d\n" % pid:
+                return True
+        return processes.row_of(pid) == ""
 
     # -- how it stands -----------------------------------------------------------------------------------------------
 
@@ -119,6 +137,7 @@ class Answers:
                 "lane_version", f"this capsule speaks version {lane_wire.LANE} of its lane", lane=lane_wire.LANE
             )
         viewer.greeted = True
+        viewer.may_act = self._may_act(viewer.pid)  # now: later there may be no descriptor left to find out
         yield self._who()
 
     def _who(self) -> dict[str, object]:

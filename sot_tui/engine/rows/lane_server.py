@@ -14,7 +14,7 @@ import stat
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.base import paths, peers
+from sot_tui.base import paths, peers, processes
 from sot_tui.engine.rows import lane_wire
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
 
 VIEWERS_LIMIT = 32
-"""Viewers at once; the next one is dropped."""
+"""Viewers at once; the next one is dropped, unless another process crowds the lane."""
 STALL_SECS = 10.0
 """How long a viewer may take nothing of what it is sent (docs/wire.md)."""
 FAREWELL_SECS = 1.0
@@ -82,10 +82,24 @@ def listen(disk: Disk, row: str) -> tuple[socket.socket, str] | NoSocket:
 class Viewer:
     """One connection, and what is known of who reads at its other end."""
 
-    __slots__ = ("connection", "greeted", "incoming", "outgoing", "seen", "signs", "stalled_at", "waits", "watches")
+    __slots__ = (
+        "connection",
+        "greeted",
+        "incoming",
+        "may_act",
+        "outgoing",
+        "pid",
+        "seen",
+        "signs",
+        "stalled_at",
+        "waits",
+        "watches",
+    )
 
-    def __init__(self, connection: socket.socket) -> None:
-        self.connection = connection
+    def __init__(self, connection: socket.socket, pid: int = 0) -> None:
+        self.connection, self.pid = connection, pid
+        self.may_act = False
+        """It was shown to come from no row."""
         self.incoming = bytearray()
         self.outgoing = bytearray()
         self.greeted = False
@@ -209,15 +223,21 @@ class LaneServer:
             self._accepts_at = self._monotonic() + _FULL_PAUSE_SECS
             return
         try:
-            is_own = peers.is_own(connection)
+            is_own, pid = peers.is_own(connection), peers.process_of(connection)
         except OSError:
-            is_own = False
-        if not is_own or len(self._viewers) >= VIEWERS_LIMIT:
+            is_own, pid = False, 0
+        if not is_own or not self._makes_room(pid):
             connection.close()
             return
         connection.setblocking(False)
-        viewer = self._viewers[connection.fileno()] = Viewer(connection)
+        viewer = self._viewers[connection.fileno()] = Viewer(connection, pid)
         self._selector.register(connection, selectors.EVENT_READ, lambda events: self._serve(viewer, events))
+
+    def _makes_room(self, pid: int) -> bool:
+        there = list(self._viewers.values())
+        if len(there) >= VIEWERS_LIMIT and (place := processes.crowding([one.pid for one in there], pid)) is not None:
+            self._drop(there[place])
+        return len(self._viewers) < VIEWERS_LIMIT
 
     def _serve(self, viewer: Viewer, events: int) -> None:
         if events & selectors.EVENT_WRITE:

@@ -17,7 +17,12 @@ OWN, SHARED = "codex app-server --listen unix:///a", "codex app-server --listen 
         ([OWN, OWN], 2),
         ([SHARED, "sh", "codex"], 2),
         ([SHARED, "claude"], 2),
-        (["codex app-server", "codex"], 2),
+        (["codex app-server", "codex"], 1),
+        (["codex -c a=b app-server", "codex"], 1),
+        ([OWN, "codex"], 1),
+        (["codex app-server", "sh", "codex"], 2),
+        (["codex exec", "codex"], 2),
+        (["codex exec app-server", "codex"], 2),
         (["codex exec", "sh", SHARED, "codex"], 2),
     ],
 )
