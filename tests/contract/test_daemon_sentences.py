@@ -128,18 +128,14 @@ async def test_hello_when_it_does_not_say_who_is_there_then_refused(
     assert said == {"error": f"this hello does not say its {missing}", "code": "identity_missing"}
 
 
-async def test_hello_when_a_host_has_said_two_accounts_then_both_are_refused_until_restart_and_open_ones_stay(
+async def test_hello_when_a_host_has_said_two_accounts_then_nobody_is_shut_out(
     one: Daemon,
 ) -> None:
-    """RES-03: a host that has connected under two different OS accounts has its hello refused."""
+    """RES-03: our daemon never gives this reason, for the kernel has proved the account (decision 0041)."""
     async with Caller(one.path) as early:
         await early.greet(os_user="uid:1000")
         for user in ("uid:1001", "uid:1000", "uid:1002"):
-            said = await denied(one, hello(os_user=user))
-            assert said == {
-                "error": f"{admission.TWO_ACCOUNTS} (atlas: uid:1000 and uid:1001); restart this daemon to clear it",
-                "code": "os_user_conflict",
-            }
+            assert await burst(one.path, "ping", {}, os_user=user) == {"ok": True}
         assert await early.ask("ping", {}) == {"ok": True}
     assert await burst(one.path, "ping", {}, host="desk", os_user="uid:1001") == {"ok": True}
 

@@ -1,8 +1,9 @@
 """Admission: what a connection has to say before anything else, and why it is turned away.
 
 The first frame must be a hello (docs/wire.md), checked in this order: it can be read, it speaks the protocol, it names
-its host and account, the two agree with what that host has said before, and it is on the comm home that is served here.
-There is exactly one refusal, and nothing else is served. Nothing here touches a socket.
+its host and account, and it is on the comm home that is served here. The kernel has proved the account, so what a hello
+calls it decides nothing (decision 0041). There is exactly one refusal, and nothing else is served. Nothing here touches
+a socket, and no hello changes what the next one is answered.
 """
 
 from __future__ import annotations
@@ -17,12 +18,8 @@ from sot_tui.wire.client import PROTOCOL, shown
 if TYPE_CHECKING:
     from sot_tui.wire.client import Frame
 
-HOSTS_LIMIT = 4096
-"""Hosts whose account is remembered; there are as many boxes as a person has."""
 TEXT_LIMIT = 1024
 """Characters of any text of a hello."""
-TWO_ACCOUNTS = "this host has said hello as two OS accounts"
-"""How the refusal of a host with two accounts begins (RES-03)."""
 
 
 class Role(StrEnum):
@@ -68,21 +65,18 @@ class Denied:
 
 
 class Admission:
-    """The checks of one daemon; it remembers which account each host has named."""
+    """The checks of one daemon."""
 
     def __init__(self, version: str, host: str, comm_home: str) -> None:
         self._version, self._host = version, host
         self._comm_home = frames.utf8(comm_home).decode()  # a path may hold bytes that no frame can carry
-        self._accounts: dict[str, list[str]] = {}
 
     def judge(self, frame: Frame) -> Hello | Denied:
         """Return who the first frame says is there, or the one refusal."""
         hello = parsed(frame)
         if isinstance(hello, Denied):
             return hello
-        return (
-            self._other_protocol(hello) or _nameless(hello) or self._other_account(hello) or self._other_home(hello)
-        ) or hello
+        return self._other_protocol(hello) or _nameless(hello) or self._other_home(hello) or hello
 
     def _other_protocol(self, hello: Hello) -> Denied | None:
         if hello.protocol == PROTOCOL:
@@ -99,21 +93,6 @@ class Admission:
                 ("frontend_version", hello.app_version),
             ),
         )
-
-    def _other_account(self, hello: Hello) -> Denied | None:
-        """Refuse a host that has said hello as two accounts, from then on for both (docs/wire.md)."""
-        host = hello.host.lower()
-        known = self._accounts.get(host)
-        if known is None:
-            if len(self._accounts) >= HOSTS_LIMIT:
-                return Denied("os_user_conflict", f"this daemon has heard of {HOSTS_LIMIT} hosts; restart it")
-            known = self._accounts[host] = []
-        if hello.os_user not in known and len(known) < 2:
-            known.append(hello.os_user)
-        if len(known) < 2:
-            return None
-        said = " and ".join(known)
-        return Denied("os_user_conflict", f"{TWO_ACCOUNTS} ({hello.host}: {said}); restart this daemon to clear it")
 
     def _other_home(self, hello: Hello) -> Denied | None:
         """Refuse a client of this box that is on another comm home; another box has one of its own."""

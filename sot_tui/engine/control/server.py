@@ -12,12 +12,13 @@ from __future__ import annotations
 import asyncio
 import math
 import secrets
+import socket
 from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from sot_tui.base import paths, peers
+from sot_tui.base import paths, peers, processes
 from sot_tui.base.errors import SotError, Unreadable
 from sot_tui.base.text import visible
 from sot_tui.comm import registry
@@ -37,7 +38,6 @@ from sot_tui.wire import client as wire, endpoints, links
 from sot_tui.wire.links import LinkStanding
 
 if TYPE_CHECKING:
-    import socket
     from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.comm.home import Home
@@ -57,7 +57,7 @@ POLL_SECS = 1.5
 PATH_SECS = 5.0
 """Seconds between two looks at whether the socket file is still there."""
 CONNECTIONS_LIMIT = 512
-"""Connections at a time; one more is closed at once. A box with a thousand sessions has a few of them."""
+"""Connections at a time; one more is closed at once, unless another process crowds the socket."""
 THREADS_LIMIT = 64
 """Threads for what may block: so many held inbox locks delay no further filing."""
 RING = 256
@@ -131,7 +131,7 @@ class Server:
         self._hub = Hub(site.home, site.environ, site.host, self._pool.run, told)
         self._ops = ops()
         self._connections: dict[Connection, None] = {}
-        self._kept_by: set[asyncio.Task[None]] = set()
+        self._kept_by: dict[asyncio.Task[None], tuple[int, socket.socket]] = {}
         """One for each connection from the moment it is accepted: many of them can come in one burst."""
         self._admitted: dict[Connection, None] = {}
         self._somebody = asyncio.Event()
@@ -159,6 +159,7 @@ class Server:
             no_person=no_person,
             own_window=own_window,
             noticed=noticed,
+            told=told,
         )
 
     # -- life --------------------------------------------------------------------------------------------------------
@@ -248,21 +249,32 @@ class Server:
             return
         if not own:
             self._turned_away("a process of another account was turned away from the control socket")
-        elif len(self._kept_by) >= CONNECTIONS_LIMIT:
+        elif len(self._kept_by) >= CONNECTIONS_LIMIT and not self._makes_room(pid):
             self._turned_away(f"there are {CONNECTIONS_LIMIT} connections; one more was turned away")
         elif self._group is not None and not self._draining:
             task = self._group.create_task(self._kept(accepted, pid), name="sot-connection")
-            self._kept_by.add(task)
-            task.add_done_callback(self._kept_by.discard)
+            self._kept_by[task] = (pid, accepted)
+            task.add_done_callback(lambda done: self._kept_by.pop(done, None))
             return
         accepted.close()
 
-    def _turned_away(self, words: str) -> None:
+    def _makes_room(self, pid: int) -> bool:
+        """End a connection of the process that crowds the socket, if another one than `pid` does."""
+        place = processes.crowding([holder for holder, _ in self._kept_by.values()], pid)
+        if place is None:
+            return False
+        holder, its = self._kept_by.pop(list(self._kept_by)[place])
+        with suppress(OSError):
+            its.shutdown(socket.SHUT_RDWR)
+        self._turned_away("a connection was closed to make room", f": process {holder} holds too many")
+        return True
+
+    def _turned_away(self, words: str, more: str = "") -> None:
         """Tell why somebody was not let in: the same words not more than once a minute, whoever knocks how often."""
         now = self._home.clock.monotonic()
         if now - self._last_told.get(words, -math.inf) >= TELL_AGAIN_SECS:
             self._last_told[words] = now
-            self._told(words, False)
+            self._told(words + more, False)
 
     # -- a connection ------------------------------------------------------------------------------------------------
 
@@ -303,7 +315,11 @@ class Server:
         if first is None:
             return
         hello = self._admission.judge(first)
+        if isinstance(hello, Hello) and hello.role is Role.LINK and connection.pid:
+            why = await self._pool.run(lambda: self._control.no_person(self._home, connection.pid))
+            hello = Denied("not_a_person", f"this process is no link of another machine: {why}") if why else hello
         if isinstance(hello, Denied):
+            self._turned_away(f"a hello was refused ({hello.code})", f", of process {connection.pid}: {hello.sentence}")
             await connection.send(wire.encode(first.number, "res", "hello", hello.payload()))
             return
         if hello.role is Role.HANDOFF:

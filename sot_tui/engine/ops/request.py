@@ -172,6 +172,8 @@ class Control:
     """The name of the window that hosts this daemon, which no connection stands for; empty where there is none."""
     noticed: Callable[[str], None]
     """Shows a notice in every window, this daemon's own among them."""
+    told: Callable[[str, bool], None]
+    """Logs a line, and whether all is well."""
 
 
 class Asked(NamedTuple):

@@ -1,7 +1,7 @@
 """The ops about rows: listed, made, removed, viewed, typed into, read; and which handle is a row's.
 
 The rows decide what is allowed; this module turns their answers into replies (docs/wire.md). Two texts for one row are
-typed one after the other, never into each other.
+typed one after the other, never into each other. What a session does to a row is logged with its author.
 """
 
 from __future__ import annotations
@@ -13,11 +13,14 @@ from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
 from sot_tui.agents import catalog
-from sot_tui.base import paths
+from sot_tui.agents.report import BLOCKED
+from sot_tui.base import paths, processes
 from sot_tui.comm import names, registry
 from sot_tui.engine.ops.request import Asked, Control, Reply, refusal, refused
 from sot_tui.engine.ops.window_ops import unless_person
 from sot_tui.engine.rows.row import Phase, Refused, Row, Wanted
+from sot_tui.session import person
+from sot_tui.wake import dialog
 
 if TYPE_CHECKING:
     from sot_tui.comm.registry import Registry
@@ -34,6 +37,9 @@ async def join(control: Control, asked: Asked) -> Reply:
     row, handle = asked.text("workspace_id", ""), asked.text("handle")
     if row:
         said = await control.rows.declare(row, handle)
+        found = control.rows.find(row) if said is None else None
+        if found and await control.in_thread(lambda: processes.row_of(asked.peer.pid)) != found.id:
+            _log(control, await _author(control, asked), f"gave @{handle} to", found)
         return refusal(said) if said is not None else Reply({"ok": True})
     if not names.is_file_safe(handle):
         return refused("bad_handle", f'invalid handle: "{handle}"')
@@ -62,9 +68,11 @@ async def create(control: Control, asked: Asked) -> Reply:
         account="" if asked.text("account", "") == "default" else asked.text("account", ""),
         runtime=asked.text("runtime", ""),
     )
+    author = await _author(control, asked)
     row = await control.rows.create(wanted)
     if isinstance(row, Refused):
         return refusal(row)
+    _log(control, author, "started", row)
     made = {"workspace_id": row.id, "slug": row.slug, "label": row.label, "project_root": row.root}
     return Reply({**made, "session_name": row.session_name}, control.roster.revision)
 
@@ -75,7 +83,9 @@ async def destroy(control: Control, asked: Asked) -> Reply:
     row = control.rows.find(key)
     if row is None:
         return _unknown(key)
+    author = await _author(control, asked)
     said = await control.rows.destroy(row.id)
+    _log(control, author, "tried to remove" if isinstance(said, Refused) else "removed", row)
     if isinstance(said, Refused):
         return refusal(said)
     gone = {"workspace_id": row.id, "slug": row.slug, "label": row.label}
@@ -89,6 +99,7 @@ async def activate(control: Control, asked: Asked) -> Reply:
     if row is None:
         return Reply({})
     if read:
+        _log(control, await _author(control, asked), "marked as viewed", row)
         await control.rows.viewed(row.id)
     return Reply({"workspace_id": row.id})
 
@@ -115,19 +126,26 @@ class Typing:
             return Reply({"ok": True, "runtime": "capsule", "bytes": 0, "enter": "not_sent"})
         turn = self._turns.setdefault(row.id, asyncio.Lock())
         async with turn:
-            seen = control.client.fleet.rows.get(row.id)
-            if seen and (seen.report.asks or seen.screen.asks) and (denied := await unless_person(control, asked.peer)):
-                return denied
-            return await self._typed(control, row, data, enter=enter)
+            author = await _author(control, asked)
+            reply = await self._typed(control, asked, row, data, by_session=bool(author))
+            _log(control, author, "typed into" if reply.payload.get("ok") else "tried to type into", row)
+            return reply
 
     @staticmethod
-    async def _typed(control: Control, row: Row, data: bytes, *, enter: bool) -> Reply:
+    async def _typed(control: Control, asked: Asked, row: Row, data: bytes, *, by_session: bool) -> Reply:
         if await _is_stopped(control, row.id):
             resumed = await control.rows.resume(row.id)
             if isinstance(resumed, Refused):
                 return refused("capsule_not_ready", resumed.sentence, phase=row.phase.value)
             await _until_ready(control, row.id)
-        said = await control.rows.type(row.id, data, enter=enter)
+        seen = control.client.fleet.rows.get(row.id)
+        if seen and by_session:  # the fleet learns of a dialog a moment after it is drawn
+            shown = await control.rows.screen(row.id)
+            if not isinstance(shown, Refused) and dialog.read(shown.screen):
+                seen = seen._replace(screen=seen.screen._replace(state=BLOCKED))
+        if seen and (seen.report.asks or seen.screen.asks) and (denied := await unless_person(control, asked.peer)):
+            return denied
+        said = await control.rows.type(row.id, data, enter=asked.switch("enter"))
         if isinstance(said, Refused):
             return refusal(said)
         return Reply({"ok": True, "runtime": "capsule", "bytes": said.count, "enter": said.enter})
@@ -147,6 +165,22 @@ async def screen(control: Control, asked: Asked) -> Reply:
 def changed(action: str, row: Row) -> dict[str, object]:
     """Return the event of a row's change (docs/wire.md)."""
     return {"action": action, "slug": row.slug, "workspace_id": row.id}
+
+
+async def _author(control: Control, asked: Asked) -> str:
+    """Return the session that asks, by its process and not by its hello; empty for a person."""
+    pid = asked.peer.pid
+    its, why = await control.in_thread(
+        lambda: (processes.row_of(pid), person.why_not(control.home, control.environ, pid))
+    )
+    if its and (row := control.rows.find(its)):
+        return f"process {pid} of row '{row.slug}'"
+    return f"process {pid} ({why})" if why else ""
+
+
+def _log(control: Control, author: str, did: str, row: Row) -> None:
+    if author:
+        control.told(f"{author} {did} row '{row.slug}'", True)
 
 
 async def _is_stopped(control: Control, row_id: str) -> bool:
