@@ -2,7 +2,7 @@
 
 Any file, socket, screen or variable can hold control bytes, direction overrides and ten thousand characters. Whatever a
 person is shown passes through here first: nothing in it can act on a terminal, and its length has a bound. Output to a
-pipe or a file keeps the protocol's exact bytes and does not pass through here.
+pipe or a file keeps the protocol's exact bytes, but for a line of a message that looks like the head of another.
 """
 
 from __future__ import annotations
@@ -83,11 +83,20 @@ def printable_line(text: str) -> str:
 def printable_entry(text: str) -> str:
     """Return one entry of stdout, with its newline, by the rule of `printable`.
 
-    On a terminal its further lines are indented: none of them can be taken for the head of another entry.
+    On a terminal its further lines are indented: none of them can be taken for the head of another entry. In a pipe
+    only those that look like a head are, and quoted (decision 0041).
     """
     if not _is_terminal(1):
-        return text
+        lines = enumerate(text.splitlines(keepends=True))
+        return "".join(f"{INDENT}> {line}" if place and _is_like_a_head(line) else line for place, line in lines)
     return text.removesuffix("\n").translate(_LINES).replace("\n", f"\n{INDENT}") + "\n"
+
+
+def _is_like_a_head(line: str) -> bool:
+    """Tell whether a line begins `[…] [`, but for blanks and whatever is no ASCII: some of that is never drawn."""
+    before, _, rest = line.partition("[")
+    between, second, _ = rest.partition("]")[2].partition("[")
+    return bool(second) and not any("!" <= sign <= "~" for sign in before + between)
 
 
 def printable_error(text: str) -> str:

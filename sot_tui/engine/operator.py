@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.errors import Refused
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import Outcome
-from sot_tui.session import identity, joining
+from sot_tui.session import identity, joining, operators
 from sot_tui.session.identity import Pin
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ def operator_of(home: Home, environ: Mapping[str, str], wanted: str) -> Operator
     return Operator(
         names.operator_handle(host, wanted),
         # By its real path: the same folder reached through a link is the same project.
-        Pin(f"{home.selves}/operator-{piece}.txt", identity.make_project(home.disk.real_path(home.path))),
+        Pin(f"{home.selves}/{operators.PREFIX}{piece}.txt", identity.make_project(home.disk.real_path(home.path))),
     )
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from sot_tui.base import jsonline, paths
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.comm import cursor, frames
 from sot_tui.fleet.values import MailCount
 
 if TYPE_CHECKING:
@@ -16,6 +17,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.comm.home import Home
+    from sot_tui.comm.inbox import Batch
     from sot_tui.fleet.values import Mail
 
 FILE = "waiting.json"
@@ -61,6 +63,17 @@ def write(home: Home, own_state: str, by_handle: Mapping[str, Sequence[Waits]]) 
     except OSError as error:
         return f"{path} could not be written: {error.strerror}"
     return ""
+
+
+def keep(home: Home, own_state: str, handle: str, batch: Batch) -> str:
+    """Let what the poll verb has listed for the person wait to be opened; return what went wrong, or ""."""
+    kept = read(home, own_state)
+    fresh = {
+        Waits(number, cursor.line_hash(line), frame.ts)
+        for number, line in enumerate(batch.lines, batch.start + 1)
+        if frames.counts(line, handle) and (frame := frames.parse_line(line))
+    }
+    return write(home, own_state, {**kept, handle: sorted(fresh.union(kept.get(handle, ())))}) if fresh else ""
 
 
 def counted(mail: Mail, rows: Sequence[Waits]) -> Mail:

@@ -6,12 +6,16 @@ bytes that were read, and only when all of them were shown.
 
 from __future__ import annotations
 
+import os
+
+from sot_tui.base import paths
 from sot_tui.base.errors import Exit
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.base.text import printable_entry
 from sot_tui.comm import frames, inbox, registry
 from sot_tui.comm.home import home_here
 from sot_tui.comm.registry import Unread
+from sot_tui.session import operators
 from sot_tui.verbs.shared.console import answer, failed, misused, say, tell, who_am_i
 
 if TYPE_CHECKING:
@@ -60,6 +64,11 @@ def _show(home: Home, handle: str, batch: inbox.Batch) -> Exit:
         return Exit.OK
     entries = (shown.decode() for line in batch.lines if (shown := frames.shown(line)) is not None)
     say("".join(map(printable_entry, entries)))
+    if operators.has(home, handle):
+        from sot_tui.fleet import unopened_mail  # noqa: PLC0415  (no session needs it)
+
+        if fault := unopened_mail.keep(home, paths.own_state(os.environ), handle, batch):
+            return failed(f"comm-poll: {fault}; these messages stay unread")
     moved = inbox.write_cursor(home, handle, batch)
     if isinstance(moved, inbox.CursorStays):
         return failed(moved.sentence)

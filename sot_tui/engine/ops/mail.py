@@ -12,6 +12,7 @@ from sot_tui.base.clock import stamp
 from sot_tui.base.text import visible
 from sot_tui.engine.mail.filer import NotFiled, Request
 from sot_tui.engine.ops.request import Asked, Control, Reply, refused, switch_in, text_in
+from sot_tui.session import operators
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -24,7 +25,15 @@ NOTICE_CHARS = 300
 
 async def file(control: Control, asked: Asked) -> Reply:
     """File a message; ok only once its line is flushed."""
-    return replied(await control.filer.file(request_in(asked.payload)))
+    request, sender, pid = request_in(asked.payload), asked.text("from"), asked.peer.pid
+    is_checked = sender.startswith(operators.PREFIX) or sender == control.client.fleet.operator
+    if (
+        is_checked
+        and pid not in {0, control.home.procs.pid()}
+        and (why := await control.in_thread(lambda: operators.refusal(control.home, sender, pid)))
+    ):
+        return refused("not_a_person", why)
+    return replied(await control.filer.file(request))
 
 
 def request_in(payload: object) -> Request:

@@ -12,7 +12,7 @@ import os
 from sot_tui.base.errors import Exit, Unheard
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.base.text import printable, printable_error
-from sot_tui.session import identity
+from sot_tui.session import identity, operators
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -86,7 +86,8 @@ def who_am_i(home: Home, *, rebind: bool = False) -> Context:
     """Return this process's identity, having said what was found out on the way."""
     here = identity.who_am_i(home, os.environ, identity.working_folder(), rebind=rebind)
     tell(*here.notes)
-    return here
+    refusal = operators.refusal(home, here.name, home.procs.pid())
+    return here._replace(name="", refusal=refusal) if refusal else here
 
 
 def named(argv: list[str], options: Iterable[str]) -> tuple[dict[str, str], list[str], str]:
