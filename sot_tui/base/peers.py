@@ -1,4 +1,4 @@
-"""Who is at the other end of a Unix socket, as the kernel has it.
+"""Who is at the other end of a socket, as the kernel has it.
 
 A peer of another OS account is dropped before a byte is read, and a client sends nothing to a listener of another
 account. The kernel keeps the account from the moment of the connect or the listen, so nothing that the peer says or
@@ -7,12 +7,15 @@ does later changes the answer.
 
 from __future__ import annotations
 
+import errno
 import os
 import struct
 import sys
+from contextlib import suppress
 
 from sot_tui.base.light import Protocol
 
+FOREIGN = "not connecting: another OS account listens on this socket"
 _MACOS_PEER = (0, 1)
 """macOS: SOL_LOCAL and LOCAL_PEERCRED, which `socket` does not name (sys/un.h)."""
 _MACOS_PEER_PID = (0, 2)
@@ -52,3 +55,23 @@ def process_of(connection: Connection) -> int:
 def is_own(connection: Connection) -> bool:
     """Tell whether the other end is of this process's own account."""
     return account_of(connection) == os.geteuid()
+
+
+def require_own(connection: Connection) -> None:
+    """Raise OSError unless the other end is of this account; it is called before the first byte."""
+    if not is_own(connection):
+        raise PermissionError(errno.EACCES, FOREIGN)
+
+
+def is_foreign_on_loopback(caller: tuple[str, int], listener: tuple[str, int]) -> bool:
+    """Tell whether Linux lists the calling end of a TCP connection as another account's; root relays for anybody."""
+    ends = [
+        f"{int.from_bytes(bytes(map(int, host.split('.'))), sys.byteorder):08X}:{port:04X}"
+        for host, port in (caller, listener)
+    ]
+    for table in ("tcp", "tcp6"):  # an IPv6 socket can call too; its addresses then end in the IPv4 ones
+        with suppress(FileNotFoundError), open(f"/proc/net/{table}", encoding="ascii") as file:
+            for fields in map(str.split, file):
+                if all(map(str.endswith, fields[1:3], ends)) and int(fields[7]) not in {0, os.geteuid()}:
+                    return True
+    return False

@@ -179,8 +179,7 @@ class SocketClient:
 
     async def greet(self, host: str) -> str:
         """Say hello, be let in as a person's window, and bring the fleet; return why that is refused."""
-        if not peers.is_own(self._writer.get_extra_info("socket")):
-            return "another account listens there"
+        peers.require_own(self._writer.get_extra_info("socket"))
         hello = {
             "client_id": "sot-tui",
             "instance": str(self._home.procs.pid()),

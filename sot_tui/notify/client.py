@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import socket
 
+from sot_tui.base import peers
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.notify import frame as frames
 
@@ -35,6 +36,7 @@ def hand_over(
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as peer:
             _limit(peer, end, clock)
             peer.connect(path)
+            peers.require_own(peer)
             _limit(peer, end, clock)
             peer.sendall(line)
             return frames.decode_ack(_answer(peer, end, clock)) in {frames.ACCEPTED, frames.DUPLICATE}

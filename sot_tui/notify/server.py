@@ -20,7 +20,7 @@ from itertools import islice, takewhile
 from threading import Lock, Thread, current_thread
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from sot_tui.base import paths
+from sot_tui.base import paths, peers
 from sot_tui.base.errors import Refused
 from sot_tui.notify import claims as all_claims, decide, delivery, event as events, frame as frames
 
@@ -344,6 +344,11 @@ class Server:
             except BlockingIOError:
                 return
             except ConnectionAbortedError:
+                continue
+            try:
+                peers.require_own(peer)  # an inherited socket may be open to all
+            except OSError:
+                peer.close()
                 continue
             peer.setblocking(False)
             reading = _Reading(peer, self._clock.monotonic() + self._read_secs)

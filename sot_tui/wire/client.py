@@ -340,9 +340,7 @@ def connected(clock: Clock, path: str, deadline: float) -> socket | str:
                 if left <= 0:
                     raise
                 clock.sleep(_BUSY_PAUSE_S)
-        if not peers.is_own(connection):
-            connection.close()
-            return f"{path}: not connecting: another OS account listens on this socket"
+        peers.require_own(connection)
     except (OSError, ValueError) as error:
         connection.close()
         said = _said(error) if isinstance(error, OSError) else str(error)

@@ -128,9 +128,11 @@ class Lane:
                 reader, writer = await asyncio.open_unix_connection(path, limit=lane_wire.LINE_LIMIT + 1)
         except (OSError, TimeoutError, ValueError) as error:
             raise LaneGone(f"no capsule answers at {path}: {str(error) or 'it does not accept'}") from error
-        if not peers.is_own(writer.get_extra_info("socket")):
+        try:
+            peers.require_own(writer.get_extra_info("socket"))
+        except OSError as error:
             writer.close()
-            raise LaneGone(f"{path}: not connecting: another OS account listens on this socket")
+            raise LaneGone(f"{path}: {error.strerror}") from error
         lane = cls(reader, writer, timeout_s)
         try:
             await lane._greet()
