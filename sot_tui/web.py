@@ -3,18 +3,22 @@
 Whoever opens the page is the person, so it is served on the loopback alone, to the one browser that came with the
 one-time token, and only to a page of its own: another site cannot reach it by a name of its own or by the socket. It
 looks only, unless it is asked to do more. Each page is a dashboard process of its own, at the one engine.
+
+A browser gives a cookie to every port of a host, so the page and its cookie lie below a secret path (decision 0042).
 """
 
 from __future__ import annotations
 
 import asyncio
 import hmac
+import re
 import secrets
 import shlex
 import signal
 import sys
 from typing import TYPE_CHECKING
 
+from sot_tui.base import peers
 from sot_tui.base.errors import Exit
 from sot_tui.verbs.shared.console import ask, misused, named, say, tell
 
@@ -34,6 +38,10 @@ It needs the extra: pip install 'sot-tui[web]'. It listens on 127.0.0.1 alone; i
 """
 _HOST = "127.0.0.1"
 _PORTS = range(1 << 16)
+_OUTSIDE_FONT = re.compile(r'<link\b[^>]*"https://[^>]*>')
+_OWN_FONT = (
+    '<style>@font-face {font-family: "Roboto Mono"; src: url(static/fonts/RobotoMono-VariableFont_wght.ttf)}</style>'
+)
 
 
 def main(argv: list[str]) -> int:
@@ -60,9 +68,11 @@ async def _serve(port: int, *, writes: bool) -> int:
     command = f"{shlex.quote(sys.executable)} -m sot_tui{'' if writes else ' --readonly'}"
     server = Server(command, host=_HOST, port=port, title="sot")
     door = _Door()
-    app = await server._make_app()  # noqa: SLF001  (its own way to run says every address, tokens included, in a log)
-    app.on_startup.clear()
-    app.middlewares.append(door.guard())
+    page = await server._make_app()  # noqa: SLF001  (its own way to run says every address, tokens included, in a log)
+    page.on_startup.clear()
+    app = web.Application(middlewares=[door.guard()])
+    app.on_response_prepare.append(door.confine)
+    app.add_subapp(door.path, page)
     runner = web.AppRunner(app, access_log=None)
     await runner.setup()
     ended = asyncio.Event()
@@ -86,6 +96,7 @@ class _Door:
     def __init__(self) -> None:
         self.token = secrets.token_urlsafe(32)
         self.origin = ""
+        self.path = f"/{secrets.token_urlsafe(32)}/"
         self._pass = secrets.token_urlsafe(32)
         self._spent = False
 
@@ -95,20 +106,39 @@ class _Door:
 
         @web.middleware
         async def let_in(request: web.Request, handler: Handler) -> web.StreamResponse:
-            if self._is_of_a_page_of_ours(request):
-                if hmac.compare_digest(request.cookies.get("sot-pass", "").encode(), self._pass.encode()):
-                    return await handler(request)
+            if self._is_of_a_page_of_ours(request) and not _is_of_another_account(request):
+                shown = request.path[: len(self.path)] + request.cookies.get("sot-pass", "")
+                if hmac.compare_digest(shown.encode(errors="replace"), (self.path + self._pass).encode()):
+                    answer = await handler(request)
+                    if request.path == self.path and isinstance(answer, web.Response):
+                        answer.text = _OUTSIDE_FONT.sub(_OWN_FONT, answer.text or "")
+                    return answer
                 said = request.query.get("token", "")
                 if not self._spent and request.path == "/" and hmac.compare_digest(said.encode(), self.token.encode()):
                     self._spent = True
-                    opened = web.HTTPSeeOther("/")
-                    opened.set_cookie("sot-pass", self._pass, httponly=True, samesite="Strict", path="/")
+                    opened = web.HTTPSeeOther(self.path)
+                    opened.set_cookie("sot-pass", self._pass, httponly=True, samesite="Strict", path=self.path)
                     return opened
             return web.Response(status=403, text="This page is opened once, by the address that sot-tui web printed.\n")
 
         return let_in
 
+    async def confine(self, _: web.Request, answer: web.StreamResponse) -> None:
+        """Let the page load nothing from elsewhere, stand in no frame, and tell nobody its path."""
+        answer.headers["Content-Security-Policy"] = (
+            f"default-src 'self' 'unsafe-inline' data:; connect-src ws{self.origin.removeprefix('http')}; "
+            "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+        )
+        answer.headers["Referrer-Policy"] = "same-origin"
+        answer.headers["Cross-Origin-Opener-Policy"] = "same-origin"
+
     def _is_of_a_page_of_ours(self, request: web.Request) -> bool:
         """Tell whether it names this very server, and comes from no other site's page."""
         origin = request.headers.get("Origin")
         return request.host == self.origin.removeprefix("http://") and origin in {None, self.origin}
+
+
+def _is_of_another_account(request: web.Request) -> bool:
+    """Tell whether somebody else calls: every account can read the token in a browser's command line."""
+    caller, listener = request.get_extra_info("peername"), request.get_extra_info("sockname")
+    return not caller or peers.is_foreign_on_loopback(caller, listener)

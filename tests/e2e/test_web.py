@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any
 import aiohttp
 import pyte
 import pytest
+from aiohttp import test_utils, web
 
 from sot_tui.screens.widgets.lines import MOVED_SECS
 from tests.screens.real import entry, put
@@ -87,8 +88,22 @@ def test_page_when_it_is_asked_for_then_only_the_first_with_the_token_is_let_in(
     assert "SameSite=Strict" in cookie
     assert status(address)[0] == 403, "the token is spent"
     mine = cookie.partition(";")[0]
-    assert status(f"{place}/", Cookie=mine)[0] == 200
-    assert status(f"{place}/ws", Cookie=mine, Origin="http://evil.example")[0] == 403
+    page = place + cookie.partition("Path=")[2].partition(";")[0]
+    assert status(page, Cookie=mine)[0] == 200
+    assert status(page)[0] == status(f"{place}/", Cookie=mine)[0] == 403, "neither opens it alone"
+    assert status(f"{page}ws", Cookie=mine, Origin="http://evil.example")[0] == 403
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can be a second account")
+def test_page_when_another_account_has_the_token_then_it_is_refused_and_not_spent(serve: Callable[..., str]) -> None:
+    address = serve()
+    place, _, path = address.removeprefix("http://").partition("/")
+    code = (
+        "import os, http.client, encodings.idna; os.setuid(65534); "
+        f"one = http.client.HTTPConnection('{place}'); one.request('GET', '/{path}'); print(one.getresponse().status)"
+    )
+    assert subprocess.check_output([sys.executable, "-ISc", code]) == b"403\n"
+    assert status(address)[0] == 303
 
 
 @pytest.mark.parametrize("words", [("--port", "x"), ("--port", "65536"), ("now",)])
@@ -105,6 +120,8 @@ class Browser:
     def __init__(self, wire: aiohttp.ClientWebSocketResponse) -> None:
         self.wire = wire
         self.number = 0
+        self.asked: list[str] = []
+        self.failed: list[str] = []
         self.answers: dict[int, Any] = {}
         self.screen = pyte.Screen(80, 24)
         self.stream = pyte.ByteStream(self.screen)
@@ -114,6 +131,10 @@ class Browser:
             said = json.loads(message.data)
             if "id" in said:
                 self.answers[said["id"]] = said.get("result")
+            elif said["method"] == "Network.requestWillBeSent":
+                self.asked.append(said["params"]["request"]["url"])
+            elif said["method"] == "Network.loadingFailed":
+                self.failed.append(said["params"]["errorText"])
             elif said["method"] == "Network.webSocketFrameReceived":
                 frame = said["params"]["response"]
                 data = base64.b64decode(frame["payloadData"]) if frame["opcode"] == 2 else b""
@@ -163,6 +184,8 @@ async def browser(address: str, folder: Path) -> AsyncIterator[Browser]:
         *words,
         f"--user-data-dir={folder}",
         "--no-startup-window",
+        "--no-proxy-server",
+        "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
         "--disable-background-networking",
         stderr=asyncio.subprocess.PIPE,
     )
@@ -205,3 +228,21 @@ async def test_page_when_it_only_looks_then_says_so_and_a_click_clears_nothing(
         await page.click(page.row_of("ready"))
         await page.until(lambda: page.row_of("nothing was written") >= 0, "it says why")
         assert entry(home, "ready")["done"] is True
+
+
+async def test_page_when_the_browser_goes_on_to_another_port_then_that_gets_nothing_and_cannot_frame_it(
+    serve: Callable[..., str], tmp_path: Path
+) -> None:
+    address, got = await asyncio.to_thread(serve), []
+
+    async def frame(request: web.BaseRequest) -> web.Response:
+        got.append(request.headers)
+        return web.Response(text=f'<iframe src="{page.asked[1]}"></iframe>', content_type="text/html")
+
+    async with test_utils.RawTestServer(frame) as other, browser(address, tmp_path) as page:
+        await page.until(lambda: page.row_of("ready") >= 0, "the nav")
+        outside = [url for url in page.asked if not url.startswith((address.partition("?")[0], "data:"))]
+        await page.do("Runtime.evaluate", expression=f"location = '{other.make_url('/')}'")
+        await page.until(lambda: got, "the other server is asked")
+        assert (outside, got[0].get("Cookie"), got[0].get("Referer")) == ([], None, None)
+        await page.until(lambda: "net::ERR_BLOCKED_BY_RESPONSE" in page.failed, "the frame is refused")
