@@ -108,6 +108,12 @@ KEYS = (
         words=("rows", "always", "never"),
     ),
     Key(
+        "recordings",
+        Kind.SWITCH,
+        True,
+        "Keep on disk what a row's terminal shows, and its last screen; a change holds from a row's next start.",
+    ),
+    Key(
         "quiet_hours",
         Kind.HOURS,
         "",

@@ -17,7 +17,7 @@ import stat
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.base import jsonline
+from sot_tui.base import config, jsonline
 from sot_tui.base.errors import Unreadable
 from sot_tui.base.paths import make_folder
 from sot_tui.base.proof import UNREAD
@@ -99,6 +99,12 @@ def cast_file(row: str, run: str) -> str:
     return f"{folder(row, run)}/{_NOW}"
 
 
+def is_recorded(disk: Disk) -> bool:
+    """Tell whether what a terminal shows may go to disk; settings that are not understood may have said no."""
+    said = config.read(os.environ, disk)
+    return said.switch("recordings") and not said.unread and not any("'recordings'" in one for one in said.warnings)
+
+
 def pointer(disk: Disk, row: str) -> str:
     """Return the id of a row's current run, nothing when it has never run; raise Unreadable for anything else."""
     path = f"{row}/{_POINTER}"
@@ -175,6 +181,7 @@ class Voyage:
         self._row = row
         self._run = run
         self._lock = -1
+        self._is_recorded = is_recorded(disk)
 
     def open(self) -> Busy | None:
         """Make the folder and take its lock; raises the OSError of the step that failed."""
@@ -202,8 +209,8 @@ class Voyage:
         self._disk.flush_folder(path)
 
     def keep_screen(self, screen: Screen) -> None:
-        """Write the last screen so that it stands, unless it is too large; raises the failed step's OSError."""
-        text = last_screen.text_of(screen)
+        """Write the last screen so that it stands, unless it is too large or not wanted; raises OSError."""
+        text = last_screen.text_of(screen) if self._is_recorded else ""
         if text:
             path = folder(self._row, self._run)
             _replace(self._disk, f"{path}/{last_screen.FILE}", text)
@@ -221,7 +228,7 @@ class Voyage:
 
     def recording(self, clock: Clock, columns: int, lines: int) -> Recording:
         """Return what the agent's output is given to."""
-        return Recording(self._disk, clock, folder(self._row, self._run), columns, lines)
+        return Recording(self._disk, clock, folder(self._row, self._run) if self._is_recorded else "", columns, lines)
 
     def prune(self) -> None:
         """Remove what was made here of all runs but the newest; what cannot be removed stays, and is tried again."""
@@ -264,6 +271,7 @@ class Recording:
 
     A file that is full becomes the one before, and what was that is gone; each file begins with a header of its own. A
     disk that refuses a line stops the recording for ten seconds, and the file then says how much is missing.
+    Without a path nothing is recorded.
     """
 
     def __init__(self, disk: Disk, clock: Clock, path: str, columns: int, lines: int) -> None:
@@ -296,6 +304,8 @@ class Recording:
             self._descriptor = -1
 
     def _event(self, kind: str, text: str) -> None:
+        if not self._path:
+            return
         now = self._clock.monotonic()
         if now < self._resume_at:
             self.lost += len(text)
