@@ -18,6 +18,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sot_tui.base import paths
+from sot_tui.base.disk import FILE_MODE
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import home_here
@@ -114,7 +115,7 @@ def write(file: str, columns: int, lines: int, events: list[Event]) -> None:
     head = {"version": 2, "width": columns, "height": lines, "duration": round(end, 3)}
     whole = [head, *([round(at, 3), kind, data] for at, kind, data in events), [round(end, 3), "m", "end"]]
     try:
-        with open(file, "x", encoding="utf-8") as out:
+        with open(file, "x", encoding="utf-8", opener=lambda path, flags: os.open(path, flags, FILE_MODE)) as out:
             out.writelines(json.dumps(line, ensure_ascii=True) + "\n" for line in whole)
     except OSError as error:
         raise NotRecorded(f"{file} could not be written: {error.strerror}") from error
@@ -126,7 +127,7 @@ def _placeholder(word: str) -> str:
 
 def _own_names(home: Home, environ: Mapping[str, str]) -> list[str]:
     """Return the names by which a person or a machine could be known."""
-    found = [environ.get("USER", ""), environ.get("LOGNAME", ""), *environ.get("HOME", "").split("/")]
+    found = [environ.get("USER", ""), environ.get("LOGNAME", ""), *paths.home_folder(environ).split("/")]
     with suppress(SotError):
         found += [names.declared_host(environ, home.procs), names.raw_host(environ, home.procs)]
     return [word for word in found if word and word not in {"home", "Users", "root", "tmp"}]
@@ -143,6 +144,8 @@ def _of_row(home: Home, handle: str) -> _Cast:
     run = voyage.pointer(home.disk, folder)
     if not run:
         raise NotRecorded(f"the row of @{handle} has never run; nothing was recorded")
+    if not voyage.is_recorded(home.disk) and not home.disk.exists(voyage.cast_file(folder, run)):
+        raise NotRecorded(f"recordings are off by {paths.settings_file(os.environ)}; nothing was recorded")
     columns, lines, events = casts.read(voyage.cast_file(folder, run))
     if events and not any("\x1b[2J" in data or "\x1bc" in data for _, kind, data in events if kind == "o"):
         sys.stderr.write("note: the recording begins in the middle of the run; its first screen may not be whole\n")

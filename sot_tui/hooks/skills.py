@@ -15,7 +15,7 @@ from enum import Enum
 from hashlib import sha256
 
 from sot_tui.agents.catalog import HOOKED
-from sot_tui.base import program
+from sot_tui.base import paths, program
 from sot_tui.base.errors import Unreadable
 from sot_tui.base.light import TYPE_CHECKING
 
@@ -82,7 +82,7 @@ def install(home: Home, path: str, name: str) -> Skill:
     if found in {Skill.MISSING, Skill.OTHER}:
         folder = os.path.dirname(path)
         try:
-            os.makedirs(folder, exist_ok=True)
+            paths.make_folder(home.disk, folder)
             home.disk.replace(f"{folder}/.{home.procs.pid()}.{home.procs.serial()}.tmp", path, text(name), mode=0o644)
         except OSError as error:
             raise Unreadable(f"{path} could not be written: {error.strerror}") from error

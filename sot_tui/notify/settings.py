@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base import paths
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -63,11 +64,7 @@ def state_base(environ: Mapping[str, str]) -> str:
     """Return the folder of the decision log and the session labels."""
     if state := environ.get("XDG_STATE_HOME", ""):
         return f"{state}/steward/notify"
-    if person := environ.get("HOME", ""):
-        return f"{person}/.local/state/steward/notify"
-    from tempfile import gettempdir  # noqa: PLC0415  (a session without a home is rare)
-
-    return f"{gettempdir()}/steward/notify"
+    return f"{paths.home_folder(environ)}/.local/state/steward/notify"
 
 
 def host(home: Home) -> str:

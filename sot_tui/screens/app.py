@@ -12,10 +12,12 @@ import gc
 import os
 import signal
 import sys
+import traceback
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
+from rich.text import Text
 from textual.app import App
 from textual.command import CommandPalette
 from textual.css.query import NoMatches
@@ -166,6 +168,13 @@ class SotApp(App[None]):
         fault = error.error if isinstance(error, WorkerFailed) else error
         if not (self._exit and isinstance(fault, NoMatches)):
             super()._handle_exception(error)
+
+    def _fatal_error(self) -> None:
+        """End with the place of a fault. People paste this, and variables or an error's words may hold their mail."""
+        fault = self._exception.error if isinstance(self._exception, WorkerFailed) else self._exception
+        place = "".join(traceback.format_tb(fault.__traceback__ if fault else None))
+        words = f": {visible(str(fault))}" if os.environ.get("SOT_TRACEBACK") else " (SOT_TRACEBACK=1 shows its words)"
+        self.panic(Text(f"{place}sot-tui: a fault in this program: {type(fault).__name__}{words}", overflow="fold"))
 
     async def on_unmount(self) -> None:
         """Listen no more, and keep what was written."""
