@@ -95,6 +95,11 @@ def make_folder(disk: Disk, path: str) -> None:
             disk.mkdir(path)
 
 
+def row_files(environ: Mapping[str, str], host: str) -> str:
+    """Return the folder of the files that describe a host's rows."""
+    return f"{config_folder(environ)}/workspaces-{host}"
+
+
 def row_folder(environ: Mapping[str, str], row_id: str) -> str:
     """Return the folder of one row's runs."""
     return f"{state_root(environ)}/workspaces/{row_id}"

@@ -13,14 +13,14 @@ import json
 import os
 import threading
 from contextlib import suppress
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import TYPE_CHECKING
 
 from sot_tui.base import jsonline
 from sot_tui.base.clock import stamp
 from sot_tui.base.jsonline import NotStrict
 from sot_tui.engine.client import Body, Drafts, KeptDraft, Kind, Sheet
-from sot_tui.fleet import unopened_mail
+from sot_tui.fleet import left_behind, unopened_mail
 from sot_tui.fleet.unopened_mail import Waits
 
 if TYPE_CHECKING:
@@ -57,6 +57,25 @@ class DeskStore:
         self._swept = False
         self.only_looks = False
         """Whether nothing may be written, not even tidied."""
+
+    def carry_over(self) -> None:
+        """Take over what was kept under this comm home's earlier paths; raises OSError, and then the rest stays."""
+        for folder, old in left_behind.desks(self._home, self._base).items():
+            if folder == self.folder or not left_behind.leads_here(self._home, self._base, old):
+                continue
+            self._make_folder(f"{self.folder}/drafts")
+            for name in self._disk.listdir(f"{folder}/drafts") if self._disk.exists(f"{folder}/drafts") else ():
+                if draft := _draft_of(self._read(f"{folder}/drafts/{name}")):
+                    while self._disk.exists(self._draft_path(draft.slot)):  # both stay, as those of two windows do
+                        draft = replace(draft, slot=f"{draft.slot}#")
+                    self._replace(self._draft_path(draft.slot), json.dumps(asdict(draft)).encode("ascii"))
+                    self._disk.flush_folder(f"{self.folder}/drafts")
+                    self._disk.unlink(f"{folder}/drafts/{name}")
+            if marks := self._read(f"{folder}/opened"):
+                with self._lock:
+                    self._append(f"{self.folder}/opened", f"\n{marks.decode('utf-8', 'replace')}\n")
+                    self._marks = None
+                self._disk.unlink(f"{folder}/opened")
 
     # -- which messages were opened ----------------------------------------------------------------------------------
 
@@ -260,7 +279,9 @@ class DeskStore:
             with suppress(FileExistsError):  # another dashboard was first
                 self._disk.mkdir(path)
         if path == self.folder:
-            self._replace(f"{self.folder}/comm-home", f"{self._home.path}\n".encode(errors="surrogateescape"))
+            self._replace(
+                f"{self.folder}/{left_behind.HOME_FILE}", f"{self._home.path}\n".encode(errors="surrogateescape")
+            )
 
     def _read(self, path: str) -> bytes:
         """Return what a file of ours holds; nothing when there is none, or it cannot be read."""

@@ -43,7 +43,7 @@ from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.row import BOOT_AT_ONCE
 from sot_tui.engine.session_watch import SessionWatch
 from sot_tui.engine.watch import watch
-from sot_tui.fleet import look, set_aside, telling
+from sot_tui.fleet import left_behind, look, set_aside, telling
 from sot_tui.fleet.values import Fleet, LockPhase, Reading, Stance
 from sot_tui.session import ancestry
 from sot_tui.wire import topology
@@ -226,7 +226,11 @@ class Engine:
     async def _settle_stance(self) -> None:
         """Try to host; start the duties that write, or look without making anything."""
         await away.load(self.core)
-        self.core.tell(await self.core.run("registry", self._hosting.settle))
+        settled = await self.core.run("registry", self._hosting.settle)
+        if settled.stance is Stance.HOST:  # before a window hears of it, and loads the drafts
+            for event in await self.core.run("desk", self._after_a_move):
+                self.core.tell(event)
+        self.core.tell(settled)
         hosts = self.fleet.stance is Stance.HOST
         self._mailroom.only_looks = self._store.only_looks = not hosts
         if hosts:
@@ -250,6 +254,20 @@ class Engine:
         if not hosts and not self._sees_rows:
             self._sees_rows = True
             self._duties.start("rows elsewhere", self._see_rows)
+
+    def _after_a_move(self) -> list[AsideIs | Faulted]:
+        """Take over what is known to belong to this comm home, and name the way back to the rest."""
+        home, environ, now = self._home, self._environ, self.now()
+        events: list[AsideIs | Faulted] = []
+        try:
+            for number, one in enumerate(left_behind.found(home, environ, self.fleet.host), 1):
+                events.append(Faulted(f"{left_behind.WHAT} {number} (see sot-tui doctor)", ": ".join(one), now))
+            self._store.carry_over()
+            if left_behind.carry_marks(home, environ):
+                events.append(AsideIs(set_aside.read(home, environ).by_handle))
+        except OSError as error:
+            events.append(Faulted(left_behind.WHAT, f"earlier drafts and marks stay where they are: {error}", now))
+        return events
 
     def _nobody_is_here(self) -> None:
         """Name the person's handle, as that of somebody who is not here."""

@@ -32,7 +32,7 @@ class Store:
 
     def __init__(self, home: Home, environ: Mapping[str, str], host: str) -> None:
         self._home = home
-        self._folder = f"{paths.config_folder(environ)}/workspaces-{host}"
+        self._folder = paths.row_files(environ, host)
         self._foreign: dict[str, str] = {}
         """By slug, the tables of its file that are not ours."""
 
