@@ -21,7 +21,7 @@ from sot_tui.base.text import speaks_utf8, visible
 from sot_tui.comm import cursor, mounts, names, registry, registry_lock
 from sot_tui.comm.home import home_here, is_anothers, open_entries
 from sot_tui.comm.registry import Registry
-from sot_tui.fleet import look, set_aside
+from sot_tui.fleet import left_behind, look, set_aside
 from sot_tui.hooks import hook_entries, settings as hook_settings
 from sot_tui.notify import settings as notifier
 from sot_tui.setup import scripts, services
@@ -134,8 +134,10 @@ def _findings(home: Home) -> list[Finding]:
     findings += daemon_checks.of_service(_service(home))
     kept = paths.set_aside_file(os.environ)
     findings += box_checks.of_set_aside(kept, set_aside.read(home, os.environ).fault)
+    findings += [Finding(Level.WARN, left_behind.WHAT, *one) for one in left_behind.found(home, os.environ, host)]
     findings += _agents(home)
     findings += notifier_checks.of_notifier(_notifier(home, settings))
+    findings += _taken(home, notifier.socket_path(os.environ))
     findings += terminal_checks.of_terminal(_terminal(), ascii_signs=settings.switch("ascii"))
     return findings
 
@@ -172,7 +174,7 @@ def _ways(home: Home, host: str) -> list[Finding]:
     findings = list(daemon_checks.of_topology(paths.topology_file(os.environ), host, boxes))
     own = endpoints.of_this_box(home, os.environ)
     socket, silence = endpoints.own_socket(home, os.environ), setup_look.silence_of(home, host, own.endpoint)
-    pid = daemon_lock.last_holder(home, os.environ).pid if silence else ""
+    pid = daemon_lock.holder(home, os.environ).pid if silence and own.endpoint == f"unix:{socket}" else ""
     findings.append(daemon_checks.of_daemon(socket, own.endpoint, own.notes, silence, pid))
     if all(one.level is not Level.FAULT for one in findings):  # else its fault is told already
         way = endpoints.of_the_hub(home, os.environ, host)
@@ -184,7 +186,7 @@ def _ways(home: Home, host: str) -> list[Finding]:
         found = setup_look.links_of(home, host)
         if found is not None:
             log = paths.events_log(os.environ)
-            holder = daemon_lock.last_holder(home, os.environ)
+            holder = daemon_lock.holder(home, os.environ)
             serves = (holder.what, int(holder.pid) if holder.pid.isdecimal() else 0)
             findings += daemon_checks.of_links(found.concern, found.standing, found.fault, log, serves)
             if found.concern.hub and not mounts.is_on_own_disk(home) and mounts.appends_here(home, daemon=True) is None:
@@ -367,6 +369,15 @@ def _notifier(home: Home, settings: Config) -> notifier_checks.Notifier:
         ),
         found.doubts,
     )
+
+
+def _taken(home: Home, socket: str) -> list[Finding]:
+    """Judge whose the notifier's socket and its folder are."""
+    for path in (os.path.dirname(socket), socket):
+        with suppress(OSError):
+            if home.disk.stat(path).st_uid != os.geteuid():
+                return [notifier_checks.of_taken(path)]
+    return []
 
 
 def _terminal() -> Terminal:

@@ -83,8 +83,8 @@ def _status(home: Home, one: Service) -> Exit:
         left = services.left_out(os.environ)
         if left:
             answer(f"  {services.said_of(left)}")
-    said = daemon_lock.last_holder(home, os.environ)
-    if said.pid and home.procs.start_of(int(said.pid)) is not None:
+    said = daemon_lock.holder(home, os.environ)
+    if said.pid:
         answer(f"  the duties were last taken by a {said.what or 'process'}, pid {said.pid}, which runs")
     else:
         answer("  nobody does the duties now: a dashboard or `sotd run` takes them")

@@ -11,7 +11,7 @@ import os
 import sys
 from contextlib import suppress
 
-from sot_tui.base import paths
+from sot_tui.base import lock_table, paths
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.mounts import NETWORK_KINDS, mount_under
 
@@ -119,6 +119,31 @@ def last_holder(home: Home, environ: Mapping[str, str]) -> HeldBy:
         return _said(home, descriptor)
     finally:
         _close(home, descriptor)
+
+
+def holder(home: Home, environ: Mapping[str, str]) -> HeldBy:
+    """Return who is proved to have the lock now: the number of one that has ended may be anybody's."""
+    said = last_holder(home, environ)
+    with suppress(OSError):
+        if sys.platform == "darwin":  # it does not say whose a lock is
+            return said if is_held(home, environ) else HeldBy("")
+        if said.pid and holds(home, int(said.pid), paths.daemon_lock(environ)):
+            return said
+    return HeldBy("")
+
+
+def holds(home: Home, pid: int, path: str) -> bool:
+    """Tell whether a process has this very file open, and the exclusive lock on it; raises OSError."""
+    lock = home.disk.stat(path)
+    for number in home.disk.listdir(f"/proc/{pid}/fd"):
+        try:
+            is_it = os.path.samestat(lock, home.disk.target_stat(f"/proc/{pid}/fd/{number}"))
+            told = home.disk.read(f"/proc/{pid}/fdinfo/{number}") if is_it else b""
+        except OSError:
+            continue  # closed meanwhile
+        if any(one.kind == "FLOCK" and one.writes for one in lock_table.parse(told.replace(b"lock:", b""))):
+            return True
+    return False
 
 
 def _said(home: Home, descriptor: int) -> HeldBy:

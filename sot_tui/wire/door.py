@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import lock_table, paths, peers, processes
+from sot_tui.base import paths, peers, processes
 from sot_tui.base.light import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -37,30 +37,16 @@ def state_of(pid: int, environ: Mapping[str, str]) -> Mapping[str, str]:
 
 def connect(home: Home, environ: Mapping[str, str]) -> socket | None:
     """Return a connection to the engine of a state root; None when it is not proved to be there."""
-    from sot_tui.wire import client  # noqa: PLC0415  (most hooks only ask where the state is)
+    from sot_tui.wire import client, daemon_lock  # noqa: PLC0415  (most hooks only ask where the state is)
 
     path = paths.door_socket(paths.own_state(environ))
     connection = client.connected(home.clock, path, home.clock.monotonic() + CONNECT_SECS)
     if isinstance(connection, str):
         return None
     try:
-        if _holds_lock(home, peers.process_of(connection), paths.daemon_lock(environ)):
+        if daemon_lock.holds(home, peers.process_of(connection), paths.daemon_lock(environ)):
             return connection
     except OSError:
         pass
     connection.close()
     return None
-
-
-def _holds_lock(home: Home, pid: int, path: str) -> bool:
-    """Tell whether a process has this very file open, and the exclusive lock on it; raises OSError."""
-    lock = home.disk.stat(path)
-    for number in home.disk.listdir(f"/proc/{pid}/fd"):
-        try:
-            is_it = os.path.samestat(lock, home.disk.target_stat(f"/proc/{pid}/fd/{number}"))
-            told = home.disk.read(f"/proc/{pid}/fdinfo/{number}") if is_it else b""
-        except OSError:
-            continue  # closed meanwhile
-        if any(one.kind == "FLOCK" and one.writes for one in lock_table.parse(told.replace(b"lock:", b""))):
-            return True
-    return False

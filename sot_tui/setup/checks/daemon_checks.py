@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from sot_tui.base import peers
 from sot_tui.base.clock import age_text
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.setup.checks.finding import Finding, Level, word
@@ -59,6 +60,8 @@ def of_daemon(socket: str, endpoint: str, notes: Sequence[str], silence: str = "
         return Finding(Level.FAULT, "daemon", notes[0], "unset SOT_SPAWN_ENDPOINT")
     if silence.startswith("hello refused"):  # what is to be set instead, it says itself
         return Finding(Level.WARN, "daemon", f"{endpoint} serves none of this: {silence}", "sot-tui info")
+    if silence.endswith(peers.FOREIGN):
+        return Finding(Level.FAULT, "daemon", silence, f"ls -l {word(endpoint.removeprefix('unix:'))}")
     if silence:  # one that is stopped hears nothing else
         step = f"kill -CONT {pid}; kill {pid}" if pid else "pgrep -af 'sotd|sot-tui'"
         return Finding(Level.FAULT, "daemon", f"{endpoint} is there, and does not answer: {silence}", step)

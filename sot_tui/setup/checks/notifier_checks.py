@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.base.light import NamedTuple
-from sot_tui.setup.checks.finding import Finding, Level
+from sot_tui.setup.checks.finding import Finding, Level, word
 
 PUSH, PUSHES = "sot-tui notify test", "sot-tui info"
 
@@ -94,3 +94,12 @@ def of_notifier(found: Notifier) -> tuple[Finding, ...]:
         findings.append(Finding(Level.OK, "quiet hours", f"{found.quiet or 'none'}{now}; {found.held} held back"))
     findings += [of_unlike(one, here=found.sender) for one in found.unlike]
     return tuple(findings)
+
+
+def of_taken(path: str) -> Finding:
+    """Judge a socket of the notifier, or its folder, that another account has made."""
+    fact = (
+        f"{path} belongs to another account, so hooks send nothing there and push by themselves; "
+        "set XDG_RUNTIME_DIR to a folder of your own"
+    )
+    return Finding(Level.WARN, "pushes", fact, f"ls -ld {word(path)}")

@@ -1,0 +1,122 @@
+"""What is kept of a person's: closed to others, left out when they say so, and found again after a move."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import pwd
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from sot_tui.base import paths
+from sot_tui.comm.home import Home
+from sot_tui.engine.client import KeptDraft
+from sot_tui.engine.desk_store import DeskStore
+from sot_tui.engine.rows.row import Row
+from sot_tui.engine.rows.store import Store
+from sot_tui.engine.service import Engine
+from sot_tui.fleet import set_aside, unopened_mail
+from sot_tui.fleet.values import Aside
+from sot_tui.notify import settings
+from tests.capsule.process import CapsuleRow
+from tests.screens.real import dashboard, put
+from tests.who.test_sockets import findings
+
+
+def test_files_when_the_umask_is_open_then_their_writer_closes_them(tmp_path: Path) -> None:
+    person = Path(os.environ["HOME"])
+    (person / ".claude").mkdir(mode=0o700)
+    code = f"from sot_tui.engine import recording; recording.write('{tmp_path}/a.cast', 80, 24, [])"
+    for words in (["sot-tui", "hooks", "install"], ["python", "-c", code]):
+        subprocess.run(words, umask=0, capture_output=True, check=True)
+    assert list(person.rglob("SKILL.md"))
+    assert [path for path in person.rglob("*") if path.stat().st_mode & 0o022] == []
+    assert (tmp_path / "a.cast").stat().st_mode & 0o777 == 0o600
+
+
+def test_decision_log_when_there_is_no_home_variable_then_it_is_in_the_accounts_home() -> None:
+    assert settings.state_base({}) == f"{pwd.getpwuid(os.getuid()).pw_dir}/.local/state/steward/notify"
+
+
+@pytest.mark.parametrize("in_worker", [False, True])
+async def test_dashboard_when_it_crashes_then_it_shows_the_place_and_no_contents(
+    comm_home: Path, capfd: pytest.CaptureFixture[str], in_worker: bool
+) -> None:
+    async def stumble(letter: str = "private".upper()) -> None:
+        raise KeyError(letter)
+
+    async def crash() -> None:
+        async with dashboard(comm_home) as opened:
+            app = opened.pilot.app
+            (app.run_worker if in_worker else app.call_later)(stumble)
+            await app._exception_event.wait()
+
+    put(comm_home)
+    with pytest.raises(Exception, match="private".upper()):
+        await asyncio.wait_for(crash(), 120)
+    shown = "".join(capfd.readouterr())
+    assert "PRIVATE" not in shown
+    assert "KeyError" in shown
+    assert "in stumble" in shown
+
+
+@pytest.mark.parametrize(("value", "files"), [("true", 2), ("false", 0), ('"false"', 0), ("False", 0)])
+def test_row_when_recordings_are_off_or_may_be_then_nothing_it_shows_is_on_disk(
+    comm_home: Path, value: str, files: int
+) -> None:
+    Path(paths.config_folder(os.environ)).mkdir()
+    Path(paths.settings_file(os.environ)).write_text(f"recordings = {value}\n")
+    row = CapsuleRow(comm_home.parent)
+    try:
+        wire = row.up("sh", "-c", "printf 'pri%s' vate; read _")
+        wire.shows("private")
+        wire.type("\n")
+        assert row.ended().exit == 0
+    finally:
+        row.clean()
+    assert sum(b"private" in path.read_bytes() for path in row.folder.rglob("*") if path.is_file()) == files
+
+
+async def told_at_start(home: Home) -> str:
+    async with Engine(home, os.environ) as engine:
+        return "\n".join(fault.sentence for fault in engine.fleet.faults)
+
+
+async def test_rows_when_the_host_has_another_name_then_the_way_back_is_said(comm_home: Path) -> None:
+    home = put(comm_home)
+    for host in ("before", "neighbour"):  # the neighbour shares the settings, and its rows have never run here
+        Store(home, os.environ, host).save(Row(f"ws-{host}", "web", "web", "/", 1))
+    paths.make_folder(home.disk, paths.row_folder(os.environ, "ws-before"))
+    assert "SOT_SELF_HOST=before" in await told_at_start(home)
+    assert [one["step"] for one in findings("left behind")] == ["export SOT_SELF_HOST=before"]
+    assert findings("left behind", SOT_SELF_HOST="before") == []
+
+
+@pytest.mark.parametrize("linked", [False, True])
+async def test_drafts_and_marks_when_the_comm_home_has_moved_then_they_follow(comm_home: Path, linked: bool) -> None:
+    old, new, state = put(comm_home.with_name("old one")), Home(str(comm_home)), paths.own_state(os.environ)
+    aside, waits = {"a": Aside("done", "", 0, "")}, {"me": (unopened_mail.Waits(2, "1-1", ""),)}
+    for home, text in ((old, "before"), (new, "since")):
+        DeskStore(home, state).keep(KeptDraft("a", "a", text))
+    Path(DeskStore(old, state).folder, "opened").write_text("me 1 1-1\n")
+    set_aside.write(old, os.environ, aside)
+    unopened_mail.write(old, state, waits)
+    assert findings("left behind") == [], "a second comm home keeps what is its own"
+    os.rename(old.path, new.path)
+    if linked:
+        os.symlink(new.path, old.path)
+    else:
+        (said,) = findings("left behind")
+        assert said["step"] in await told_at_start(new)
+        await (await asyncio.create_subprocess_shell(said["step"])).wait()
+    assert await told_at_start(new) == ""
+    store = DeskStore(new, state)
+    assert sorted(draft.text for draft in store.drafts().drafts) == ["before", "since"]
+    assert store.is_opened("me", 1, "1-1")
+    assert (set_aside.read(new, os.environ).by_handle, unopened_mail.read(new, state)) == (aside, waits)
+    for draft in store.drafts().drafts:
+        store.drop(draft.slot)
+    await told_at_start(new)
+    assert store.drafts().drafts == ()

@@ -1,0 +1,92 @@
+"""Another account's socket gets no byte, and `doctor` advises to end nobody but who holds the lock."""
+
+from __future__ import annotations
+
+import json
+import os
+import socket
+import subprocess
+import sys
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import pytest
+
+from sot_tui.base import paths
+from sot_tui.comm.home import home_here
+from sot_tui.notify import settings
+from sot_tui.wire import daemon_lock, endpoints
+from tests.notify import ntfy
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+NOBODY = 65534
+needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can be a second account")
+
+
+def ran(*words: str, given: str = "", **more: str) -> str:
+    return subprocess.run(
+        ["sot-tui", *words], input=given, env=os.environ | more, capture_output=True, text=True, check=False
+    ).stdout
+
+
+def findings(what: str, **more: str) -> list[dict[str, str]]:
+    return [one for one in json.loads(ran("doctor", "--json", **more))["findings"] if one["what"] == what]
+
+
+@contextmanager
+def listening(path: str, account: int) -> Iterator[socket.socket]:
+    """Yield a socket of an account: the kernel names whoever called listen(2)."""
+    paths.make_folder(home_here().disk, os.path.dirname(path))
+    with socket.socket(socket.AF_UNIX) as one:
+        one.bind(path)
+        os.chown(path, account, -1)
+        code = f"import os, socket; os.setuid({account}); socket.socket(fileno=0).listen()"
+        subprocess.run([sys.executable, "-ISc", code], stdin=one.fileno(), check=True)
+        one.setblocking(False)
+        yield one
+
+
+def heard(listener: socket.socket) -> bytes:
+    data = b""
+    with suppress(BlockingIOError):
+        while True:
+            with listener.accept()[0] as peer:
+                data += peer.recv(4096)
+    return data
+
+
+@needs_root
+def test_hook_when_another_account_has_the_notifiers_socket_then_it_pushes_by_itself_and_doctor_says_why() -> None:
+    turn = {"hook_event_name": "Stop", "session_id": "s", "cwd": "/", "last_assistant_message": "private"}
+    with listening(settings.socket_path(os.environ), NOBODY) as other, ntfy.serving() as topic:
+        ran("notify", given=json.dumps(turn), STEWARD_NTFY_URL=f"{topic.url}/t")
+        said = findings("pushes", STEWARD_NTFY_URL=f"{topic.url}/t")
+        assert heard(other) == b""
+        assert len(topic.got) == 1
+    assert [one["level"] for one in said if "another account" in one["fact"]] == ["warn"]
+
+
+@needs_root
+def test_doctor_when_another_account_has_the_control_socket_then_nobody_is_to_be_killed() -> None:
+    home = home_here()
+    held = daemon_lock.take(home, os.environ)
+    assert isinstance(held, daemon_lock.Held)
+    with listening(endpoints.own_socket(home, os.environ), NOBODY) as other:
+        (said,) = findings("daemon")
+        daemon_lock.release(home, held)
+        assert heard(other) == b""
+    assert "another OS account" in said["fact"]
+    assert "kill" not in said["step"]
+
+
+def test_doctor_when_the_last_holders_number_is_another_process_now_then_it_is_not_named() -> None:
+    home = home_here()
+    paths.make_state_root(home.disk, os.environ)
+    Path(paths.daemon_lock(os.environ)).write_text(f"{os.getpid()}\n{home.path}\ndaemon\n")
+    with listening(endpoints.own_socket(home, os.environ), os.geteuid()):
+        (said,) = findings("daemon")
+    assert "kill" not in said["step"]
+    assert "nobody does the duties" in ran("service", "status")
