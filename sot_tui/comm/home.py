@@ -11,6 +11,7 @@ import errno
 import os
 import stat
 
+from sot_tui.base import paths
 from sot_tui.base.clock import Clock, SystemClock
 from sot_tui.base.disk import FILE_MODE, FOLDER_MODE, Disk
 from sot_tui.base.light import NamedTuple
@@ -123,7 +124,7 @@ def ensure_home(home: Home) -> None:
     try:
         was = stat.S_IMODE(disk.target_stat(home.path).st_mode)
     except FileNotFoundError:
-        os.makedirs(os.path.dirname(home.path) or "/", exist_ok=True)
+        paths.make_folder(Disk(), os.path.dirname(home.path) or "/")
         _make_folder(home, home.path)
         was = FOLDER_MODE
     if was != FOLDER_MODE:

@@ -19,7 +19,7 @@ from sot_tui.comm.facts import Verb
 from sot_tui.comm.home import PROTOCOL_VERSION
 from sot_tui.comm.registry import NotWritten, Registry
 from sot_tui.comm.registry_lock import Wait
-from sot_tui.session import identity, row_claims, scratch, slots, turns
+from sot_tui.session import identity, operators, row_claims, scratch, slots, turns
 from sot_tui.session.holders import UNKNOWN, Holders
 from sot_tui.session.identity import Binding, Context
 from sot_tui.session.row_claims import NOT_ASKED, Clearance
@@ -95,8 +95,8 @@ def join(home: Home, environ: Mapping[str, str], cwd: str, wish: Wish, pin: Pin 
     Raises what `identity.who_am_i` raises.
     """
     here = identity.who_am_i(home, environ, cwd, pin)
-    if here.refusal:
-        return NotJoined((f"comm-join.sh: REFUSING to bind: {here.refusal}",), Exit.FAILED)
+    if why := here.refusal or (not pin and operators.refusal(home, wish.name or here.name, home.procs.pid())):
+        return NotJoined((f"comm-join.sh: REFUSING to bind: {why}",), Exit.FAILED)
     outcome = _join(home, environ, here, wish, is_session=pin is None)
     if here.row and isinstance(outcome, Joined):
         scratch.remove(home, scratch.join_owed(here.row))

@@ -36,8 +36,7 @@ class WebSocket:
     def connect(self, path: str) -> None:
         """Connect to the server at a path, if it is this account's."""
         self.socket.connect(os.path.realpath(path))
-        if not peers.is_own(self.socket):
-            raise ConnectionError("another account listens there")
+        peers.require_own(self.socket)
         self.socket.sendall(
             b"GET / HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
             b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %s\r\n\r\n" % base64.b64encode(os.urandom(16))
