@@ -173,6 +173,10 @@ def _dashboard(*, readonly: bool) -> int:
 
         tell("sot-tui: the dashboard needs a terminal; `sot-tui list` prints the handles, `sot-tui --help` says more")
         return 2
+    import signal
+
+    # Until the dashboard takes its signals. A KeyboardInterrupt that falls into an import's callback would be dropped.
+    signal.signal(signal.SIGINT, lambda *_: os._exit(INTERRUPTED))
     gc.disable()  # until the first frame stands; what is loaded before it is no garbage
     from sot_tui.screens.app import main as open_dashboard
 
