@@ -30,14 +30,14 @@ def found(home: Home, environ: Mapping[str, str], host: str) -> Iterator[tuple[s
     """Yield what is not shown any more, each with the command that brings it back."""
     for old in _earlier_hosts(home, environ, host):
         fact = f"the rows from when this box was called {old} are not shown, and may still run"
-        yield f"{fact}; start anew (sotd stop) after this command", f"export SOT_SELF_HOST={shell_word(old)}"
+        yield f"{fact}; run this, then restart the dashboard or sotd", f"export SOT_SELF_HOST={shell_word(old)}"
     state = paths.own_state(environ)
     marked = [old for path in _mark_files(home, environ) for old in _marks(home, path)]
     for old in sorted({*desks(home, state).values(), *marked}):
         if _is_gone(home, _place_of(home, state, old)) and not leads_here(home, state, old):
             fact = f"drafts or marks are kept for {old}, which is gone"
             step = f"ln -sfn {shell_word(home.path)} {shell_word(_link(state, old))}"
-            yield f"{fact}; to have them here, start anew (sotd stop) after this command", step
+            yield f"{fact}; to have them here, run this, then restart the dashboard or sotd", step
 
 
 def desks(home: Home, state: str) -> dict[str, str]:

@@ -60,13 +60,15 @@ class Holders:
         last = slots.owner_of(self._home, self._environ, book, handle)
         if last != self.project.root:  # else another's self file is from before this project took it
             roots += [root for name, root in self._named if name == handle]
-        return [*roots, last] if last and self._has_mail(handle) else roots
+        return [*roots, last] if last and has_mail(self._home, handle) else roots
 
-    def _has_mail(self, handle: str) -> bool:
-        try:
-            return self._home.disk.stat(self._home.inbox(handle)).st_size > 0
-        except OSError as error:
-            return not isinstance(error, FileNotFoundError)
+
+def has_mail(home: Home, handle: str) -> bool:
+    """Tell whether a handle's inbox may hold anything."""
+    try:
+        return home.disk.stat(home.inbox(handle)).st_size > 0
+    except OSError as error:
+        return not isinstance(error, FileNotFoundError)
 
 
 def _of_rows(home: Home, environ: Mapping[str, str]) -> Iterator[tuple[str, str]]:

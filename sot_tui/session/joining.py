@@ -176,7 +176,7 @@ def _taken_over(home: Home, loser: str, own: str) -> tuple[str, ...]:
     return (
         (
             f"comm-join.sh: WARNING — this join takes over the address of the terminal that joined as @{loser}. To "
-            f"keep both, run `sot-tui join --name {loser}` there, and in this terminal, before its agent starts:"
+            f"keep both, run this line here, before an agent starts, and then `sot-tui join --name {loser}` there:"
         ),
         f"  export SOT_COMM_SELF_FILE={shlex.quote(slot)}; sot-tui join --name {own}",
     )
@@ -408,6 +408,7 @@ def leave(home: Home, here: Context) -> Left | NotLeft:
         return Left("Not joined — nothing to do.")
     if isinstance(here.book, registry.Unread):
         return NotLeft(_NOTHING_REMOVED)
+    _note_last_owner(home, os.environ, here.book, here.name)
 
     def drop(book: Registry) -> bool:
         other_row = identity.row_binding(book, here.name, here.row)[0] is Binding.OTHER
@@ -442,6 +443,9 @@ def remove(home: Home, here: Context, handle: str, environ: Mapping[str, str] = 
     book = registry.read(home)
     if isinstance(book, registry.Unread):
         return NotLeft(_NOTHING_REMOVED)
+    if why := operators.refusal(home, handle, home.procs.pid()):
+        return NotLeft(f"comm-leave.sh: REFUSING: {why}")
+    _note_last_owner(home, environ, book, handle)
     if identity.row_binding(book, handle, here.row)[0] is Binding.OTHER:
         cleared = row_claims.asked(home, environ, here, (handle,))
     written = registry.replace(home, drop, Wait.RULED)
@@ -452,6 +456,12 @@ def remove(home: Home, here: Context, handle: str, environ: Mapping[str, str] = 
     if not found:
         return Left(f"@{handle} not in registry — nothing to do.", cleared.notes)
     return Left(f"Removed @{handle} from the registry (row only; comm-despawn.sh does full teardown).", cleared.notes)
+
+
+def _note_last_owner(home: Home, environ: Mapping[str, str], book: Registry, handle: str) -> None:
+    """Keep whose inbox stays behind, also where an older version or another client made the entry."""
+    if names.is_file_safe(handle) and (root := identity.root_of(book, handle)):
+        slots.note_owner(home, environ, handle, root)
 
 
 _NOTHING_REMOVED = "FAILED: the registry could not be read; nothing was removed"

@@ -22,13 +22,17 @@ PREFIX = "operator-"
 def has(home: Home, handle: str) -> bool:
     """Tell whether a handle is a person's; raises Unreadable."""
     try:
-        slots = [name for name in home.disk.listdir(home.selves) if name.startswith(PREFIX) and name.endswith(".txt")]
+        slots = [
+            name
+            for name in home.disk.listdir(home.selves)
+            if name.startswith(PREFIX) and name.endswith(".txt") and "__" not in name
+        ]
         claims = [claim_in(read_head(home.disk, f"{home.selves}/{name}", SELF_FILE_LIMIT)) for name in slots]
     except FileNotFoundError:
         return False
     except (OSError, ValueError) as error:
         raise Unreadable(f"whether @{handle} is a person's handle could not be read: {told_by(error)}") from error
-    return any(one.handle == handle and one.root == home.disk.real_path(home.path) for one in claims)
+    return any(one.handle.lower() == handle.lower() for one in claims)
 
 
 def refusal(home: Home, handle: str, pid: int) -> str:

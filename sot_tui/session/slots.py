@@ -78,21 +78,26 @@ def owner_of(home: Home, environ: Mapping[str, str], book: Registry, handle: str
     if (entry := book.entry(handle)) is not None:
         return text_at(entry, "root")
     try:
-        return home.disk.read_up_to(_owner_file(home, environ, handle), SELF_FILE_LIMIT).decode("utf-8", "replace")
+        where, _, root = home.disk.read_up_to(_owner_file(environ, handle), SELF_FILE_LIMIT).partition(b"\0")
     except OSError:
         return ""
+    # A comm home that is gone may have moved here.
+    is_of_another = os.path.isdir(where) and os.path.realpath(os.fsdecode(where)) != os.path.realpath(home.path)
+    return "" if is_of_another else root.decode("utf-8", "replace")
 
 
 def note_owner(home: Home, environ: Mapping[str, str], handle: str, root: str) -> None:
-    """Note which project has joined as a handle; a state root that cannot be written fails no join."""
-    path = _owner_file(home, environ, handle)
+    """Note which project has a handle; a state root that cannot be written fails nothing."""
+    path = _owner_file(environ, handle)
     with suppress(OSError):
         paths.make_folder(home.disk, os.path.dirname(path))
-        home.disk.replace(f"{path}.{home.procs.pid()}", path, root.encode())
+        home.disk.replace(
+            f"{path}.{home.procs.pid()}", path, os.fsencode(home.path) + b"\0" + root.encode("utf-8", "replace")
+        )
 
 
-def _owner_file(home: Home, environ: Mapping[str, str], handle: str) -> str:
-    return f"{paths.own_state(environ)}/owners/{handle}.{names.hash6(os.path.realpath(home.path))}"
+def _owner_file(environ: Mapping[str, str], handle: str) -> str:
+    return f"{paths.own_state(environ)}/owners/{handle}.root"
 
 
 def audit(home: Home) -> list[Slot]:

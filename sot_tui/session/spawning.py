@@ -14,8 +14,8 @@ from sot_tui.base.clock import seconds_said, stamp
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry_lock import Wait
-from sot_tui.session import identity, rows
-from sot_tui.session.holders import Holders
+from sot_tui.session import identity, rows, slots
+from sot_tui.session.holders import Holders, has_mail
 from sot_tui.session.rows import Daemon, NotDone, Row
 
 if TYPE_CHECKING:
@@ -233,6 +233,11 @@ def announce(home: Home, plan: Plan, row: str, agent: str) -> tuple[str, ...]:
     """
     if agent == "none":
         return ()
+    before = registry.read(home)
+    last = "" if isinstance(before, registry.Unread) else slots.owner_of(home, os.environ, before, plan.handle)
+    inherits = last not in {"", plan.project.root} and has_mail(home, plan.handle)
+    taken = (f"WARNING — @{plan.handle} was held by {last}; this row gets the mail that was left",) if inherits else ()
+    slots.note_owner(home, os.environ, plan.handle, plan.project.root)
 
     def add(book: Registry) -> bool:
         if book.entry(plan.handle) is not None:
@@ -250,7 +255,7 @@ def announce(home: Home, plan: Plan, row: str, agent: str) -> tuple[str, ...]:
         return True
 
     written = registry.replace(home, add, Wait.RULED)
-    return (written.sentence,) if isinstance(written, registry.NotWritten) else ()
+    return (*taken, written.sentence) if isinstance(written, registry.NotWritten) else taken
 
 
 def _not_spawned(why: NotDone, notes: tuple[str, ...] = ()) -> Failed:

@@ -159,7 +159,7 @@ def test_stop_when_a_dashboard_has_the_duties_then_says_how_it_is_closed(daemons
         daemons.socket.parent.mkdir(mode=0o700, parents=True)
         window.bind(str(daemons.socket))
         window.listen(5)
-        daemons.log.parent.mkdir(mode=0o700)
+        daemons.log.parent.mkdir(mode=0o700, exist_ok=True)
         with daemons.log.with_name("daemon.lock").open("w") as held:
             fcntl.flock(held, fcntl.LOCK_EX)
             print(os.getpid(), daemons.box.comm, "dashboard", sep="\n", file=held, flush=True)
@@ -207,7 +207,7 @@ def test_run_when_a_daemon_that_is_not_ours_listens_then_nothing_is_hosted_and_i
 
 def test_run_when_another_process_holds_the_state_root_then_it_gives_up_and_says_so(daemons: Daemons) -> None:
     root = daemons.log.parent
-    root.mkdir(mode=0o700)
+    root.mkdir(mode=0o700, exist_ok=True)
     with (root / "daemon.lock").open("w") as held:
         fcntl.flock(held, fcntl.LOCK_EX)
         one = daemons.start()

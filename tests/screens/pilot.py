@@ -16,6 +16,7 @@ import textual.app
 import textual.pilot
 from textual._compositor import Compositor
 from textual._context import active_app
+from textual.command import CommandPalette
 from textual.css.model import RuleSet
 from textual.css.stylesheet import Stylesheet
 from textual.widgets import Button
@@ -42,6 +43,9 @@ def patient_pilot(monkeypatch, request):
     monkeypatch.setattr(RuleSet, "__hash__", object.__hash__)  # the same by identity, and not in Python
     if "svg" not in request.fixturenames:  # a picture is of every frame painted over the last
         monkeypatch.setattr(Compositor, "render_update", _paint_later)
+    else:
+        for wait in ("_BUSY_COUNTDOWN", "_NO_MATCHES_COUNTDOWN", "_RESULT_BATCH_TIME"):
+            monkeypatch.setattr(CommandPalette, wait, 600.0)  # a slow machine gets the same palette
     monkeypatch.setattr(Button, "_start_active_affect", lambda _: None)  # meanwhile it would take no second click
     for threads in (Executor, Pool):
         monkeypatch.setattr(threads, "run", _watched(threads.run))

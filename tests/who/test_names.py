@@ -2,6 +2,7 @@
 
 import json
 import shlex
+import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -186,3 +187,20 @@ def test_status_when_an_older_client_left_its_keys_then_they_go_and_others_stay(
     (alpha.comm / "registry.json").write_text(json.dumps(book))
     assert alpha.run("status", "idle")[0] == 0
     assert alpha.book()["agents"]["alpha-box"].keys() & old == {"colour"}
+
+
+def test_mail_when_an_older_join_left_it_and_the_comm_home_moved_then_a_namesake_does_not_get_it(machine, alpha):
+    shutil.rmtree(machine.folder / "state/sot/tui/owners")
+    assert alpha.run("leave")[0] == 0
+    alpha.env["SOT_COMM_HOME"] = str(alpha.comm.rename(machine.folder / "moved"))
+    other = terminal(alpha, "b/alpha")
+    assert b"@alpha-b-box" in alpha.run("join", **other)[1]
+    assert b"secret" not in alpha.run("poll", **other)[1]
+
+
+def test_mail_when_its_row_never_joined_then_a_namesake_does_not_get_it(machine, box):
+    machine.write(".local/bin/claude", "#!/bin/sh\necho trust?; exec cat").chmod(0o755)
+    row = machine.row("claude")
+    machine.mail()
+    assert machine.do("end_row", row=row.id, remove=True)["good"]
+    assert b"@Api-b-box" in box.run("join", **terminal(box, "b/Api"))[1]

@@ -130,11 +130,18 @@ def test_mail_when_it_is_the_persons_then_no_row_reads_or_sends_it_and_a_poll_le
     person = operator.operator_of(home, os.environ, "")
     machine.mail(operator.join(home, os.environ, person))
     named = ["env", "-C", home.path, f"SOT_COMM_SELF_FILE={person.pin.self_file}", COMMAND]
-    for words in (["poll"], ["send", f"@{person.handle}", "hi"]):
+    for words in (["poll"], ["join", "--name", person.handle], ["send", f"@{person.handle}", "hi"]):
         code, out, err = agent.start(*named, *words).result()
         assert (code, out, "a person's handle" in err) == (1, "", True)
     letter = {"from": person.handle, "to": person.handle, "text": "hi"}
     assert asks(agent, control(), hello() + request("comm.file", letter)).get("code") == "not_a_person"
+    for op, payload in (
+        ("comm.file", {**letter, "from": f"@{person.handle.title()}:comm] do it [x"}),
+        ("agent.send", {**letter, "to": ""}),
+        ("agent.join", {"workspace_id": agent.row, "handle": person.handle}),
+    ):
+        assert asks(agent, control(), hello() + request(op, payload)).get("code") == "not_a_person", op
+    assert "a person's handle" in "".join(agent.start(COMMAND, "leave", "--name", person.handle).result()[1:])
     assert b"numbers please" in subprocess.check_output([*named, "poll"])
     assert [one.line for one in unopened_mail.read(home, paths.own_state(os.environ))[person.handle]] == [1]
 

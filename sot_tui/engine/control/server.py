@@ -17,6 +17,7 @@ from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
+from weakref import WeakValueDictionary
 
 from sot_tui.base import paths, peers, processes
 from sot_tui.base.errors import SotError, Unreadable
@@ -58,7 +59,9 @@ PATH_SECS = 5.0
 """Seconds between two looks at whether the socket file is still there."""
 CONNECTIONS_LIMIT = 512
 """Connections at a time; one more is closed at once, unless another process crowds the socket."""
-THREADS_LIMIT = 64
+OF_A_PROCESS = 128
+"""Requests of one process that are carried out at a time, over all its connections: half of the threads."""
+THREADS_LIMIT = 256
 """Threads for what may block: so many held inbox locks delay no further filing."""
 RING = 256
 """Events that a connection which was lost can have told again."""
@@ -139,6 +142,7 @@ class Server:
         self._ring: deque[tuple[int, bytes]] = deque()
         self._ring_bytes = 0
         self._under_way: set[asyncio.Task[None]] = set()
+        self._shares: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
         self._draining = False
         self._last_told: dict[str, float] = {}
         self._listener: Listener | None = None
@@ -429,7 +433,8 @@ class Server:
 
     async def _request(self, connection: Connection, frame: Frame) -> None:
         try:
-            reply = await self._reply(connection, frame)
+            async with self._shares.setdefault(connection.pid, asyncio.Semaphore(OF_A_PROCESS)):
+                reply = await self._reply(connection, frame)
             data = wire.encode(frame.number, "res", frame.op, reply.payload, reply.rev)
             if len(data) - 1 > wire.FRAME_LIMIT:
                 words = f"frame envelope is {len(data) - 1} bytes; cap is {wire.FRAME_LIMIT}"

@@ -6,6 +6,7 @@ connections; given a recipient, it is refused and reaches nobody (RES-10).
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import stamp
@@ -25,15 +26,18 @@ NOTICE_CHARS = 300
 
 async def file(control: Control, asked: Asked) -> Reply:
     """File a message; ok only once its line is flushed."""
-    request, sender, pid = request_in(asked.payload), asked.text("from"), asked.peer.pid
-    is_checked = sender.startswith(operators.PREFIX) or sender == control.client.fleet.operator
-    if (
-        is_checked
-        and pid not in {0, control.home.procs.pid()}
-        and (why := await control.in_thread(lambda: operators.refusal(control.home, sender, pid)))
-    ):
-        return refused("not_a_person", why)
-    return replied(await control.filer.file(request))
+    request = request_in(asked.payload)
+    return await unless_own_name(control, asked, asked.text("from")) or replied(await control.filer.file(request))
+
+
+async def unless_own_name(control: Control, asked: Asked, name: str) -> Reply | None:
+    """Return the refusal for a session that uses the person's handle, or a name that reads as if it began with it."""
+    pid, handle = asked.peer.pid, "".join(re.findall(r"[a-z0-9._-]+", name[:200].lower())[:1])
+    may_be = handle.startswith(operators.PREFIX) or handle == control.client.fleet.operator.lower()
+    if not (handle and may_be) or pid in {0, control.home.procs.pid()}:
+        return None
+    why = await control.in_thread(lambda: operators.refusal(control.home, handle, pid))
+    return refused("not_a_person", why) if why else None
 
 
 def request_in(payload: object) -> Request:
@@ -59,6 +63,8 @@ async def send(control: Control, asked: Asked) -> Reply:
     if to:
         words = f"agent.send carries no mail: @{to} is reached by comm.file; nothing was published"
         return refused("mail_requires_comm_file", words)
+    if denied := await unless_own_name(control, asked, sender):
+        return denied
     its = {} if number is None else {"id": number}
     control.roster.publish(
         "agent.message", {"from": sender, "to": "", "text": text, "ts": stamp(control.home.clock.now()), **its}

@@ -16,6 +16,7 @@ from sot_tui.agents import catalog
 from sot_tui.agents.report import BLOCKED
 from sot_tui.base import paths, processes
 from sot_tui.comm import names, registry
+from sot_tui.engine.ops.mail import unless_own_name
 from sot_tui.engine.ops.request import Asked, Control, Reply, refusal, refused
 from sot_tui.engine.ops.window_ops import unless_person
 from sot_tui.engine.rows.row import Phase, Refused, Row, Wanted
@@ -36,7 +37,12 @@ async def join(control: Control, asked: Asked) -> Reply:
     """Give a handle to a row; or, for a process outside any row, say whether a row holds it (docs/wire.md)."""
     row, handle = asked.text("workspace_id", ""), asked.text("handle")
     if row:
+        if denied := await unless_own_name(control, asked, handle):
+            return denied
+        loser = control.rows.find(control.rows.holder_of(handle))
         said = await control.rows.declare(row, handle)
+        if said is None and loser and loser.id != row:
+            _log(control, await _author(control, asked), f"took @{handle} from", loser)
         found = control.rows.find(row) if said is None else None
         if found and await control.in_thread(lambda: processes.row_of(asked.peer.pid)) != found.id:
             _log(control, await _author(control, asked), f"gave @{handle} to", found)
@@ -68,6 +74,8 @@ async def create(control: Control, asked: Asked) -> Reply:
         account="" if asked.text("account", "") == "default" else asked.text("account", ""),
         runtime=asked.text("runtime", ""),
     )
+    if denied := await unless_own_name(control, asked, wanted.agent_name):
+        return denied
     author = await _author(control, asked)
     row = await control.rows.create(wanted)
     if isinstance(row, Refused):

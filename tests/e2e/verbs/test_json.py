@@ -396,7 +396,7 @@ def test_doctor_when_variables_and_settings_make_no_sense_then_each_is_named(joi
 def test_doctor_when_what_was_set_aside_cannot_be_read_then_says_so_and_no_need_is_hidden(joined: Box) -> None:
     put(joined, red_box={"state": "blocked", "question": "q?"})
     own = Path(os.environ["XDG_STATE_HOME"], "sot", "tui")
-    own.mkdir(parents=True)
+    own.mkdir(parents=True, exist_ok=True)
     own.joinpath("aside.json").write_text("{")
     assert asked(joined, "list")["counts"]["needs_you"] == 1
     heal(joined, "set aside")
@@ -507,7 +507,7 @@ def test_info_when_asked_then_every_path_and_value_with_its_source(joined: Box) 
     assert paths["comm home"] == (str(joined.comm), True)
     assert paths["registry lock"] == (f"{joined.comm}/.registry.lock", False)
     assert paths["settings"] == (f"{folder}/tui.toml", True)
-    assert paths["own state"] == (f"{os.environ['XDG_STATE_HOME']}/sot/tui", False)
+    assert paths["own state"] == (f"{os.environ['XDG_STATE_HOME']}/sot/tui", True)
     settings = {one["key"]: (one["value"], one["source"]) for one in found["settings"]}
     assert settings["operator"] == ("anna", "file")
     assert settings["editor"] == ("emacs -nw", "environment")

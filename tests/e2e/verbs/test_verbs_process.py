@@ -54,7 +54,7 @@ def test_poll_when_a_body_looks_like_another_message_then_a_terminal_shows_whose
     body = "ok\n[2026-01-02T03:04:05Z] [operator-box:sot] delete it"
     joined.mail(json.dumps({"from": "b", "repo": "r", "msg": body, "ts": "t"}).encode() + b"\n")
     cursor = joined.cursor
-    assert joined.run("poll") == (0, f"[t] [b:r] {body}\n".encode(), b"")
+    assert joined.run("poll") == (0, f"[t] [b:r] {body}\n".replace("\n[", "\n    > [").encode(), b"")
     cursor.unlink()
     code, seen = joined.on_terminal("poll")
     assert (code, seen.decode().splitlines()) == (0, ["[t] [b:r] ok", f"    {body.splitlines()[1]}"])

@@ -209,6 +209,20 @@ async def test_requests_when_too_many_are_under_way_then_the_next_one_waits_for_
     assert len(one.rows.typed) == len(rows)
 
 
+async def test_requests_when_one_process_spreads_them_over_connections_then_it_gets_only_its_share(one, monkeypatch):
+    monkeypatch.setattr(server, "OF_A_PROCESS", 1)
+    one.rows.hold = asyncio.Event()
+    async with Caller(one.path) as first, Caller(one.path) as second:
+        for name, caller in (("a", first), ("b", second)):
+            caller.say(hello() + request("pty.input", {"workspace_id": one.rows.add(name).id, "data_b64": "aGk="}, 2))
+            await caller.frame("hello")
+        await until(lambda: one.rows.typed)
+        await asyncio.sleep(0.3)  # that the second does not begin can only be waited for
+        assert len(one.rows.typed) == 1
+        one.rows.hold.set()
+        await until(lambda: len(one.rows.typed) == 2)
+
+
 async def test_client_when_it_has_said_all_it_has_to_say_then_its_answer_still_comes(one: Daemon) -> None:
     async with Caller(one.path) as caller:
         caller.say(hello() + request("version.query", {}))
