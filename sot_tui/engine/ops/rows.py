@@ -107,8 +107,8 @@ async def activate(control: Control, asked: Asked) -> Reply:
     if row is None:
         return Reply({})
     if read:
+        await control.rows.viewed(row.id)  # first, so that no later request overtakes it
         _log(control, await _author(control, asked), "marked as viewed", row)
-        await control.rows.viewed(row.id)
     return Reply({"workspace_id": row.id})
 
 
