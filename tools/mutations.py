@@ -219,7 +219,8 @@ MUTATIONS = (
     _door("an orphan answers", "session/person", "if _is_left_behind(pid) else", "if False else", "no_persons"),
     _door("a row types into a dialog", "engine/ops/rows", "if seen and (seen.report.asks or seen.screen.asks) and",
           "if False and", "has_no_door"),
-    _door("any listener is the engine", "wire/door", 'one.kind == "FLOCK" and one.writes', "True", "false_engine"),
+    _door("any listener is the engine", "wire/daemon_lock", 'one.kind == "FLOCK" and one.writes', "True",
+          "false_engine"),
     _door("a request for another session", "engine/doors/hook_door", " and one.pid in above", "", "another_session"),
     _door("a bell in a turn", "verbs/hook", "rang and not bell.has(bells.TURN) and", "rang and", "in_a_turn"),
 )  # fmt: skip
