@@ -213,7 +213,7 @@ MUTATIONS = (
     _typist("Enter is believed", "if prompt.read(sight.screen).verdict is not Verdict.HOLDS:", "if True:"),
     Mutation("no veto at all, recorded", "sot_tui/wake/policy.py",
              "    if work:\n        return no(", "    if False:\n        return no(",
-             f"{RECORDED} -k a_turn_is_at_work"),
+             f"{RECORDED} -k recording_when_replayed"),
     _door("any agent answers", "session/person", "if any(_runs(words, table) for words in chain):", "if False:",
           "no_persons"),
     _door("an orphan answers", "session/person", "if _is_left_behind(pid) else", "if False else", "no_persons"),
