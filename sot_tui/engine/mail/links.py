@@ -147,7 +147,9 @@ class Link:
                 # Its pipes are open while something unread is in them, or while what it started lives on; nothing
                 # public closes them, and one that outlives the loop ends in a traceback.
                 process._transport.close()  # type: ignore[attr-defined]  # noqa: SLF001
-
+                with suppress(TimeoutError):  # its end is collected while the loop still runs
+                    async with asyncio.timeout(END_SECS):
+                        await process.wait()
     async def _spoken(self, process: Process, well: Callable[[], None]) -> str:
         """Speak to the hub until one side ends; return why, "" when the bridge just ended."""
         if process.stdin is None or process.stdout is None:

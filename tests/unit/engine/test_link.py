@@ -453,7 +453,8 @@ async def test_link_when_the_duty_ends_while_a_lost_ssh_is_given_its_time_then_n
     async with kept(home_at(comm_home)) as one:
         await one.until(lambda: said.exists() and "eof" in said.read_text())
         assert not is_gone(int(said.read_text().split()[0]))
-    await one.until(lambda: is_gone(int(said.read_text().split()[0])))
+    with pytest.raises(ProcessLookupError):  # at once, and no zombie either
+        os.kill(int(said.read_text().split()[0]), 0)
 
 
 def pipes() -> set[str]:
