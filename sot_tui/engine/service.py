@@ -2,8 +2,7 @@
 
 The comm home is looked at by the 2 s tick, which is the truth, and at once after a hint of the watch. Every read and
 every write is a function of `comm` in a named thread; the loop touches no disk. An engine that does not host looks and
-counts, and writes nothing at all. The engine's own registry writes (the operator's stamp) rest while a recover dialog
-is open, because every writer reclaims a dead holder's lock by itself.
+counts, and writes nothing at all.
 """
 
 from __future__ import annotations
@@ -16,12 +15,11 @@ from typing import TYPE_CHECKING, Self, TypeVar
 
 from sot_tui.base import about, config, paths
 from sot_tui.base.errors import SotError, Unreadable
-from sot_tui.comm import mounts, names, registry, registry_lock
-from sot_tui.comm.home import ensure_home
-from sot_tui.engine import journal, liveness, operator
+from sot_tui.comm import names, registry, registry_lock
+from sot_tui.engine import journal
 from sot_tui.engine.client import Command, What
 from sot_tui.engine.commands import Commands, Running
-from sot_tui.engine.core import LEAVE_SECS, Core
+from sot_tui.engine.core import Core
 from sot_tui.engine.desk_store import DeskStore
 from sot_tui.engine.doors import away
 from sot_tui.engine.doors.requests import Requests
@@ -32,7 +30,6 @@ from sot_tui.engine.fold import (
     Faulted,
     Happened,
     MailCounted,
-    OperatorStands,
     RowsAre,
     WakesAre,
 )
@@ -42,11 +39,13 @@ from sot_tui.engine.observe import Observer
 from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.row import BOOT_AT_ONCE
 from sot_tui.engine.session_watch import SessionWatch
+from sot_tui.engine.upkeep.comm_home import HomeKeeper
+from sot_tui.engine.upkeep.notifying import Notifying
+from sot_tui.engine.upkeep.stamps import Stamps
 from sot_tui.engine.watch import watch
-from sot_tui.fleet import left_behind, look, set_aside, telling
-from sot_tui.fleet.values import Fleet, LockPhase, Reading, Stance
+from sot_tui.fleet import look, set_aside, telling
+from sot_tui.fleet.values import Fleet, LockPhase, Stance
 from sot_tui.session import ancestry
-from sot_tui.wire import topology
 from sot_tui.wire.links import LinkStanding
 
 if TYPE_CHECKING:
@@ -57,7 +56,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import NotLive, Viewer
     from sot_tui.engine.control.server import Server
     from sot_tui.engine.mail.links import Link
-    from sot_tui.engine.pushing import Pusher
     from sot_tui.engine.rows.supervisor import Rows
     from sot_tui.engine.waking import Wakes
 
@@ -71,10 +69,6 @@ STAMP_SECS = 60.0
 """Seconds between two stamps of the operator's `last_seen` (as for rows, LIV-04)."""
 HEAD_START_SECS = 0.05
 """Seconds between the first look and whatever else takes the interpreter: what was read is to be drawn first."""
-SENDER_SECS = 30.0
-"""Seconds between two looks at whether pushes can be sent, while they cannot: a secret's file may come later."""
-DECISIONS_SECS = 2.0
-"""Seconds between two looks at what the notifier decided."""
 ROW_THREADS = 8
 """Threads for what the rows do on the disk: a wait for the registry lock in one of them delays no other row."""
 _LISTED = ("revision", "operator", "agents", "mail", "registry", "rows", "aside", "sessions", "links")
@@ -105,7 +99,7 @@ class Engine:
         so that a person who chose a line still has it under their keys.
         """
         self._home, self._environ = home, environ
-        self._tick_s, self._stamp_s = tick_s, stamp_s
+        self._tick_s = tick_s
         self.config = config.read(environ)
         doubt_secs = self.config.seconds("doubt_secs")
         begun = Fleet(home=home.path, host=_host(home, environ), doubt_secs=doubt_secs)
@@ -121,9 +115,6 @@ class Engine:
         self.rows: Rows | None = None
         """The rows of this box, while their duty runs."""
         self._rows_are = asyncio.Event()
-        self._pusher: Pusher | None = None
-        self.decisions = asyncio.Event()
-        """Set once what the notifier decides is followed: what it decides from then on is told."""
         self.server: Server | None = None
         """The control socket, while its duty runs."""
         self.serving = asyncio.Event()
@@ -132,12 +123,10 @@ class Engine:
         self._window, self._no_person = window, no_person
         self.windows = 0
         """The windows of persons in other processes."""
-        self._attended = asyncio.Event()
         self._group = asyncio.TaskGroup()
         self._duties = Duties(self._group, home.clock, self.core.tell)
         self._mail_hint = asyncio.Event()
         self._made, self._looked = asyncio.Event(), asyncio.Event()
-        self._readable, self._unlisted = asyncio.Event(), asyncio.Event()
         self._hosting = hosting or Hosting(home, environ, only_look)
         self._observer = Observer(home)
         self._store = DeskStore(home, paths.own_state(environ))
@@ -146,6 +135,10 @@ class Engine:
         self._sessions = SessionWatch(self.core, self._requests, self.config.of("agent_folders"), tick_s)
         running = Running(lambda: self.rows, lambda: self._wakes, self._requests)
         self._commands = Commands(self.core, self._observer, self._mailroom, self._store, running, self._row_work.run)
+        self._keeper = HomeKeeper(self.core, self._store, self._made, tick_s)
+        self._stamps = Stamps(self.core, self.config, self._mailroom, self._made, stamp_s)
+        self._notifying = Notifying(self.core, self._looked, window=window)
+        self.decisions = self._notifying.decisions
 
     # -- life --------------------------------------------------------------------------------------------------------
 
@@ -168,7 +161,7 @@ class Engine:
         self._duties.start("mail", self._count_mail)
         self._duties.start("watch", self._watch)
         self._duties.start("sessions", self._see_sessions)
-        self._duties.start("decisions", self._follow)
+        self._duties.start("decisions", self._notifying.follow)
         return self
 
     async def __aexit__(
@@ -185,8 +178,7 @@ class Engine:
                 with suppress(SotError):  # nobody is left to tell
                     await self._write_log()
             await self.core.close()
-            if self._pusher is not None:
-                await self._pusher.close(LEAVE_SECS)
+            await self._notifying.close()
             self._starts.close()
             self._row_work.close()
             self._wake_work.close()
@@ -228,13 +220,13 @@ class Engine:
         await away.load(self.core)
         settled = await self.core.run("registry", self._hosting.settle)
         if settled.stance is Stance.HOST:  # before a window hears of it, and loads the drafts
-            for event in await self.core.run("desk", self._after_a_move):
+            for event in await self.core.run("desk", self._keeper.after_a_move):
                 self.core.tell(event)
         self.core.tell(settled)
         hosts = self.fleet.stance is Stance.HOST
         self._mailroom.only_looks = self._store.only_looks = not hosts
         if hosts:
-            self._duties.start("home", self._make_home)
+            self._duties.start("home", self._keeper.keep)
             self._duties.start("log", self._log)
             self._duties.start("rows", self._keep_rows)
             self._duties.start("wake", self._wake)
@@ -243,43 +235,25 @@ class Engine:
             self._duties.start("notices", self._tell_of_mail)
             self._duties.start("socket", self._serve)
             self._duties.start("link", self._hold_link)
-            self._duties.start("notify", self._notify)
-            self._duties.start("push", self._push)
+            self._duties.start("notify", self._notifying.notify)
+            self._duties.start("push", self._notifying.push)
             self._windows_are(0)
-            self._duties.start("operator", self._be_operator)
+            self._duties.start("operator", self._stamps.be_operator)
         if not (hosts and self._window):
-            self._nobody_is_here()
+            self._stamps.nobody_is_here()
         if not hosts:
             self._made.set()
         if not hosts and not self._sees_rows:
             self._sees_rows = True
             self._duties.start("rows elsewhere", self._see_rows)
 
-    def _after_a_move(self) -> list[AsideIs | Faulted]:
-        """Take over what is known to belong to this comm home, and name the way back to the rest."""
-        home, environ, now = self._home, self._environ, self.now()
-        events: list[AsideIs | Faulted] = []
-        try:
-            for number, one in enumerate(left_behind.found(home, environ, self.fleet.host), 1):
-                events.append(Faulted(f"{left_behind.WHAT} {number} (see sot-tui doctor)", ": ".join(one), now))
-            self._store.carry_over()
-            if left_behind.carry_marks(home, environ):
-                events.append(AsideIs(set_aside.read(home, environ).by_handle))
-        except OSError as error:
-            events.append(Faulted(left_behind.WHAT, f"earlier drafts and marks stay where they are: {error}", now))
-        return events
-
-    def _nobody_is_here(self) -> None:
-        """Name the person's handle, as that of somebody who is not here."""
-        self.core.tell(OperatorStands(look.operator(self.fleet.host, self.config) if self.fleet.host else ""))
-
     def _windows_are(self, elsewhere: int) -> None:
         """Take note of the windows in other processes: the person is here as long as any window is open."""
         self.windows = elsewhere
         if self._window or elsewhere:
-            self._attended.set()
+            self._stamps.attended.set()
         else:
-            self._attended.clear()
+            self._stamps.attended.clear()
 
     async def _see_rows(self, well: Callable[[], None]) -> None:
         """Show the rows that this box's daemon runs, where this engine only looks."""
@@ -319,50 +293,6 @@ class Engine:
 
     # -- duties ------------------------------------------------------------------------------------------------------
 
-    async def _make_home(self, well: Callable[[], None]) -> None:
-        """Make what is missing of the comm home, and record the inbox lock's manager: once for each folder it is.
-
-        A home that was removed stays so until a session makes it anew; then it lacks the record, without which nobody
-        can file, and this box starts on it as on any other.
-        """
-        while True:
-            try:
-                fault = await self.core.run("registry", self._made_home)
-            finally:
-                self._made.set()  # what cannot be made can be looked at all the same
-                self.core.look_hint.set()
-            if fault:
-                raise Unreadable(fault)
-            well()
-            made = found = await self.core.run("look", self._standing)
-            while found is None or found == made:
-                await asyncio.sleep(self._tick_s)
-                found = await self.core.run("look", self._standing)
-
-    def _standing(self) -> tuple[int, int, bool] | None:
-        """Return which folder the comm home is now, and whether it has the record; None when there is none.
-
-        A new folder may be given the old one's number, so the number alone does not tell it.
-        """
-        disk = self._home.disk
-        try:
-            found = disk.target_stat(self._home.path)
-        except OSError:
-            return None
-        try:
-            disk.stat(self._home.lock_manager)
-        except OSError:
-            return (found.st_dev, found.st_ino, False)
-        return (found.st_dev, found.st_ino, True)
-
-    def _made_home(self) -> str:
-        try:
-            ensure_home(self._home)
-        except OSError as error:
-            raise Unreadable(f"the comm home {self._home.path} cannot be used: {error.strerror}") from error
-        named_hub = topology.names_hub(self._environ, self.fleet.host)
-        return mounts.record_lock_manager(self._home, named_hub=named_hub).fault
-
     async def _look(self, well: Callable[[], None]) -> None:
         """Read the registry and look at its lock, each tick and after each hint."""
         await self._made.wait()
@@ -376,19 +306,11 @@ class Engine:
             if not self._looked.is_set():
                 await asyncio.sleep(HEAD_START_SECS)
                 self._looked.set()
-            self._notice_registry()
+            self._stamps.notice_registry()
             self._mail_hint.set()
             well()
             free = self.fleet.lock.phase is LockPhase.FREE
             await until(self.core.look_hint, self._tick_s if free else HELD_TICK_SECS)
-
-    def _notice_registry(self) -> None:
-        if self.fleet.registry.reading is not Reading.PRESENT:
-            self._readable.clear()
-            return
-        self._readable.set()
-        if self.fleet.operator and self.fleet.operator not in self.fleet.agents:
-            self._unlisted.set()
 
     async def _count_mail(self, well: Callable[[], None]) -> None:
         """Count the unread mail of every handle whose inbox or cursor is another than it was."""
@@ -418,35 +340,6 @@ class Engine:
         while not await self.core.run("watch", lambda: os.path.isdir(self._home.inboxes)):
             well()
             await asyncio.sleep(self._tick_s)
-
-    async def _be_operator(self, well: Callable[[], None]) -> None:
-        """Join as the person's own handle, and stamp it each minute; an entry that somebody removed is joined anew."""
-        await self._made.wait()
-        await _awaited(self._attended, well)
-        person = operator.operator_of(self._home, self._environ, self.config.of("operator"))
-        while True:
-            await _awaited(self._attended, well)
-            await self._wait_for_registry()
-            await self.core.may_write.wait()
-            join = partial(operator.join, self._home, self._environ, person)
-            handle = await self.core.written("our own write (join)", join)
-            self._mailroom.person = person
-            self._unlisted.clear()
-            self.core.tell(OperatorStands(handle))
-            self.core.tell(Happened(What.OPERATOR, f"joined as @{handle}"))
-            self.core.look_hint.set()
-            well()
-            while not await until(self._unlisted, self._stamp_s):
-                if not self._attended.is_set():
-                    self._mailroom.person = None
-                    self._nobody_is_here()
-                    break
-                await self.core.may_write.wait()
-                touch = partial(registry.touch, self._home, person.handle)
-                stamped = await self.core.written("our own write (your stamp)", touch)
-                if isinstance(stamped, registry.NotWritten):
-                    self.core.tell(Happened(What.OPERATOR, f"your stamp was missed: {stamped.sentence}", good=False))
-                well()
 
     async def _keep_rows(self, well: Callable[[], None]) -> None:
         """Run the rows of this box, and keep their handles live; the capsules outlive this duty."""
@@ -482,7 +375,7 @@ class Engine:
                 self.server.use(rows)
             await rows.begin()
             self.core.tell(RowsAre(evidence.seen()))
-            await self._stamp_rows(rows, well)
+            await self._stamps.stamp_rows(rows, well)
         finally:
             self.rows = None
             await rows.close()
@@ -584,99 +477,9 @@ class Engine:
             )
         await self._link.keep(well)
 
-    async def _pushes(self) -> Pusher:
-        """Return the notifier of this engine, once there is something on the screen and somebody to send to."""
-        await self._looked.wait()
-        from sot_tui.notify import running_senders  # noqa: PLC0415  (behind the first handles on the screen)
-
-        what = "dashboard" if self._window else "daemon"
-        target = partial(running_senders.engines_target, self._home, self._environ, what)
-        while (found := await self.core.run("desk", target)) is None:  # noqa: ASYNC110  (of files nobody tells of)
-            await asyncio.sleep(SENDER_SECS)
-        from sot_tui.engine.pushing import Pusher  # noqa: PLC0415  (most people push nothing)
-
-        if self._pusher is None:
-            self._pusher = Pusher(
-                self._home,
-                self._environ,
-                found,
-                what=what,
-                fleet=lambda: self.fleet,
-                told=lambda words, good: self.core.tell(Happened(What.PUSH, words, good)),
-                stands=lambda words: self.core.tell(Happened(What.ENGINE, words)),
-            )
-        return self._pusher
-
-    async def _follow(self, well: Callable[[], None]) -> None:
-        """Tell each decision of the notifier from now on: of this engine, a `notifyd`, or a hook that had neither.
-
-        All of them write one log, what the engine pushes by itself too. Every engine follows it, whether it hosts or
-        only looks: the log is a file of this box, and a person reads the window that is open.
-        """
-        await self._looked.wait()
-        from sot_tui.notify import decision_feed, settings  # noqa: PLC0415  (behind the first handles on the screen)
-
-        following = decision_feed.Following(self._home, settings.state_base(self._environ))
-        try:
-            while True:
-                for one in await self.core.run("log", following.news):
-                    # By its own moment it is known again in the log of another engine.
-                    now = self._home.clock.now()
-                    at = None if one.at is None or one.at > now else one.at
-                    self.core.tell(Happened(What.PUSH if one.pushed else What.UNPUSHED, one.words, one.good, at))
-                self.decisions.set()
-                well()
-                await asyncio.sleep(DECISIONS_SECS)
-        finally:
-            following.close()
-
-    async def _notify(self, well: Callable[[], None]) -> None:
-        """Take the hooks' events, where a sender is configured and nobody else takes them."""
-        await (await self._pushes()).serve(well)
-
-    async def _push(self, well: Callable[[], None]) -> None:
-        """Push what concerns the person and no hook tells of."""
-        pusher, changed = await self._pushes(), asyncio.Event()
-        unheard = self.listen(changed.set)
-        try:
-            await pusher.push(changed, well)
-        finally:
-            unheard()
-
-    async def _stamp_rows(self, rows: Rows, well: Callable[[], None]) -> None:
-        """Stamp the rows that run and the sessions that a door reaches, but never while a recover dialog is open."""
-        passes = liveness.Passes(self._home.clock)
-        while True:
-            outside = (name for name, one in telling.reachable(self.fleet).items() if not one.row)
-            handles = (*await rows.live_handles(), *outside)
-            if passes.is_due(handles):
-                await self.core.may_write.wait()
-                host = self.fleet.host
-                stamps = partial(liveness.stamp_rows, self._home, handles, host)
-                warning = await self.core.written("our own write (the stamps of the rows)", stamps)
-                passes.done(handles)
-                if warning:
-                    self.core.tell(Happened(What.ROW, warning, good=False))
-            well()
-            await asyncio.sleep(liveness.TICK_SECS)
-
-    async def _wait_for_registry(self) -> None:
-        """Wait until the registry is read well: nothing is written to, or in the place of, one that cannot be read."""
-        if not await until(self._readable, TICK_SECS):
-            words = "you are not joined while the registry cannot be read"
-            self.core.tell(Faulted("operator", words, self._home.clock.now()))
-            await self._readable.wait()
-
 
 def _host(home: Home, environ: Mapping[str, str]) -> str:
     try:
         return names.declared_host(environ, home.procs)
     except SotError:
         return ""  # the operator's duty says what is wrong with it
-
-
-async def _awaited(event: asyncio.Event, well: Callable[[], None]) -> None:
-    """Wait for an event; that it does not come is well."""
-    if not event.is_set():
-        well()
-    await event.wait()

@@ -17,10 +17,11 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import Home
-from sot_tui.engine import pushing, service
+from sot_tui.engine import pushing
 from sot_tui.engine.client import ReadEvents, What
 from sot_tui.engine.pushing import Pusher
 from sot_tui.engine.service import Engine
+from sot_tui.engine.upkeep import notifying
 from sot_tui.fleet.values import Fleet, LockPhase, LockState, Mail, MailCount, Stance
 from sot_tui.notify import (
     decision_log,
@@ -260,7 +261,7 @@ async def test_socket_when_it_is_removed_then_it_is_made_anew(
 async def test_sender_when_it_is_configured_later_then_the_hooks_are_served(
     comm_home: Path, topic: Ntfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(service, "SENDER_SECS", 0.05)
+    monkeypatch.setattr(notifying, "SENDER_SECS", 0.05)
     secret = comm_home.parent / "topic"
     home = put(comm_home)
     async with Engine(home, environ(None, STEWARD_NTFY_URL_FILE=str(secret)), tick_s=0.1) as one:

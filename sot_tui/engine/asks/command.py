@@ -1,0 +1,22 @@
+"""What every command is, and the simplest outcome."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Generic, TypeVar
+
+T = TypeVar("T")
+
+
+class Command(Generic[T]):
+    """Something a person asked for; the parameter is the outcome it has."""
+
+    __slots__ = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """What came of a command, in one sentence; an empty one has nothing to tell."""
+
+    good: bool
+    sentence: str = ""

@@ -1,0 +1,103 @@
+"""Commands that answer, clear or set aside what needs the person."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from sot_tui.engine.asks.command import Command, Outcome
+from sot_tui.fleet.values import Request  # noqa: TC001  (the wire reads field types at run time)
+
+
+@dataclass(frozen=True, slots=True)
+class ClearDone(Command[Outcome]):
+    """A person viewed this line: clear its `done`, if it is an entry of this box (WRK-18)."""
+
+    handle: str
+
+
+@dataclass(frozen=True, slots=True)
+class SetAside(Command[Outcome]):
+    """Set the need of a handle aside until something about it changes, or take that back."""
+
+    handle: str
+    aside: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class Leave(Command[Outcome]):
+    """Remove the registry entry of a stale handle; the sentence is the leave verb's own."""
+
+    handle: str
+
+
+@dataclass(frozen=True, slots=True)
+class RowDialog:
+    """The dialog that a row's agent shows."""
+
+    lines: tuple[str, ...] = ()
+    """What stands on its screen, without the box around it; empty when no dialog is known to be there."""
+    keys: tuple[str, ...] = ()
+    """The number keys of its options."""
+    fault: str = ""
+    """Why none is known; empty when there is one."""
+    labels: tuple[str, ...] = ()
+    """What each key answers, where the dialog has no numbers of its own."""
+    cut: bool = False
+    """The row's own terminal has no room for all of it."""
+
+
+@dataclass(frozen=True, slots=True)
+class ReadWholeDialog(Command[RowDialog]):
+    """Bring all of a dialog that is cut: the row's terminal is made taller for a moment."""
+
+    row: str
+
+
+@dataclass(frozen=True, slots=True)
+class ReadDialog(Command[RowDialog]):
+    """Read a row's screen, and bring the dialog on it."""
+
+    row: str
+
+
+@dataclass(frozen=True, slots=True)
+class AnswerDialog(Command[Outcome]):
+    """Give an answer in a row, if its screen still shows the very dialog that a person has seen."""
+
+    row: str
+    key: str
+    """`1` to `9`."""
+    seen: tuple[str, ...]
+    """`RowDialog.lines` as they stood before the person."""
+
+
+@dataclass(frozen=True, slots=True)
+class AnswerNeed(Command[Outcome]):
+    """Answer what waits under an id, by the numbers of its options or in words."""
+
+    id: str
+    numbers: tuple[int, ...] = ()
+    text: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class OnScreens:
+    """The dialogs that only keys can answer, each with the key of its line."""
+
+    requests: tuple[tuple[str, Request], ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class ReadScreens(Command[OnScreens]):
+    """Read the screens of the rows that are blocked and ask at no door."""
+
+
+@dataclass(frozen=True, slots=True)
+class SetAway(Command[Outcome]):
+    """The person leaves, or is back."""
+
+    away: bool
+
+
+ANSWERS = (AnswerDialog, AnswerNeed, SetAway)
+"""The commands that are done only for a process that `session.person` lets answer."""

@@ -1,0 +1,113 @@
+"""Commands that start, end and look at rows."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from sot_tui.agents import catalog
+from sot_tui.engine.asks.command import Command, Outcome
+
+
+@dataclass(frozen=True, slots=True)
+class RowDone:
+    """What came of a wish for a row."""
+
+    good: bool
+    sentence: str
+    row: str = ""
+    """The id of the row that was made."""
+    code: str = ""
+    """What kind of refusal it was, as the wire calls it (docs/wire.md)."""
+
+
+@dataclass(frozen=True, slots=True)
+class CreateRow(Command[RowDone]):
+    """Make a row for the project in a folder, and start its agent."""
+
+    label: str
+    """Empty: the repository's name."""
+    root: str
+    agent: str = catalog.DEFAULT.key
+    """The key of an agent, or `none`: a shell, or `command`."""
+    agent_name: str = ""
+    """A handle to give it; empty: the derived one for an agent, none for what is no agent."""
+    task: str = ""
+    account: str = ""
+    command: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class EndRow(Command[Outcome]):
+    """End a row's run, and keep the row or remove it."""
+
+    row: str
+    remove: bool
+
+
+@dataclass(frozen=True, slots=True)
+class ResumeRow(Command[Outcome]):
+    """Start the agent of a row that is over again, in the conversation it had."""
+
+    row: str
+
+
+@dataclass(frozen=True, slots=True)
+class Line:
+    """A command line, for a person to read."""
+
+    text: str
+    fault: str = ""
+    """Why it cannot be run; empty when it can."""
+
+
+@dataclass(frozen=True, slots=True)
+class ResumeLine(Command[Line]):
+    """Bring the command that `ResumeRow` would run."""
+
+    row: str
+
+
+@dataclass(frozen=True, slots=True)
+class Folders:
+    """Folders that a person may mean."""
+
+    names: tuple[str, ...] = ()
+    """Those that begin with what was typed, whole paths in the order of their names; at most `FOLDERS_LIMIT`."""
+    recent: tuple[str, ...] = ()
+    """Projects of this box that sessions have joined from, the newest first, without those that have a row."""
+    accounts: tuple[str, ...] = ()
+    """The logins of this box that a row may have, `default` first."""
+    fault: str = ""
+    """Why there is no folder; empty when there is."""
+    agents: tuple[tuple[str, str], ...] = ()
+    """Key and name of the agents that are installed here, or described by the person."""
+
+
+@dataclass(frozen=True, slots=True)
+class ListFolders(Command[Folders]):
+    """Bring the folders whose path begins with what was typed, and the accounts; a `~` is the person's own folder."""
+
+    prefix: str
+
+
+FOLDERS_LIMIT = 50
+"""Folders that are brought at once; who wants another one types on."""
+
+
+@dataclass(frozen=True, slots=True)
+class FarScreen:
+    """What the terminal of a row on another box shows, as that box's daemon says."""
+
+    lines: tuple[str, ...] = ()
+    """Its rows, as text. Foreign."""
+    fault: str = ""
+    """Why nothing is shown; empty when it was answered."""
+
+
+@dataclass(frozen=True, slots=True)
+class LookElsewhere(Command[FarScreen]):
+    """Ask another box what the terminal of a handle's row shows."""
+
+    handle: str
+    viewed: bool
+    """Whether a person has moved the view there, so that its box clears a done."""
