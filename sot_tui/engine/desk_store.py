@@ -16,7 +16,7 @@ from contextlib import suppress
 from dataclasses import asdict, replace
 from typing import TYPE_CHECKING
 
-from sot_tui.base import jsonline
+from sot_tui.base import jsonline, stored
 from sot_tui.base.clock import stamp
 from sot_tui.base.jsonline import NotStrict
 from sot_tui.engine.client import Body, Drafts, KeptDraft, Kind, Sheet
@@ -65,10 +65,10 @@ class DeskStore:
                 continue
             self._make_folder(f"{self.folder}/drafts")
             for name in self._disk.listdir(f"{folder}/drafts") if self._disk.exists(f"{folder}/drafts") else ():
-                if draft := _draft_of(self._read(f"{folder}/drafts/{name}")):
+                if isinstance(draft := self._draft_at(f"{folder}/drafts/{name}"), KeptDraft):
                     while self._disk.exists(self._draft_path(draft.slot)):  # both stay, as those of two windows do
                         draft = replace(draft, slot=f"{draft.slot}#")
-                    self._replace(self._draft_path(draft.slot), json.dumps(asdict(draft)).encode("ascii"))
+                    self._write_draft(draft)
                     self._disk.flush_folder(f"{self.folder}/drafts")
                     self._disk.unlink(f"{folder}/drafts/{name}")
             if marks := self._read(f"{folder}/opened"):
@@ -185,9 +185,9 @@ class DeskStore:
         found: list[KeptDraft] = []
         faults: list[str] = []
         for name in names[:DRAFTS_LIMIT]:
-            draft = _draft_of(self._read(f"{folder}/{name}"))
-            if draft is None:
-                faults.append(f"{folder}/{name} holds no draft that could be read; it is left alone")
+            draft = self._draft_at(f"{folder}/{name}")
+            if isinstance(draft, str):
+                faults.append(draft)
             else:
                 found.append(draft)
         if len(names) > DRAFTS_LIMIT:
@@ -198,10 +198,9 @@ class DeskStore:
         """Keep a draft in the place of the one of its slot; return what went wrong, or nothing."""
         if len(draft.text) > DRAFT_CHARS:
             return f"this draft is not kept: it is longer than {DRAFT_CHARS} characters"
-        said = asdict(draft) | {"at": stamp(self._home.clock.now())}
         try:
             self._make_folder(f"{self.folder}/drafts")
-            self._replace(self._draft_path(draft.slot), json.dumps(said).encode("ascii"))
+            self._write_draft(replace(draft, at=stamp(self._home.clock.now())))
         except OSError as error:
             return f"this draft could not be kept ({error.strerror}); it is lost when the dashboard closes"
         return ""
@@ -209,12 +208,26 @@ class DeskStore:
     def drop(self, slot: str) -> str:
         """Remove the draft of a slot; return what went wrong, or nothing."""
         try:
+            stored.protect(self._disk, self._draft_path(slot))
             self._disk.unlink(self._draft_path(slot))
         except FileNotFoundError:
             return ""
         except OSError as error:
             return f"the draft could not be removed ({error.strerror}); it will be there at the next start"
         return ""
+
+    def _draft_at(self, path: str) -> KeptDraft | str:
+        """Return the draft in a file, or why there is none."""
+        try:
+            draft = _draft_of(self._read(path))
+        except stored.Newer as error:
+            return f"{path} is left alone: {error.strerror}"
+        return draft or f"{path} holds no draft that could be read; it is left alone"
+
+    def _write_draft(self, draft: KeptDraft) -> None:
+        path = self._draft_path(draft.slot)
+        stored.protect(self._disk, path)
+        self._replace(path, json.dumps(stored.numbered(asdict(draft))).encode("ascii"))
 
     def _draft_path(self, slot: str) -> str:
         return f"{self.folder}/drafts/{_hash(slot)}.json"
@@ -333,6 +346,7 @@ def _draft_of(data: bytes) -> KeptDraft | None:
         said = jsonline.decode_object(data)
     except NotStrict:
         return None
+    stored.check(said)
     left = said.get("left")
     texts = [said.get(name) for name in ("slot", "to", "text", "about", "refused", "at")]
     if not all(isinstance(text, str) for text in texts) or not isinstance(left, list):

@@ -14,7 +14,7 @@ from functools import cache, partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
-from sot_tui.base import jsonline, paths
+from sot_tui.base import jsonline, paths, stored
 from sot_tui.base.errors import Refused, Unreadable
 from sot_tui.comm import cursor, inbox, peeks
 from sot_tui.engine.duties import until
@@ -287,7 +287,7 @@ class Pusher:
     def _whole(self) -> dict[str, object]:
         path = self._book_path()
         try:
-            return jsonline.decode_object(self._home.disk.read_up_to(path, BOOK_BYTES))
+            return stored.read(self._home.disk, path, BOOK_BYTES)
         except FileNotFoundError:
             return {}
         except OSError as error:
@@ -302,7 +302,7 @@ class Pusher:
         draft = f"{path}.tmp.{self._home.procs.pid()}.{self._home.procs.serial()}"
         try:
             paths.make_own_state(self._home.disk, self._environ)
-            self._home.disk.replace(draft, path, jsonline.encode(whole).encode())
+            stored.write(self._home.disk, draft, path, whole)
         except OSError as error:
             raise Unreadable(f"{path} could not be written: {error.strerror}") from error
         self._book = book

@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents import catalog
-from sot_tui.base import config, paths
+from sot_tui.base import config, paths, stored
 from sot_tui.comm import names
 from sot_tui.engine.rows.row import Row
 
@@ -97,7 +97,12 @@ def parse(text: str, slug: str) -> Row:
     """Return the row that a file describes; raises ValueError for one that describes none."""
     said = config.parse_toml(text)
     own = said.get(_OWN_TABLE)
-    command = own.get("command", []) if isinstance(own, dict) else []
+    own = own if isinstance(own, dict) else {}
+    try:
+        stored.check(own)
+    except stored.Newer as error:
+        raise ValueError(error.strerror) from error
+    command = own.get("command", [])
     if not isinstance(command, list) or not all(isinstance(word, str) for word in command):
         raise ValueError("its command is no list of words")
     row_id = _text(said, "workspace_id")
@@ -146,14 +151,15 @@ def text_of(row: Row, foreign: str = "") -> str:
         ("account", row.account),
     ]
     lines = [f"{key} = {_value(value)}" for key, value in keys]
+    lines += ["", f"[{_OWN_TABLE}]", f"{stored.KEY} = {stored.FORMAT}"]
     if row.command:
-        lines += ["", f"[{_OWN_TABLE}]", f"command = [{', '.join(_value(word) for word in row.command)}]"]
+        lines += [f"command = [{', '.join(_value(word) for word in row.command)}]"]
     return "\n".join([*lines, ""]) + (f"\n{foreign}" if foreign else "")
 
 
 def foreign_tables(text: str) -> str:
     """Return the tables of a row's file that are not ours, byte for byte; a table by the name of a key of ours is."""
-    ours = config.parse_toml(text_of(Row("", "", "", "", 0, command=("",))))
+    ours = config.parse_toml(text_of(Row("", "", "", "", 0)))
     kept: list[str] = []
     keeps, depth = False, 0
     for line, bare in zip(text.split("\n"), config.bare_toml(text).split("\n"), strict=True):

@@ -17,7 +17,7 @@ import stat
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.base import config, jsonline
+from sot_tui.base import config, jsonline, stored
 from sot_tui.base.errors import Unreadable
 from sot_tui.base.paths import make_folder
 from sot_tui.base.proof import UNREAD
@@ -123,7 +123,7 @@ def record(disk: Disk, row: str, run: str) -> Record | None:
     """Return what is known of a run, or None when nothing was written; raise Unreadable for anything else."""
     path = f"{folder(row, run)}/{_RECORD}"
     try:
-        said = jsonline.decode_object(disk.read_up_to(path, _RECORD_LIMIT))
+        said = stored.read(disk, path, _RECORD_LIMIT)
     except FileNotFoundError:
         return None
     except OSError as error:
@@ -205,7 +205,8 @@ class Voyage:
     def write(self, said: Record) -> None:
         """Write `run.json` so that it stands; raises the OSError of the step that failed."""
         path = folder(self._row, self._run)
-        _replace(self._disk, f"{path}/{_RECORD}", json.dumps({**said._asdict(), "argv": list(said.argv)}) + "\n")
+        stored.protect(self._disk, f"{path}/{_RECORD}")
+        _replace(self._disk, f"{path}/{_RECORD}", json.dumps(stored.numbered(said._asdict())) + "\n")
         self._disk.flush_folder(path)
 
     def keep_screen(self, screen: Screen) -> None:
@@ -245,6 +246,7 @@ class Voyage:
         names = set(disk.listdir(path)) if stat.S_ISDIR(found.st_mode) and found.st_uid == os.geteuid() else {""}
         if not names <= _MADE_HERE or any(not stat.S_ISREG(disk.stat(f"{path}/{name}").st_mode) for name in names):
             return
+        stored.protect(disk, f"{path}/{_RECORD}")
         # Without its lock it is no run that was begun here, or one that a removal was cut short in.
         lock = disk.open(f"{path}/{_LOCK}", os.O_RDWR) if _LOCK in names else -1
         try:
