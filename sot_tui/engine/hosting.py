@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.base import machine, paths, stored
 from sot_tui.base.errors import Refused, SotError
 from sot_tui.base.text import visible
 from sot_tui.comm import names
@@ -121,6 +122,13 @@ class Hosting:
             if foreign:
                 daemon_lock.release(self._home, got)
                 return StanceIs(Stance.VIEWER, foreign)
+            try:
+                machine.keep(self._home.disk, self._environ, self._home.procs)
+            except stored.Newer as error:
+                daemon_lock.release(self._home, got)
+                return StanceIs(Stance.READ_ONLY, f"{paths.state_root(self._environ)} is left alone: {error.strerror}")
+            except (OSError, UnicodeError):
+                pass  # a full disk must not keep the engine from starting; the next start tries again
             self._held = got
         return StanceIs(Stance.HOST)
 

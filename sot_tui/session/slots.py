@@ -77,6 +77,11 @@ def owner_of(home: Home, environ: Mapping[str, str], book: Registry, handle: str
     """Return the root that last joined as a handle, by its entry or else by the note; "" when that is not known."""
     if (entry := book.entry(handle)) is not None:
         return text_at(entry, "root")
+    return noted_owner(home, environ, handle)
+
+
+def noted_owner(home: Home, environ: Mapping[str, str], handle: str) -> str:
+    """Return the root that was noted for a handle in this comm home, or ""."""
     try:
         where, _, root = home.disk.read_up_to(_owner_file(environ, handle), SELF_FILE_LIMIT).partition(b"\0")
     except OSError:

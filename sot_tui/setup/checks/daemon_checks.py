@@ -70,6 +70,12 @@ def of_daemon(socket: str, endpoint: str, notes: Sequence[str], silence: str = "
     return Finding(Level.OK, "daemon", f"none listens at {socket or 'any path'}; a dashboard or `sotd run` does")
 
 
+def of_kept_name(kept: str, now: str, path: str) -> tuple[Finding, ...]:
+    """Explain why a renamed machine still goes by its earlier name."""
+    fact = f"this machine is now called {now} and its agents keep {kept}; to switch, delete {path} and restart"
+    return (Finding(Level.OK, "host name", fact),) if kept != now else ()
+
+
 def of_relay(endpoint: str, notes: Sequence[str], missing: str = "", hub: str = "") -> Finding:
     """Judge how the hub is asked; without a list of boxes it is this box's own daemon.
 
