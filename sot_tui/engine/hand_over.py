@@ -8,17 +8,17 @@ said in one line. Nothing here ends a row, and a dashboard that cannot start a d
 from __future__ import annotations
 
 import asyncio
-import os
-import subprocess
 from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.engine.rows.row import Phase
+from sot_tui.engine.upkeep import restart
 from sot_tui.setup import services
 from sot_tui.wire import daemon_lock
 
 if TYPE_CHECKING:
+    import subprocess
     from collections.abc import Mapping
 
     from sot_tui.comm.home import Home
@@ -69,25 +69,12 @@ class Leaving:
             self.sentence = f"{_run_on(running)}; sotd, pid {holder.pid}, does the duties (`sotd stop` ends it)"
 
     def _start(self, words: tuple[str, ...]) -> None:
-        command, log = services.daemon_command(), paths.daemon_log(self._environ)
+        command = services.daemon_command()
         if not command:
             self.sentence = f"{self._rows} with no engine: there is no `sotd` beside this program or on the search path"
             return
         try:
-            paths.make_state_root(self._home.disk, self._environ)
-            said = self._home.disk.open(log, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
-            try:
-                self._daemon = subprocess.Popen(
-                    [command, "run", *words],
-                    env=dict(self._environ),
-                    cwd="/",
-                    stdin=subprocess.DEVNULL,
-                    stdout=subprocess.DEVNULL,
-                    stderr=said,
-                    start_new_session=True,
-                )
-            finally:
-                self._home.disk.close(said)
+            self._daemon = restart.start(self._home, self._environ, command, words)
         except OSError as error:
             self.sentence = f"{self._rows} with no engine: sotd run could not be started: {error.strerror or error}"
 

@@ -2,7 +2,7 @@
 
 It holds the newest fleet, whole, and the very one that the engine has: it is fetched once, and then what changed, after
 each notice and never twice at a time. A command crosses with the types of `engine.client`, and what comes back is read
-strictly by the type of its outcome. A connection that is lost is told in the fleet's stance; what was asked by then and
+by the type of its outcome. A connection that is lost is told in the fleet's stance; what was asked by then and
 not answered may be done or not, and is never asked twice (RES-05).
 """
 
@@ -12,6 +12,7 @@ import asyncio
 import json
 import os
 from contextlib import suppress
+from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
 from sot_tui.base import about, peers
@@ -35,8 +36,8 @@ from sot_tui.engine.hosting import refusal
 from sot_tui.engine.mail.mailroom import ALL
 from sot_tui.engine.ops import deltas, values
 from sot_tui.engine.rows.viewing import viewer_of
-from sot_tui.fleet.values import Fleet, Stance
-from sot_tui.wire import client as wire
+from sot_tui.fleet.values import Fault, Fleet, Stance
+from sot_tui.wire import client as wire, versions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -62,6 +63,12 @@ IN_THREAD_CHARS = 1 << 15
 
 
 _MAY_BE_OLD = f"the engine has not answered for {LATE_SECS:g} s: what is shown may be old, and nothing is written"
+
+
+@cache
+def _own_version() -> str:
+    """Return the version that this window started with; an upgrade changes the installed one under it."""
+    return about.version()
 
 
 class Unserved(NamedTuple):
@@ -129,6 +136,9 @@ class SocketClient:
         self._late = False
         """Whether the engine has been asked for its fleet for so long that what is shown may be old."""
         self._why = ""
+        self._mismatch = ""
+        """Says that the engine is of another version, and what to do; empty when it is of this one."""
+        self._notices: tuple[Fault, ...] = ()
         self.lost = asyncio.Event()
         """Set once the connection is over."""
         self._tasks = [asyncio.create_task(self._read(), name="sot-remote-in")]
@@ -138,7 +148,8 @@ class SocketClient:
     @property
     def fleet(self) -> Fleet:
         """Return the newest fleet; while the engine is silent it says that it may be old."""
-        return self._fleet._replace(stance=Stance.VIEWER, stance_why=_MAY_BE_OLD) if self._late else self._fleet
+        fleet = self._fleet._replace(faults=self._fleet.faults + self._notices) if self._notices else self._fleet
+        return fleet._replace(stance=Stance.VIEWER, stance_why=_MAY_BE_OLD) if self._late else fleet
 
     def now(self) -> float:
         """Return the moment that ages are taken against: the engine is on this box."""
@@ -152,16 +163,16 @@ class SocketClient:
     async def do(self, command: Command[T]) -> T:
         """Have the engine carry out a command, and return its outcome."""
         kind: Any = type(command)
-        said = {"command": values.name_of(kind), "json": _json(values.encoded(command))}
+        said = {"command": values.name_of(kind), "json": _json(values.given(command))}
         try:
             outcome = json.loads(await self._text(await self._ask("tui.do", said)))
-            return cast("T", values.decoded(values.outcome_of(kind), outcome))
+            return cast("T", values.decoded(values.outcome_of(kind), outcome, lenient=True))
         except _Silent as silent:
             why = str(silent)
             refused = refusal(command, why) if silent.unsent else None
             return cast("T", unanswered(command, why) if refused is None else refused)
         except (values.BadValue, ValueError) as error:
-            return cast("T", unanswered(command, f"the answer is not understood: {error}"))
+            return cast("T", unanswered(command, f"the answer is not understood: {self._mismatch or error}"))
 
     async def viewer(self, row: str) -> Viewer | NotLive:
         """Open the live terminal of a row of this box: its capsule's own lane, as the engine itself does."""
@@ -185,7 +196,8 @@ class SocketClient:
             "instance": str(self._home.procs.pid()),
             "last_seen_revision": 0,
             "protocol": wire.PROTOCOL,
-            "app_version": about.version(),
+            "app_version": _own_version(),
+            "lenient": True,
             "host": host,
             "os_user": f"uid:{os.geteuid()}",
             "role": "fe",
@@ -199,19 +211,24 @@ class SocketClient:
         why = wire.Answer(await self._ask("tui.window", {})).error
         if why:
             return why
-        await self._fetch()
+        advice = await self._blocking(lambda: versions.advice(self._home, self._environ))
+        if (theirs := said.get("app_version")) != _own_version():
+            self._mismatch = visible(f"versions {theirs} and {_own_version()} are both running: {advice}")
+            self._notices = (Fault("upgrade", self._mismatch, self.now()),)
+        try:
+            await self._fetch()
+        except values.BadValue as error:
+            return self._mismatch or f"what it says is not understood ({error}): {advice}"
         self._tasks.append(asyncio.create_task(self._follow(), name="sot-remote-fleet"))
         return ""
 
     def _unlike(self, said: dict[str, Any]) -> str:
         """Return what keeps an engine from serving this window, by its answer to the hello."""
-        theirs, version = said.get("comm_home"), said.get("app_version")
+        theirs = said.get("comm_home")
         if not isinstance(theirs, str):
             return "it is another daemon, which serves no window"
         if theirs != self._home.path:
             return f"it serves the comm home {theirs}"
-        if version != about.version():
-            return f"it is version {version}, and this is {about.version()}: end the older one"
         return ""
 
     async def _ask(self, op: str, payload: Mapping[str, Any]) -> dict[str, Any]:
@@ -243,6 +260,8 @@ class SocketClient:
         parts: list[str] = []
         while True:
             why, part = wire.Answer(said).error, said.get("json")
+            if str(said.get("code")) in versions.NOT_UNDERSTOOD:
+                raise _Silent(self._mismatch or why, unsent=True)
             if why or not isinstance(part, str):
                 raise _Silent(why or "the answer holds no text")
             parts.append(part)

@@ -2,7 +2,7 @@
 
 A kernel lock decides who hosts, so no duty is ever done twice. A client that loses its engine races for the lock at
 once; whoever loses that race is a client of the winner, and what a person asks for meanwhile waits. One that is not let
-in (another comm home, another version, a daemon that is not ours) looks by itself and says why, and asks again. Only
+in (another comm home, a distant version, a daemon that is not ours) looks by itself and says why, and asks again. Only
 who hosts hands the duties over when it leaves.
 """
 

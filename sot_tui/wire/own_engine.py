@@ -5,7 +5,7 @@ from __future__ import annotations
 from sot_tui.base.errors import Refused
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm import names
-from sot_tui.wire import client, endpoints
+from sot_tui.wire import client, endpoints, versions
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -21,7 +21,7 @@ class OwnEngine:
     """The way to it; without an `endpoint` none runs."""
 
     def __init__(self, home: Home, environ: Mapping[str, str]) -> None:
-        self._home = home
+        self._home, self._environ = home, environ
         self.endpoint = endpoints.of_this_box(home, {**environ, "SOT_SPAWN_ENDPOINT": ""}).endpoint
         self._asker = client.caller(environ, names.declared_host(environ, home.procs), "", home.path)
 
@@ -32,8 +32,8 @@ class OwnEngine:
         answer = client.ask(self._home.clock, self.endpoint, self._asker, op, payload, _SECS)
         if isinstance(answer, client.NoAnswer):
             raise Refused(answer.why)
-        if answer.error.startswith(("unknown op", "there is no command")):
-            raise Refused("the daemon that runs is older than this command; restart it (sotd stop)")
+        if answer.error.startswith("unknown op") or str(answer.payload.get("code")) in versions.NOT_UNDERSTOOD:
+            raise Refused(f"an older version is still running: {versions.advice(self._home, self._environ)}")
         if answer.error:
             raise Refused(answer.error)
         return answer.payload

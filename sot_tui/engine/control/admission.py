@@ -13,6 +13,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.comm import frames
+from sot_tui.wire import versions
 from sot_tui.wire.client import PROTOCOL, shown
 
 if TYPE_CHECKING:
@@ -49,6 +50,8 @@ class Hello:
     last_seen_revision: int = 0
     comm_home: str = ""
     """The comm home of a client of ours; empty when it does not say."""
+    lenient: bool = False
+    """Whether a dashboard skips the fields that it does not know."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +79,7 @@ class Admission:
         hello = parsed(frame)
         if isinstance(hello, Denied):
             return hello
-        return self._other_protocol(hello) or _nameless(hello) or self._other_home(hello) or hello
+        return self._other_protocol(hello) or _nameless(hello) or self._other_home(hello) or _outdated(hello) or hello
 
     def _other_protocol(self, hello: Hello) -> Denied | None:
         if hello.protocol == PROTOCOL:
@@ -107,6 +110,13 @@ class Admission:
         )
 
 
+def _outdated(hello: Hello) -> Denied | None:
+    """Refuse a dashboard of ours that would fail on the first unknown field; it shows this sentence instead."""
+    if hello.lenient or hello.client_id != "sot-tui" or not hello.name.startswith("dashboard-"):
+        return None
+    return Denied("outdated_window", f"sot-tui was upgraded: {versions.REOPEN}")
+
+
 def parsed(frame: Frame) -> Hello | Denied:
     """Return the hello in a frame; one that is none, or has a blob, is not authenticated."""
     if frame.kind != "req" or frame.op != "hello":
@@ -129,6 +139,7 @@ def parsed(frame: Frame) -> Hello | Denied:
             session_id=_text(said, "session_id"),
             last_seen_revision=_number(said, "last_seen_revision"),
             comm_home=_text(said, "comm_home"),
+            lenient=said.get("lenient") is True,
         )
     except _BadError as error:
         return _unauthenticated(f"hello payload: {error}")

@@ -2,7 +2,7 @@
 
 A fleet of a thousand handles takes half a megabyte, and a change of it is one line of that: so each window is told what
 is another than in the fleet it was last given, the first time against an empty one. Nothing is lost on the way:
-`applied(was, changes(was, newer)) == newer`, the order of every mapping included. What is not understood is refused.
+`applied(was, changes(was, newer)) == newer`, the order of every mapping included. Unknown fields are skipped.
 """
 
 from __future__ import annotations
@@ -51,18 +51,18 @@ def _differs(one: object, other: object) -> bool:
 
 def applied(was: Fleet, said: Any) -> Fleet:
     """Return the fleet that these changes make of an older one; raises BadValue for what is no change of a fleet."""
-    if isinstance(said, dict):  # a daemon of the first release sends a remark that nothing shows any more
-        said = {name: change for name, change in said.items() if name != "evidence"}
-    if not isinstance(said, dict) or not said.keys() <= set(Fleet._fields):
+    if not isinstance(said, dict):
         raise BadValue("it is no change of a fleet")
     kinds = values.hints(Fleet)
     new: dict[str, Any] = {}
     for name, change in said.items():
+        if name not in kinds:
+            continue
         before = getattr(was, name)
         if isinstance(before, Mapping):
             new[name] = _mapping_applied(kinds[name], before, change)
         else:
-            new[name] = values.decoded(kinds[name], change)
+            new[name] = values.decoded(kinds[name], change, lenient=True)
     return was._replace(**new)
 
 
@@ -71,7 +71,7 @@ def _mapping_applied(kind: Any, before: Mapping[str, Any], said: Any) -> Mapping
         raise BadValue("it is no change of a mapping")
     gone = frozenset(values.decoded(tuple[str, ...], said.get("gone", [])))
     found = {key: one for key, one in before.items() if key not in gone}
-    found.update(values.decoded(kind, said.get("put", {})))
+    found.update(values.decoded(kind, said.get("put", {}), lenient=True))
     if "order" in said:
         order = values.decoded(tuple[str, ...], said["order"])
         if found.keys() != set(order) or len(found) != len(order):

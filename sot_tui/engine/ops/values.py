@@ -2,7 +2,8 @@
 
 What goes out is encoded as it is: records by their fields, an enum by its name in lower case. What comes in is read
 strictly by the types of its fields: a key that is not known, a field that is missing, a value of another type is
-refused, so that nothing half understood is ever done, or shown.
+refused, so that nothing half understood is ever done. A window reads with `lenient`, which skips unknown keys, so that
+it can show what another version sends.
 """
 
 from __future__ import annotations
@@ -68,12 +69,18 @@ def encoded(value: Any) -> Any:
     return value
 
 
-def decoded(kind: Any, said: Any) -> Any:
+def given(command: Any) -> dict[str, Any]:
+    """Return a command's fields without those at their defaults, which an older engine need not know."""
+    said = ((one, getattr(command, one.name)) for one in fields(command))
+    return {one.name: encoded(value) for one, value in said if value != one.default}
+
+
+def decoded(kind: Any, said: Any, *, lenient: bool = False) -> Any:
     """Return the value of a type that JSON names; raise BadValue for anything else."""
     if kind in {str, int, float, bool}:
         return _plain(kind, said)
     if isinstance(kind, type) and (is_dataclass(kind) or hasattr(kind, "_fields")):
-        return _record(kind, said)
+        return _record(kind, said, lenient=lenient)
     if isinstance(kind, type) and issubclass(kind, Enum):
         found = [one for one in kind if one.name.lower() == said]
         if not found:
@@ -83,11 +90,11 @@ def decoded(kind: Any, said: Any) -> Any:
         return said
     origin, args = get_origin(kind), get_args(kind)
     if origin in {Union, types.UnionType}:
-        return _either(args, said)
+        return _either(args, said, lenient=lenient)
     if origin is tuple:
-        return _several(args, said)
+        return _several(args, said, lenient=lenient)
     if origin is Mapping and args[0] is str:
-        return _mapping(args[1], said)
+        return _mapping(args[1], said, lenient=lenient)
     raise BadValue(f"{said!r} is no {getattr(kind, '__name__', kind)}")
 
 
@@ -99,29 +106,29 @@ def _plain(kind: Any, said: Any) -> Any:
     raise BadValue(f"{said!r} is no {kind.__name__}")
 
 
-def _several(kinds: tuple[Any, ...], said: Any) -> tuple[Any, ...]:
+def _several(kinds: tuple[Any, ...], said: Any, *, lenient: bool) -> tuple[Any, ...]:
     if not isinstance(said, list):
         raise BadValue("it is no list")
     if kinds[1:] == (...,):
-        return tuple(decoded(kinds[0], one) for one in said)
+        return tuple(decoded(kinds[0], one, lenient=lenient) for one in said)
     if len(said) != len(kinds):
         raise BadValue(f"it has not {len(kinds)} parts")
-    return tuple(decoded(kind, one) for kind, one in zip(kinds, said, strict=True))
+    return tuple(decoded(kind, one, lenient=lenient) for kind, one in zip(kinds, said, strict=True))
 
 
-def _mapping(kind: Any, said: Any) -> Mapping[str, Any]:
+def _mapping(kind: Any, said: Any, *, lenient: bool) -> Mapping[str, Any]:
     if not isinstance(said, dict):
         raise BadValue("it is no object")
-    return types.MappingProxyType({key: decoded(kind, one) for key, one in said.items()})
+    return types.MappingProxyType({key: decoded(kind, one, lenient=lenient) for key, one in said.items()})
 
 
-def _either(kinds: tuple[Any, ...], said: Any) -> Any:
+def _either(kinds: tuple[Any, ...], said: Any, *, lenient: bool) -> Any:
     if said is None and type(None) in kinds:
         return None
     others = [kind for kind in kinds if kind is not type(None)]
     if len(others) != 1:
         raise BadValue("it cannot be told which type is meant")
-    return decoded(others[0], said)
+    return decoded(others[0], said, lenient=lenient)
 
 
 @cache
@@ -138,18 +145,18 @@ def _needed(kind: Any) -> dict[str, bool]:
     return {name: name not in kind._field_defaults for name in kind._fields}
 
 
-def _record(kind: Any, said: Any) -> Any:
+def _record(kind: Any, said: Any, *, lenient: bool) -> Any:
     if not isinstance(said, dict):
         raise BadValue(f"it is no object for {kind.__name__}")
     known, of = _needed(kind), hints(kind)
     unknown = said.keys() - known
-    if unknown:
+    if unknown and not lenient:
         raise BadValue(f"{kind.__name__} has no field {min(unknown)!r}")
     values = {}
     for name, needed in known.items():
         if name in said:
             try:
-                values[name] = decoded(of[name], said[name])
+                values[name] = decoded(of[name], said[name], lenient=lenient)
             except BadValue as error:
                 raise BadValue(f"{name}: {error}") from None
         elif needed:

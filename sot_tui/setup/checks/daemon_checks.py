@@ -7,7 +7,7 @@ from sot_tui.base.clock import age_text
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.setup.checks.finding import Finding, Level, word
 from sot_tui.setup.services import Stand as Stands
-from sot_tui.wire import client as wire
+from sot_tui.wire import client as wire, versions
 from sot_tui.wire.endpoints import Remote
 from sot_tui.wire.topology import Topology, Unlisted
 
@@ -74,6 +74,12 @@ def of_kept_name(kept: str, now: str, path: str) -> tuple[Finding, ...]:
     """Explain why a renamed machine still goes by its earlier name."""
     fact = f"this machine is now called {now} and its agents keep {kept}; to switch, delete {path} and restart"
     return (Finding(Level.OK, "host name", fact),) if kept != now else ()
+
+
+def of_version(running: str, installed: str) -> tuple[Finding, ...]:
+    """Warn of an engine that has missed an upgrade."""
+    fact = f"version {running} is still running, and {installed} is installed"
+    return (Finding(Level.WARN, "upgrade", fact, versions.RESTART),) if running not in {"", installed} else ()
 
 
 def of_relay(endpoint: str, notes: Sequence[str], missing: str = "", hub: str = "") -> Finding:

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
 
-from sot_tui.base import about
 from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import Home
@@ -44,7 +43,6 @@ from sot_tui.engine.client import (
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import LockPhase, Reading, Stance
-from tests.daemons import daemon
 from tests.screens.real import DEADLINE_SECS, entry, hold_lock, kill, put
 
 if TYPE_CHECKING:
@@ -302,14 +300,8 @@ async def test_window_when_its_process_is_no_person_s_then_is_not_let_in(comm_ho
     pool.close()
 
 
-async def test_window_when_the_engine_is_of_another_version_or_make_then_is_not_let_in(
-    comm_home: Path, pool: Pool
-) -> None:
+async def test_window_when_the_engine_is_of_another_make_then_is_not_let_in(comm_home: Path, pool: Pool) -> None:
     home = put(comm_home)
-    async with daemon(home, no_person=lambda _home, _pid: "") as other:
-        said = await remote.connect(home, environ(), other.path, pool.run)
-        assert said == remote.Unserved(f"it is version 9.9, and this is {about.version()}: end the older one")
-        assert not other.desk.done
     path = f"{os.environ['XDG_RUNTIME_DIR']}/foreign.sock"
     says: list[bytes] = []
 
