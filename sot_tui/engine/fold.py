@@ -16,6 +16,7 @@ from sot_tui.fleet.values import (
     Aside,
     Fault,
     Fleet,
+    LockCleared,
     LockPhase,
     LockState,
     Mail,
@@ -68,6 +69,7 @@ class LockLooked:
 
     seen: LockState
     mono: float
+    cleared: LockCleared | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -178,8 +180,8 @@ def fold(fleet: Fleet, event: Event) -> Fleet:
             after = fleet._replace(registry=state)
         case MailCounted(mail):
             after = _counted(fleet, mail)
-        case LockLooked(seen, mono):
-            after = fleet._replace(lock=looked(fleet.lock, seen, mono))
+        case LockLooked(seen, mono, cleared):
+            after = fleet._replace(lock=looked(fleet.lock, seen, mono), lock_cleared=cleared or fleet.lock_cleared)
         case Faulted(duty, sentence, at):
             after = _faulted(fleet, duty, sentence, at)
         case Mended(duty):
@@ -246,7 +248,7 @@ def _seen(fleet: Fleet) -> tuple[object, ...]:
     return (
         fleet.operator,
         fleet.registry._replace(read_at=None),
-        _told(fleet.lock),
+        (_told(fleet.lock), fleet.lock_cleared),
         fleet.faults,
         fleet.agents,
         fleet.mail,

@@ -14,8 +14,10 @@ from sot_tui.comm.lock_files import LockIs
 from sot_tui.engine.client import ANOTHER_WRITER, Locks, Recovered, Recovery
 from sot_tui.engine.fold import LockLooked, RegistryRead, RegistryUnread
 from sot_tui.fleet import look as looks, proc_locks
+from sot_tui.fleet.values import LockCleared
 
 if TYPE_CHECKING:
+    from sot_tui.base.proof import Record
     from sot_tui.comm.home import Home
 
 
@@ -27,6 +29,8 @@ class Observer:
         self._last_read: tuple[bytes, RegistryRead] | None = None
         self._named = looks.Named()
         self._inboxes = proc_locks.InboxLocks()
+        self._dead: Record | None = None
+        self._recovering = ""
 
     def registry(self) -> RegistryRead | RegistryUnread:
         """Read the registry; the same bytes as last time are not taken apart again."""
@@ -64,7 +68,25 @@ class Observer:
 
     def lock(self) -> LockLooked:
         """Look at the registry lock."""
-        return LockLooked(looks.lock(self._home), self._home.clock.monotonic())
+        found, cleared = registry_lock.look(self._home), None
+        if self._dead and found.record != self._dead and (found.record or found.state is LockIs.FREE):
+            cleared, self._dead = self._cleared(self._dead), None
+        if found.provable:
+            self._dead = found.record
+        return LockLooked(looks.lock_state(self._home, found), self._home.clock.monotonic(), cleared)
+
+    def _cleared(self, dead: Record) -> LockCleared:
+        """Return who cleared a dead holder's lock: the last marker in its chain names them (RCL-06)."""
+        chain, record = registry_lock.markers(self._home, dead).chain, dead.line.rstrip("\n")
+        if not chain:
+            by = "hand"
+        elif (who := chain[-1].by) is None:
+            by = "another process"
+        elif str(who.pid) == str(self._home.procs.pid()):
+            by = "you" if record == self._recovering else "sot-tui"
+        else:
+            by = f"another process ({who.name} pid {who.pid})"
+        return LockCleared(record, by, self._home.clock.now())
 
     def recover(self, record: str) -> Recovered:
         """Clear the lock if it still names `record` and this box still proves its holder dead."""
@@ -77,8 +99,10 @@ class Observer:
             return Recovered(Recovery.ANOTHER, f"{ANOTHER_WRITER}: it is held by {holder} now")
         if not look.provable:
             return Recovered(Recovery.REFUSED, look.sentence)
+        self._recovering = record
         outcome = registry_lock.clear(self._home)
         if isinstance(outcome, registry_lock.NotCleared):
+            self._recovering = ""
             return Recovered(Recovery.REFUSED, outcome.sentence)
         if isinstance(outcome, registry_lock.Free) or outcome.by_another:
             return Recovered(Recovery.ANOTHER, f"{ANOTHER_WRITER}: {outcome.sentence}")

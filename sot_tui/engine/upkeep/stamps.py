@@ -1,6 +1,7 @@
 """The stamps that keep the person's handle and the running agents live (LIV-04).
 
-They pause while a recover dialog is open, because every writer reclaims a dead holder's lock by itself.
+They pause while a recover dialog is open, because every writer reclaims a dead holder's lock by itself. For the
+same reason they leave a dead lock alone for a while when a window is open (decision 0047).
 """
 
 from __future__ import annotations
@@ -29,6 +30,8 @@ if TYPE_CHECKING:
     from sot_tui.engine.mail.mailroom import Mailroom
     from sot_tui.engine.rows.supervisor import Rows
 
+DEAD_LOCK_SECS = 300.0
+"""Seconds for which a dead lock is left to the person."""
 _READ_SECS = 2.0
 """Seconds to wait for a readable registry before saying that the person is not joined."""
 
@@ -80,6 +83,8 @@ class Stamps:
                     self._mailroom.person = None
                     self.nobody_is_here()
                     break
+                if await self._leaves_lock((person.handle,), self._stamp_s):
+                    continue
                 await self._core.may_write.wait()
                 touch = partial(registry.touch, self._home, person.handle)
                 stamped = await self._core.written("our own write (your stamp)", touch)
@@ -93,7 +98,7 @@ class Stamps:
         while True:
             outside = (name for name, one in telling.reachable(self._core.fleet).items() if not one.row)
             handles = (*await rows.live_handles(), *outside)
-            if passes.is_due(handles):
+            if passes.is_due(handles) and not await self._leaves_lock(handles, liveness.TICK_SECS):
                 await self._core.may_write.wait()
                 host = self._core.fleet.host
                 stamps = partial(liveness.stamp_rows, self._home, handles, host)
@@ -103,6 +108,20 @@ class Stamps:
                     self._core.tell(Happened(What.ROW, warning, good=False))
             well()
             await asyncio.sleep(liveness.TICK_SECS)
+
+    async def _leaves_lock(self, handles: tuple[str, ...], next_s: float) -> bool:
+        """Tell whether to skip a stamp because it would clear a dead lock; the next chance comes in `next_s`."""
+        if not self.attended.is_set() or self._config.of("clear_dead_locks") == "auto":
+            return False
+        found = await self._core.run("look", partial(look.lock, self._home))
+        clock, seen = self._home.clock, self._core.fleet.lock
+        waited = clock.monotonic() - seen.first_mono if seen.record == found.record else 0.0
+        if not found.dead or waited + next_s > DEAD_LOCK_SECS:
+            return False
+        # Waiting must never let a handle go stale, as it would after a suspend: messages to it would be refused.
+        book = await self._core.run("look", partial(registry.read, self._home))
+        entries = () if isinstance(book, registry.Unread) else filter(None, map(book.entry, handles))
+        return all(registry.is_live(one, clock.now() + next_s + liveness.PASS_SECS) for one in entries)
 
     async def _wait_for_registry(self) -> None:
         """Wait until the registry is read well: nothing is written to, or in the place of, one that cannot be read."""
