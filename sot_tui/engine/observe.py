@@ -82,7 +82,7 @@ class Observer:
             by = "hand"
         elif (who := chain[-1].by) is None:
             by = "another process"
-        elif str(who.pid) == str(self._home.procs.pid()):
+        elif (str(who.pid), who.boot) == (str(self._home.procs.pid()), self._home.procs.boot_id()):
             by = "you" if record == self._recovering else "sot-tui"
         else:
             by = f"another process ({who.name} pid {who.pid})"

@@ -48,6 +48,8 @@ def restart(home: Home, environ: Mapping[str, str], stop: Callable[[], object]) 
         raise Refused("there is no `sotd` beside this program or on the search path; nothing was stopped")
     words, old = ["--socket", socket], daemon_lock.holder(home, environ)
     if old.pid:
+        if os.path.isdir(old.home) and os.path.realpath(old.home) != os.path.realpath(home.path):
+            raise Refused(f"the daemon serves {old.home}: set SOT_COMM_HOME to that, or run `sotd stop` first")
         if old.what == "daemon" and old.pid in processes.variables_of(int(old.pid), ["SYSTEMD_EXEC_PID"]).values():
             if subprocess.run(_BY_SYSTEMD, check=False).returncode:
                 raise Refused(f"systemd runs the daemon, and `{' '.join(_BY_SYSTEMD)}` failed")
