@@ -18,6 +18,7 @@ from sot_tui.fleet.values import (
     Aside,
     Fault,
     Fleet,
+    LockCleared,
     LockPhase,
     LockState,
     Mail,
@@ -102,6 +103,7 @@ FLEET = st.builds(
     links=mapping(st.builds(Link, TEXT, TEXT, st.booleans())),
     requests=mapping(st.builds(Request, TEXT, TEXT, TEXT, NUMBER, TEXT, TEXT, st.tuples(TEXT), st.tuples(TEXT))),
     away=st.booleans(),
+    lock_cleared=st.none() | st.builds(LockCleared, TEXT, TEXT, NUMBER),
 )
 
 
@@ -116,7 +118,7 @@ def orders(fleet: Fleet) -> list[list[str]]:
 def test_fleet_when_a_field_is_new_then_it_is_drawn_here_too() -> None:
     drawn = {"home", "host", "operator", "revision", "agents", "mail", "registry", "lock", "faults", "live_secs"}
     drawn |= {"doubt_secs", "aside", "stance", "stance_why", "events", "rows", "unwoken", "sessions", "links"}
-    drawn |= {"requests", "away"}
+    drawn |= {"requests", "away", "lock_cleared"}
     assert set(Fleet._fields) == drawn
 
 
@@ -147,9 +149,7 @@ def test_fleet_when_one_handle_changes_then_nothing_else_crosses(fleet: Fleet) -
     "said",
     [
         [],
-        {"colour": "red"},
         {"agents": []},
-        {"agents": {"put": {"a": {"handle": "a", "age": 3}}}},
         {"agents": {"put": {"a": 3}}},
         {"agents": {"put": []}},
         {"agents": {"gone": "a"}},

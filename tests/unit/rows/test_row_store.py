@@ -49,7 +49,7 @@ def test_file_when_a_row_is_saved_then_has_the_wires_keys_in_their_order(rows: s
         said = tomllib.load(file)
     assert list(said) == [
         "workspace_id", "slug", "label", "project_root", "session_name", "created", "autostart_claude", "agent",
-        "agent_name", "task", "runtime", "agent_handle", "account",
+        "agent_name", "task", "runtime", "agent_handle", "account", "tui",
     ]  # fmt: skip
     assert said["session_name"] == "sot-be-api"
     assert said["runtime"] == "capsule"
@@ -76,7 +76,7 @@ def test_file_when_it_has_tables_of_another_client_then_they_stay_byte_for_byte(
     with open(path, encoding="utf-8") as file:
         text = file.read()
     assert text.endswith(foreign)
-    assert tomllib.loads(text)["tui"] == {"command": ["y", "z"]}
+    assert tomllib.loads(text)["tui"] == {"format": 1, "command": ["y", "z"]}
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,81 @@
+"""A home folder as the first release (5de0a98) left it. The files in `data/` record that release and never change."""
+
+import hashlib
+import json
+import os
+import re
+import shlex
+import subprocess
+import tarfile
+import time
+from pathlib import Path
+
+import pytest
+
+from sot_tui.base.clock import stamp
+from sot_tui.base.proof import SystemProcs
+from sot_tui.comm.home import Home
+from sot_tui.comm.mounts import lock_identity
+from tests.e2e import forks
+from tests.e2e.box import COMMAND
+
+DATA = Path(__file__).with_name("data")
+OLD_HOME, OLD_MACHINE = "/home/fixture/home", "f" * 32
+
+
+def unpack(home):
+    """Unpack the fixture as if it had been written here a moment ago."""
+    desks = [hashlib.sha256(f"{one}/.sot-comm".encode()).hexdigest()[:16] for one in (OLD_HOME, home)]
+    with tarfile.open(DATA / "state.tar.gz") as archive:
+        for member in archive:
+            path = home / Path(member.name.replace(*desks)).relative_to("home")
+            if member.isdir():
+                path.mkdir(exist_ok=True)
+            else:
+                data = archive.extractfile(member).read().replace(OLD_HOME.encode(), bytes(home))
+                data = data.replace(OLD_MACHINE.encode(), SystemProcs().machine_id().encode())
+                path.write_bytes(re.sub(rb'(?<="last_seen": ")[^"]+', stamp(time.time()).encode(), data))
+            path.chmod(member.mode)
+    # The record names the kind of disk, too.
+    comm = Home(f"{home}/.sot-comm")
+    Path(comm.lock_manager).write_text(f"{lock_identity(comm)}\n{comm.procs.machine_id()}\n")
+
+
+@pytest.fixture
+def released(machine, monkeypatch):
+    for name in ("SOT_COMM_HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME"):
+        monkeypatch.delenv(name)
+    monkeypatch.setenv("SOT_SELF_HOST", "fixbox")
+    unpack(machine.home)
+    return machine
+
+
+def run(line, project="Work", given="", **variables):
+    """Run a command line as the session of a project; return its exit code and output."""
+    home = Path.home()
+    slot = home / "self" / f"{project}.txt"
+    env = os.environ | ({"SOT_COMM_SELF_FILE": str(slot)} if slot.exists() else {}) | variables
+    words = shlex.split(line.replace("~/", f"{home}/").replace("$PATH", shlex.quote(env["PATH"])))
+    while "=" in words[0]:
+        env.update([words.pop(0).split("=", 1)])
+    folder = home / "src" / project
+    if words[0] == "sot-tui":
+        code, out, err = forks.run([COMMAND, *words[1:]], given.encode(), folder, env)
+    else:
+        done = subprocess.run(words, input=given.encode(), cwd=folder, env=env, capture_output=True, check=False)
+        code, out, err = done.returncode, done.stdout, done.stderr
+    assert b"Traceback" not in err, err
+    return code, (out or err).decode()
+
+
+def document(words, project="Work"):
+    return json.loads(run(f"sot-tui {words} --json", project)[1])
+
+
+def key_paths(value):
+    """Return the path of every key in a JSON value, like `.agents[].handle`."""
+    if isinstance(value, list):
+        return {f"[]{path}" for part in value for path in key_paths(part)}
+    if isinstance(value, dict):
+        return {f".{key}{path}" for key, part in value.items() for path in ("", *key_paths(part))}
+    return set()

@@ -1,0 +1,99 @@
+"""Every command, flag, exit code, JSON key, setting, variable and key of the first release still works."""
+
+import fcntl
+import json
+import re
+import shlex
+from collections import defaultdict
+
+import pytest
+
+from sot_tui.screens import actions
+from sot_tui.screens.actions import Where
+from tests.compat.release import DATA, document, key_paths, run
+
+THEN = json.loads((DATA / "surface.json").read_text())
+DAEMON = " (with a daemon)"
+FIRST = ("spawn ~", "worktree-new", "worktree-s", "service status", "clean --dry", "clean --ignored", "sot-tui")
+"""The calls that others depend on, in their order."""
+
+
+def calls():
+    """Group the recorded calls so that those of one group can share a home."""
+    groups = defaultdict(list)
+    for line, result in THEN["exit"].items():
+        if line in THEN["keys"] or line.startswith("join,"):
+            continue
+        found = re.search(r"--help|with a daemon", line) or re.search(
+            r"^setting|=0|worktree|service|install|join", line
+        )
+        groups["variable" if result is True else found[0] if found else "other"].append(line)
+    return {name: sorted(lines, key=lambda one: [part not in one for part in FIRST]) for name, lines in groups.items()}
+
+
+CALLS = calls()
+
+
+@pytest.mark.parametrize("group", sorted(CALLS.keys() - {"setting", "variable"}))
+def test_commands_when_called_as_then_then_exit_codes_and_flags_hold(released, group):
+    if group in DAEMON:
+        (released.home / "src/New").mkdir()
+        released.start()
+    with (released.home / ".sot-comm/inbox/Work-fixbox.lock").open() as lock:
+        if group == "=0":
+            fcntl.flock(lock, fcntl.LOCK_EX)
+        for line in CALLS[group]:
+            given = '{"prompt": "go", "session_id": "s", "cwd": "/"}'
+            code, said = run(
+                line.removesuffix(DAEMON).split(" | ")[-1], "Repo" if group == "worktree" else "Work", given
+            )
+            assert code == THEN["exit"][line], (line, said)
+            if group == "--help":
+                assert set(THEN["flags"].get(line.removesuffix(" --help"), ())) <= set(
+                    re.findall(r"(?<![\w-])-[a-z-]+", said)
+                ), line
+
+
+def test_names_when_listed_then_none_is_missing(released):
+    assert set(THEN["verbs"]) <= set(run("sot-tui --help")[1].split())
+    run("sot-tui install --steward")
+    assert set(THEN["scripts"]) <= {path.name for path in (released.home / ".sot-comm/bin").iterdir()}
+    assert run("SOT_COMM_SELF_FILE=~/self/Work.txt sot-tui join", "Docs")[0] == 3
+
+
+@pytest.mark.usefixtures("released")
+def test_json_when_printed_then_no_key_is_missing():
+    for line, keys in THEN["keys"].items():
+        code, said = run(line, "Repo" if "worktree" in line else "Work")
+        values = [json.loads(part) for part in (said.splitlines() if "--every" in line else [said])]
+        assert (code, set(keys) - key_paths(values)) == (THEN["exit"].get(line, code), set()), (line, said)
+
+
+def test_settings_when_written_as_then_then_they_are_used(released):
+    for line in CALLS["setting"]:
+        released.write(".config/sot/tui.toml", line.removeprefix("setting "))
+        now = {one["key"]: [one["value"], one["source"]] for one in document("info")["settings"]}
+        assert now[line.split()[1]] == THEN["exit"][line]
+
+
+def test_variables_when_set_as_then_then_they_are_used(released):
+    files = {"SOT_COMM_HOME": "other", "SOT_SOCKET": "a.sock", "SOT_HOSTS": "h.toml", "XDG_STATE_HOME": "s"}
+    values = {name: str(released.home / file) for name, file in files.items()} | {
+        "SOT_COMM_NAME": "Named-fixbox",
+        "SOT_SELF_HOST": "b",
+        "STEWARD_NTFY_DISABLED": "true",
+        "SOT_BACKEND_LABEL": "other",
+        "SOT_TUI_BIN": "nosuch",
+    }
+    for line in CALLS["variable"]:
+        name, command = line.split(" | ")[0].removesuffix(" 2>&1").split(": ")
+        wanted = re.escape(shlex.split(line)[-1]) if name in values else rf"{name}.*\n.*\b5\b"
+        assert re.search(wanted, run(command, **{name: values.get(name, "5")})[1]), line
+
+
+def test_keys_when_a_screen_had_them_then_it_still_has():
+    for line in (DATA / "keys.txt").read_text().splitlines():
+        screen, keys = line.split(": ")
+        places = (Where[screen.upper().replace("WRITING", "COMPOSE")], Where.EVERYWHERE, Where.LINES)
+        bound = {key for place in places for one in actions.of(place) for key in actions.spoken_keys(one).split()}
+        assert set(keys.split()) <= bound, line

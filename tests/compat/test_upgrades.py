@@ -1,0 +1,169 @@
+"""Two versions meet, in a file or at the socket; and a machine is renamed under its rows."""
+
+import asyncio
+import os
+import re
+import subprocess
+from collections import defaultdict
+from contextlib import closing, suppress
+
+import pytest
+from hypothesis import given, settings, strategies as st
+
+from sot_tui.agents.sessions import links
+from sot_tui.base import paths
+from sot_tui.base.errors import Unreadable
+from sot_tui.base.proof import SystemProcs
+from sot_tui.comm import names
+from sot_tui.comm.home import home_here
+from sot_tui.engine import remote
+from sot_tui.engine.client import CreateRow, KeptDraft, Outcome, SetAside
+from sot_tui.engine.desk_store import DeskStore
+from sot_tui.engine.executors import Pool
+from sot_tui.engine.hosting import Hosting
+from sot_tui.engine.ops import deltas, values
+from sot_tui.engine.rows import voyage
+from sot_tui.engine.rows.row import Row
+from sot_tui.engine.rows.store import Store
+from sot_tui.engine.service import Engine
+from sot_tui.fleet import set_aside, unopened_mail
+from sot_tui.fleet.values import Aside, Fault, Fleet, Stance
+from tests.compat.release import run
+from tests.compat.test_old_client import HELLO, connection
+from tests.daemons import daemon
+from tests.e2e import forks
+from tests.machine import until as wait
+from tests.screens.real import put
+from tests.unit.engine.test_clients import environ, until
+
+
+def kinds(home):
+    """Return a writer and a reader for each kind of file."""
+    env, state = os.environ, paths.own_state(os.environ)
+    desk, rows = DeskStore(home, state), Store(home, env, "box")
+    paths.make_folder(home.disk, voyage.folder(state, "r"))
+
+    def hosts():
+        hosting = Hosting(home, env, "")
+        stance = hosting.settle().stance
+        hosting.release()
+        return stance is Stance.HOST
+
+    return {
+        "aside": (lambda: set_aside.write(home, env, {"a": Aside()}), lambda: set_aside.read(home, env).by_handle),
+        "waiting": (
+            lambda: unopened_mail.write(home, state, {"a": [(1, "m", "")]}),
+            lambda: unopened_mail.read(home, state),
+        ),
+        "draft": (lambda: (desk.drop("a"), desk.keep(KeptDraft("a", "a", "x"))), lambda: desk.drafts().drafts),
+        "row": (lambda: rows.has_file("a") or rows.save(Row("ws-a", "a", "a", "/", 1)), lambda: rows.load()[0]),
+        "run": (
+            lambda: voyage.Voyage(home.disk, state, "r").write(voyage.Record("r", (), "/", 1)),
+            lambda: voyage.record(home.disk, state, "r"),
+        ),
+        "session": (lambda: links.note(home, env, "a", "s"), lambda: links.read(home, env, {"a": 1})),
+        "machine": (hosts, hosts),
+    }
+
+
+@pytest.mark.parametrize("kind", ["aside", "waiting", "draft", "row", "run", "session", "machine"])
+def test_file_when_its_format_is_newer_then_it_is_neither_read_nor_replaced(comm_home, kind):
+    write, read = kinds(home_here())[kind]
+    write()
+    assert read()
+    (path,) = (one for one in comm_home.parent.rglob("*") if one.suffix in {".json", ".toml"})
+    text, number = path.read_text(), r'(,?\s*"?format"? ?[:=] ?)1'
+    for newer in ("2", '"1.1"'):
+        changed, count = re.subn(number, rf"\g<1>{newer}", text)
+        assert count == 1
+        path.write_text(changed)
+        with suppress(Unreadable):
+            assert not read()
+        with suppress(OSError):
+            write()
+        assert path.read_text() == changed
+    path.write_text(re.sub(number, "", text))
+    assert read()
+
+
+@settings(max_examples=20)
+@given(st.dictionaries(st.sampled_from(["later", "pins"]), st.none() | st.lists(st.integers()), min_size=1))
+def test_fleet_when_it_has_unknown_fields_at_any_depth_then_the_rest_is_read(more):
+    fleet = Fleet(faults=(Fault("a", "b", 1),), aside={"a": Aside("done")})
+    said = deltas.changes(Fleet(), fleet)
+    del said["aside"]["put"]["a"]["oldest"]
+    for record in (said, said["faults"][0], said["aside"]["put"]["a"]):
+        record.update(more)
+    assert deltas.applied(Fleet(), said) == fleet
+
+
+async def test_window_when_the_daemon_is_of_another_version_then_it_works_and_names_the_restart(comm_home, monkeypatch):
+    class FromTheFuture(SetAside):
+        __orig_bases__ = SetAside.__orig_bases__
+
+    monkeypatch.setattr(remote, "GREET_SECS", 60)
+    home = put(comm_home)
+    with closing(Pool("test", 2)) as pool:
+        async with daemon(home, no_person=lambda *_: "") as other:
+            other.desk.outcome = {"good": True, "later": 1}
+            window = await remote.connect(home, environ(), other.path, pool.run)
+            try:
+                assert "sotd restart" in window.fleet.faults[-1].sentence
+                assert await window.do(SetAside("a")) == Outcome(good=True)
+                assert "sotd restart" in (await window.do(FromTheFuture("a"))).sentence
+            finally:
+                await window.close()
+            _, out, _ = await asyncio.to_thread(forks.run, ["sot-tui", "doctor"], None, "/", environ())
+            assert b"sotd restart" in out
+    assert values.given(SetAside("a")) == {"handle": "a"}
+
+
+def test_restart_when_a_row_runs_then_the_new_daemon_adopts_it(machine):
+    (machine.home / "src/Work").mkdir(parents=True)
+    row = machine.row("none", "sh", "-c", "echo pid$$.; exec cat")
+    agent = wait(lambda: re.search(r"pid\d+\.", row.text()))[0]
+    assert "sotd stop" in run("sotd moved ~/gone")[1]
+    assert run("SOT_COMM_HOME=~/other sotd restart")[0] == 1
+    assert run("sotd restart")[0] == 0
+    assert machine.daemon.wait() == 0
+    wait(lambda: agent in row.text())
+    with connection(defaultdict(set)) as ask:
+        assert (
+            "close this dashboard" in ask("hello", **HELLO | {"client_id": "sot-tui", "name": "dashboard-1"})["error"]
+        )
+
+
+def test_restart_when_systemd_runs_the_daemon_then_systemd_is_asked(machine):
+    (machine.home / "src/Work").mkdir(parents=True)
+    machine.write(".local/bin/systemctl", '#!/bin/sh\necho "$@"\n').chmod(0o700)
+    machine.daemon = subprocess.Popen(["sh", "-c", "export SYSTEMD_EXEC_PID=$$; exec sotd run"])
+    wait(lambda: machine.ask("ping"))
+    assert run("sotd restart")[1].startswith("--user restart sotd.service\n")
+    assert machine.daemon.poll() is None
+
+
+class Laptop(SystemProcs):
+    name, id = "Home.local", "a" * 32
+
+    def host_name(self):
+        return self.name
+
+    def machine_id(self):
+        return self.id
+
+
+async def test_rows_when_the_machine_is_renamed_under_them_then_nothing_changes(machine, monkeypatch):
+    monkeypatch.delenv("SOT_SELF_HOST")
+    monkeypatch.delenv("SOT_COMM_TEST_HOST")
+    laptop = Laptop()
+    home = home_here()._replace(procs=laptop)
+    async with Engine(home, os.environ) as engine:
+        await until(lambda: engine.rows and engine.rows.began, "the rows")
+        assert (await engine.do(CreateRow("", str(machine.project), "none"))).good
+        for laptop.name in ("", "HOME", "dhcp-7.example"):
+            assert (names.declared_host(os.environ, laptop), names.raw_host(os.environ, laptop)) == ("home", "Home")
+    async with Engine(home, os.environ) as engine:
+        await until(lambda: [row.phase for row in engine.fleet.rows.values()] == ["ready"], "the row")
+        await until(lambda: engine.fleet.operator == "operator-home", "the person's handle")
+    laptop.id = "b" * 32
+    assert names.declared_host(os.environ, laptop) == "dhcp-7"
