@@ -26,12 +26,16 @@ The daemon of this box: it runs the rows, files mail for its comm home, and is a
 Examples:
   sotd run                           run it here until it is told to stop (SIGTERM, Ctrl-C)
   sotd stop                          end the one that runs; its rows run on
+  sotd restart                       switch to the installed version after an upgrade
+  sotd moved /home/old               find your projects again after your home folder has moved
   sotd session-socket-path sot       where the daemon of a label listens
   sotd stdio-bridge                  speak to this box's daemon by standard input and output
   sotd topology relay-endpoint       where this box reaches the hub
 
 Usage: sotd run [--socket PATH] [--while-rows]
        sotd stop
+       sotd restart
+       sotd moved OLD [NEW]
        sotd session-socket-path LABEL
        sotd stdio-bridge [--endpoint unix:PATH | --host BOX]
        sotd topology relay-endpoint
@@ -55,6 +59,18 @@ PATH is absolute; without it the socket is the one that sotd session-socket-path
 End the daemon that runs, and wait for its end. The rows run on; `sotd run` or a dashboard finds them again.
 
 Usage: sotd stop
+""",
+    "restart": """\
+Stop the daemon if one is running, and start the installed version in the background. Agents keep running.
+
+Usage: sotd restart
+""",
+    "moved": """\
+Tell sot-tui that a folder has moved, so that the agents in it keep their handles and messages.
+
+Usage: sotd moved OLD [NEW]
+
+NEW defaults to your home folder. Close the dashboard and stop the daemon first.
 """,
     "session-socket-path": """\
 Print where the daemon of a label listens.
@@ -121,6 +137,8 @@ def _run(words: list[str]) -> int:
         case ["session-socket-path", *more] if len(more) <= 1:
             say(endpoints.session_socket(home_here(), os.environ, (more or [endpoints.DEFAULT_LABEL])[0]) + "\n")
             return 0
+        case ["restart" | "moved", *_]:
+            return _upkeep(words)
         case ["stdio-bridge", *more]:
             return _bridge(more)
         case ["topology", "plan", *more]:
@@ -142,6 +160,19 @@ def _daemon(words: list[str]) -> int:
     from sot_tui.engine import daemon  # noqa: PLC0415  (the light commands load none of it)
 
     return daemon.main(home_here(), socket, while_rows=while_rows)
+
+
+def _upkeep(words: list[str]) -> int:
+    from sot_tui.engine.upkeep import moving, restart  # noqa: PLC0415  (the light commands load none of it)
+
+    match words:
+        case ["restart"]:
+            say(f"{restart.restart(home_here(), os.environ, _stop)}\n")
+        case ["moved", *folders] if len(folders) in {1, 2} and all(one[:1] not in {"", "-"} for one in folders):
+            say(f"{moving.moved(home_here(), os.environ, *folders)}\n")
+        case _:
+            raise Misuse("moved takes OLD [NEW], two folders" if words[0] == "moved" else "restart takes no arguments")
+    return 0
 
 
 def _stop() -> str:

@@ -108,6 +108,14 @@ KEYS = (
         words=("rows", "always", "never"),
     ),
     Key(
+        "clear_dead_locks",
+        Kind.CHOICE,
+        "ask",
+        "When a crashed process leaves the registry locked while a dashboard is open: `ask` gives you up to five "
+        "minutes to clear the lock yourself; `auto` clears it within a minute.",
+        words=("ask", "auto"),
+    ),
+    Key(
         "recordings",
         Kind.SWITCH,
         True,

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base import machine
 from sot_tui.base.errors import Misuse, Refused
 from sot_tui.base.light import TYPE_CHECKING
 
@@ -51,7 +52,7 @@ def not_a_handle(text: str) -> str:
 
 
 def declared_host(environ: Mapping[str, str], procs: Procs) -> str:
-    """Return the box's declared host: `$SOT_SELF_HOST` as written, else the host name's first label in lower case.
+    """Return the box's declared host: `$SOT_SELF_HOST` as written, else the machine's kept name in lower case.
 
     Raises Misuse when the variable cannot be part of a file's name, Refused when the machine has no name.
     """
@@ -60,7 +61,7 @@ def declared_host(environ: Mapping[str, str], procs: Procs) -> str:
         if not _names_files(said):
             raise Misuse(f"SOT_SELF_HOST={said!r} cannot be part of a file's name")
         return said
-    name = _first_label(procs).lower()
+    name = machine.name(environ, procs).lower()
     if not name:
         raise Refused("this machine has no host name, so no declared host; set SOT_SELF_HOST")
     return name
@@ -68,7 +69,7 @@ def declared_host(environ: Mapping[str, str], procs: Procs) -> str:
 
 def raw_host(environ: Mapping[str, str], procs: Procs) -> str:
     """Return the machine's own short name with its case, a component of derived handles and of old slots."""
-    return environ.get("SOT_COMM_TEST_HOST", "") or _first_label(procs)
+    return environ.get("SOT_COMM_TEST_HOST", "") or machine.name(environ, procs)
 
 
 def reduced(name: str, limit: int) -> str:
@@ -138,10 +139,6 @@ def slug(label: str) -> str:
         skipped = False
         letters.append(letter)
     return "".join(letters).rstrip("-") or "default"
-
-
-def _first_label(procs: Procs) -> str:
-    return procs.host_name().split(".", 1)[0].strip()
 
 
 def _names_files(text: str) -> bool:

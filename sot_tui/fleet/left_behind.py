@@ -9,9 +9,10 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from sot_tui.base import config, jsonline, paths
+from sot_tui.base import config, jsonline, paths, stored
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.base.program import shell_word
+from sot_tui.comm import registry
 from sot_tui.fleet import set_aside, unopened_mail
 
 if TYPE_CHECKING:
@@ -30,14 +31,23 @@ def found(home: Home, environ: Mapping[str, str], host: str) -> Iterator[tuple[s
     """Yield what is not shown any more, each with the command that brings it back."""
     for old in _earlier_hosts(home, environ, host):
         fact = f"the rows from when this box was called {old} are not shown, and may still run"
-        yield f"{fact}; run this, then restart the dashboard or sotd", f"export SOT_SELF_HOST={shell_word(old)}"
+        yield (
+            f"{fact}; run this, then reopen the dashboard or run `sotd restart`",
+            f"export SOT_SELF_HOST={shell_word(old)}",
+        )
+    homes = sorted(set(_earlier_homes(home, environ, host)))
+    for old in homes:
+        fact = f"agents still have their projects in {old}; if that was your home folder, close the dashboard and run"
+        yield fact, f"sotd moved {shell_word(old)}"
     state = paths.own_state(environ)
     marked = [old for path in _mark_files(home, environ) for old in _marks(home, path)]
     for old in sorted({*desks(home, state).values(), *marked}):
+        if any(old.startswith(f"{one}/") for one in homes):
+            continue  # that command brings these back too
         if _is_gone(home, _place_of(home, state, old)) and not leads_here(home, state, old):
             fact = f"drafts or marks are kept for {old}, which is gone"
-            step = f"ln -sfn {shell_word(home.path)} {shell_word(_link(state, old))}"
-            yield f"{fact}; to have them here, run this, then restart the dashboard or sotd", step
+            step = f"ln -sfn {shell_word(home.path)} {shell_word(link_for(state, old))}"
+            yield f"{fact}; to have them here, run this, then reopen the dashboard or run `sotd restart`", step
 
 
 def desks(home: Home, state: str) -> dict[str, str]:
@@ -73,7 +83,7 @@ def carry_marks(home: Home, environ: Mapping[str, str]) -> bool:
                     now[:0] = [one for one in was if one not in now]
         if earlier:
             draft = f"{path}.tmp.{home.procs.pid()}.{home.procs.serial()}"
-            home.disk.replace(draft, path, jsonline.encode(whole).encode())
+            stored.write(home.disk, draft, path, whole)
             carried = True
     return carried
 
@@ -88,6 +98,29 @@ def _earlier_hosts(home: Home, environ: Mapping[str, str], host: str) -> Iterato
                 yield folder.removeprefix(start)
 
 
+def _earlier_homes(home: Home, environ: Mapping[str, str], host: str) -> Iterator[str]:
+    """Yield folders that are gone or lead to the home folder now, and whose projects are found in it."""
+    here, book = home.disk.real_path(paths.home_folder(environ)), registry.read(home)
+    files = [path for path in _within(home, paths.row_files(environ, host)) if path.endswith(".toml")]
+    rows = {jsonline.text_at(config.read_toml(path, home.disk)[0] or {}, "project_root") for path in files}
+    entries = [] if isinstance(book, registry.Unread) else [book.entry(handle) or {} for handle in book.agents]
+    joined = {jsonline.text_at(one, "root") for one in entries if registry.is_of_host(one, host)}
+    for root in rows | joined:
+        if not root.startswith("/") or root.startswith(f"{here}/"):
+            continue
+        parts = root.rstrip("/").split("/")
+        for cut in range(2, len(parts)):
+            old, now = "/".join(parts[:cut]), "/".join([here, *parts[cut:]])
+            with suppress(OSError, ValueError):
+                # Entries outlive temporary folders, so one matching name such as `src` is not enough for them.
+                telling = root in rows or len(parts) - cut > 1 or now == home.disk.real_path(home.path)
+                if home.disk.exists(now) and (
+                    (telling and _is_gone(home, old)) or (root in joined and home.disk.real_path(old) == here)
+                ):
+                    yield old
+                    break
+
+
 def _mark_files(home: Home, environ: Mapping[str, str]) -> dict[str, str]:
     """Return the files of marks, each with its key for this comm home."""
     unopened = f"{paths.own_state(environ)}/{unopened_mail.FILE}"
@@ -97,17 +130,18 @@ def _mark_files(home: Home, environ: Mapping[str, str]) -> dict[str, str]:
 def _marks(home: Home, path: str) -> dict[str, dict[str, Any]]:
     """Return a file's marks by comm home; a damaged one has none, so it is never written here."""
     with suppress(OSError, jsonline.NotStrict):
-        whole = jsonline.decode_object(home.disk.read_up_to(path, set_aside.FILE_LIMIT))
+        whole = stored.read(home.disk, path, set_aside.FILE_LIMIT)
         if all(isinstance(marks, dict) for marks in whole.values()):
             return whole
     return {}
 
 
 def _place_of(home: Home, state: str, old: str) -> str:
-    return _link(state, old) if old != home.path and _is_gone(home, old) else old
+    return link_for(state, old) if old != home.path and _is_gone(home, old) else old
 
 
-def _link(state: str, old: str) -> str:
+def link_for(state: str, old: str) -> str:
+    """Return the path of the link that says where a comm home has moved."""
     from hashlib import sha256  # noqa: PLC0415  (only after a move)
 
     return f"{state}/moved-{sha256(old.encode(errors='backslashreplace')).hexdigest()[:16]}"

@@ -7,10 +7,9 @@ stays hidden, and is never written over: what it holds may be the person's.
 
 from __future__ import annotations
 
-import os
 from types import MappingProxyType
 
-from sot_tui.base import jsonline, paths
+from sot_tui.base import jsonline, paths, stored
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.values import Aside
 
@@ -51,7 +50,7 @@ def write(home: Home, environ: Mapping[str, str], by_handle: Mapping[str, Aside]
     try:
         paths.make_own_state(home.disk, environ)
         draft = f"{path}.tmp.{home.procs.pid()}.{home.procs.serial()}"
-        home.disk.replace(draft, path, jsonline.encode(whole).encode())
+        stored.write(home.disk, draft, path, whole)
     except OSError as error:
         return f"{path} could not be written: {error.strerror}"
     return ""
@@ -59,12 +58,7 @@ def write(home: Home, environ: Mapping[str, str], by_handle: Mapping[str, Aside]
 
 def _read(home: Home, path: str) -> tuple[dict[str, Any], str]:
     try:
-        descriptor = home.disk.open(path, os.O_RDONLY)
-        try:
-            data = home.disk.read_at(descriptor, FILE_LIMIT, 0)
-        finally:
-            home.disk.close(descriptor)
-        return jsonline.decode_object(data), ""
+        return stored.read(home.disk, path, FILE_LIMIT), ""
     except FileNotFoundError:
         return {}, ""
     except OSError as error:

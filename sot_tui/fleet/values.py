@@ -257,6 +257,16 @@ def looked(was: LockState, seen: LockState, mono: float) -> LockState:
     return seen._replace(looks=was.looks + 1, first_mono=was.first_mono, age_s=age)
 
 
+class LockCleared(NamedTuple):
+    """A dead holder's lock that was seen and is gone now."""
+
+    record: str
+    """`LockState.record` as it was."""
+    by: str
+    """Words that follow "cleared by": you, sot-tui, another process (HOST pid N), or hand."""
+    at: float
+
+
 class Fault(NamedTuple):
     """A duty of the engine that does not do its work now."""
 
@@ -332,6 +342,8 @@ class Fleet(NamedTuple):
     """What waits at the doors, by id, the oldest first."""
     away: bool = False
     """The person has said so: hooks that hide their dialog wait for an answer from here."""
+    lock_cleared: LockCleared | None = None
+    """Who cleared the last dead lock that this engine saw."""
 
     def mail_of(self, handle: str) -> Mail:
         """Return what is known of a handle's mail."""

@@ -10,7 +10,7 @@ import os
 from contextlib import suppress
 
 from sot_tui.agents.report import WORKING, Part, Report
-from sot_tui.base import jsonline, paths
+from sot_tui.base import jsonline, paths, stored
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.fleet import evidence
 
@@ -28,15 +28,14 @@ def goes_on(home: Home, path: str, payload: Payload) -> bool:
     now = home.clock.now()
     first = {}
     with suppress(OSError, jsonline.NotStrict):
-        first = jsonline.decode_object(home.disk.read_up_to(path, _LIMIT))
+        first = stored.read(home.disk, path, _LIMIT)
     parts = [
         Part(name, WORKING, "", at if isinstance(at := first.get(name), float) else now, command=kind != "subagent")
         for name, kind in payload.background
     ]
     try:
         paths.make_folder(home.disk, os.path.dirname(path))
-        data = jsonline.encode({part.id: part.since for part in parts}).encode()
-        home.disk.replace(f"{path}.{home.procs.pid()}", path, data)
+        stored.write(home.disk, f"{path}.{home.procs.pid()}", path, {part.id: part.since for part in parts})
     except OSError:
         parts = [part for part in parts if not part.command]
     return bool(evidence.at_work(Report(parts=tuple(parts)), now))

@@ -10,7 +10,7 @@ from __future__ import annotations
 from contextlib import suppress
 from enum import Enum
 
-from sot_tui.base import jsonline, paths
+from sot_tui.base import jsonline, paths, stored
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import settings
 
@@ -84,17 +84,16 @@ def _write(home: Home, path: str, environ: Mapping[str, str], what: str, target:
         # systemd.exec(5) names the process it started, so that nothing below it takes itself for that.
         "managed": environ.get("SYSTEMD_EXEC_PID") == str(pid),
     }
-    data = jsonline.encode(said).encode()
-    with suppress(OSError):
-        if home.disk.read_up_to(path, _RECORD_BYTES) == data:
+    with suppress(OSError, jsonline.NotStrict):
+        if stored.read(home.disk, path, _RECORD_BYTES) == said:
             return
-    home.disk.replace(f"{path}.tmp.{pid}.{home.procs.serial()}", path, data)
+    stored.write(home.disk, f"{path}.tmp.{pid}.{home.procs.serial()}", path, said)
 
 
 def _read(home: Home, path: str, environ: Mapping[str, str], here: Target | None) -> Serves | None:
     """Return what a process wrote down, while it lives; what another hand wrote says nothing."""
     try:
-        said = jsonline.decode_object(home.disk.read_up_to(path, _RECORD_BYTES))
+        said = stored.read(home.disk, path, _RECORD_BYTES)
     except (OSError, jsonline.NotStrict):
         return None
     pid, texts = said.get("pid"), [said.get(name) for name in ("start", "what", "mark", "settings")]

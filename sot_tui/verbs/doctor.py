@@ -11,7 +11,7 @@ import sys
 from contextlib import suppress
 
 from sot_tui.agents.catalog import HOOKED, IN_CONTRACT, SHIPPED
-from sot_tui.base import config, paths, program
+from sot_tui.base import about, config, machine, paths, program
 from sot_tui.base.clock import is_stamp_shape, seconds_of
 from sot_tui.base.disk import FOLDER_MODE
 from sot_tui.base.errors import Exit, SotError
@@ -39,7 +39,7 @@ from sot_tui.setup.checks.finding import Finding, Level
 from sot_tui.setup.checks.terminal_checks import Terminal
 from sot_tui.verbs.shared import setup_look
 from sot_tui.verbs.shared.console import misused, say, say_json, tell
-from sot_tui.wire import daemon_lock, endpoints, topology
+from sot_tui.wire import daemon_lock, endpoints, topology, versions
 
 if TYPE_CHECKING:
     from sot_tui.base.config import Config
@@ -176,6 +176,10 @@ def _ways(home: Home, host: str) -> list[Finding]:
     socket, silence = endpoints.own_socket(home, os.environ), setup_look.silence_of(home, host, own.endpoint)
     pid = daemon_lock.holder(home, os.environ).pid if silence and own.endpoint == f"unix:{socket}" else ""
     findings.append(daemon_checks.of_daemon(socket, own.endpoint, own.notes, silence, pid))
+    if not silence:
+        findings += daemon_checks.of_version(versions.running(home, os.environ, host, own.endpoint), about.version())
+    if not os.environ.get("SOT_SELF_HOST"):
+        findings += daemon_checks.of_kept_name(host, machine.system_name(home.procs).lower(), machine.file(os.environ))
     if all(one.level is not Level.FAULT for one in findings):  # else its fault is told already
         way = endpoints.of_the_hub(home, os.environ, host)
         gone, hub = "", boxes.hub if isinstance(boxes, topology.Topology) else ""

@@ -11,7 +11,7 @@ import os
 from contextlib import suppress
 
 from sot_tui.agents import catalog, codex
-from sot_tui.base import jsonline, paths, processes
+from sot_tui.base import jsonline, paths, processes, stored
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.base.proof import UNREAD
 
@@ -70,7 +70,7 @@ def note(
     if now != was and (was or pid or now["session"] or asked):
         with suppress(OSError, UnicodeError):
             paths.make_folder(home.disk, folder(environ))
-            home.disk.replace(f"{path}.{home.procs.pid()}", path, jsonline.encode(now).encode())
+            stored.write(home.disk, f"{path}.{home.procs.pid()}", path, now)
 
 
 def is_anothers(home: Home, environ: Mapping[str, str], handle: str) -> bool:
@@ -104,7 +104,7 @@ def read(home: Home, environ: Mapping[str, str], handles: Mapping[str, object]) 
 
 def _read(home: Home, path: str) -> dict[str, object]:
     try:
-        return jsonline.decode_object(home.disk.read_up_to(path, _LIMIT))
+        return stored.read(home.disk, path, _LIMIT)
     except (OSError, jsonline.NotStrict):
         return {}
 
