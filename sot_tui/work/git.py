@@ -24,7 +24,7 @@ WRITE_S = 900
 ENDING_S = 10
 """Seconds that git is given to take its locks away when its time is over."""
 
-_NOT_HANDED_ON = ("GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_COMMON_DIR", "GIT_PREFIX", "GIT_NAMESPACE")
+REPOSITORY_VARIABLES = ("GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_COMMON_DIR", "GIT_PREFIX", "GIT_NAMESPACE")
 """Variables by which a hook of git would turn every question to its own repository."""
 
 
@@ -43,16 +43,24 @@ class Repository(NamedTuple):
     main: Tree
     linked: tuple[Tree, ...]
 
+    @property
+    def project(self) -> str:
+        """Return the path that worktrees are named after: `api` for the bare clones `api/.bare` and `api.git`."""
+        if not self.main.bare:
+            return self.main.path
+        parent, name = os.path.split(self.main.path)
+        return parent if name in {".bare", ".git"} else self.main.path.removesuffix(".git")
+
 
 def run(folder: str, *words: str, bound: float = READ_S) -> Ran:
     """Run git in a folder."""
     import subprocess  # noqa: PLC0415  (dear, and only these verbs start a process)
 
-    environ = {name: value for name, value in os.environ.items() if name not in _NOT_HANDED_ON}
+    environ = {name: value for name, value in os.environ.items() if name not in REPOSITORY_VARIABLES}
     environ |= {"LC_ALL": "C", "GIT_TERMINAL_PROMPT": "0", "GIT_EDITOR": "true"}
     if bound == READ_S:
         environ["GIT_OPTIONAL_LOCKS"] = "0"  # a look is in nobody's way
-    command = ["git", "-C", folder, "-c", "core.fsmonitor=false", *words]
+    command = ["git", "-C", folder, "-c", "core.fsmonitor=", *words]  # old git would run "false" as a program
     pipe = subprocess.PIPE
     try:
         process = subprocess.Popen(command, env=environ, stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe)
@@ -77,11 +85,23 @@ def repository(cwd: str) -> Repository:
     """Return the repository that a folder lies in; raises Refused when there is none that has worktrees."""
     ran = run(cwd, "worktree", "list", "--porcelain", "-z")
     trees = worktrees.parsed(ran.out)
+    if not ran.ok and "unknown switch" in ran.why:  # -z came with git 2.36
+        ran = run(cwd, "worktree", "list", "--porcelain")
+        trees = [_with_flags(tree) for tree in worktrees.parsed(worktrees.nul_separated(ran.out))]
     if not ran.ok or not trees:
         raise Refused(f"there is no repository to look at here: {ran.why}")
-    if trees[0].bare:
-        raise Refused(f"{trees[0].path} is a bare repository; its worktrees have no folder to lie beside")
-    return Repository(trees[0], tuple(trees[1:]))
+    main = trees[0]
+    if main.bare:  # the list leaves out a bare repository's branch
+        head = os.fsdecode(run(main.path, "symbolic-ref", "HEAD").out)
+        main = main._replace(branch=head.strip().removeprefix("refs/heads/"))
+    return Repository(main, tuple(trees[1:]))
+
+
+def _with_flags(tree: Tree) -> Tree:
+    """Add what git before 2.31 does not list: whether a worktree is locked or gone."""
+    if not tree.bare and not os.path.lexists(f"{tree.path}/.git"):
+        return tree._replace(missing=True)
+    return tree._replace(locked=tree.locked or os.path.lexists(f"{git_folder(tree.path)}/locked"))
 
 
 def git_folder(path: str) -> str:
@@ -105,7 +125,7 @@ def state_of(repo: Repository, tree: Tree, book: Registry | None, now: float) ->
     handles = () if book is None else worktrees.joined_from(book, tree.path)
     live = tuple(handle for handle in handles if book is not None and registry.is_live(book.entry(handle), now))
     state = State(
-        tree, worktrees.shortname_of(repo.main.path, tree), mark, base, None, None, None,
+        tree, worktrees.shortname_of(repo.project, tree), mark, base, None, None, None,
         worktrees.busy_with(names), handles, live,
     )  # fmt: skip
     if tree.missing:

@@ -139,6 +139,12 @@ def parsed(listing: bytes) -> list[Tree]:
     return found
 
 
+def nul_separated(listing: bytes) -> bytes:
+    """Convert a worktree list made without `-z`, in which a path may contain line breaks."""
+    records = re.findall(rb"(?ms)^(worktree .*?)\n((?:HEAD [0-9a-f]{40,}|bare)$.*?)\n\n", listing)
+    return b"".join(path + b"\0" + facts.replace(b"\n", b"\0") + b"\0\0" for path, facts in records)
+
+
 def counted(status: bytes) -> Changes:
     """Return the counts in what `git status --porcelain=v1 -z --ignored` printed."""
     kinds = {b"??": 0, b"!!": 0, b"": 0}

@@ -79,7 +79,7 @@ def _row(home: Home, here: Context, path: str, values: dict[str, str]) -> Exit:
 def _made(shortname: str, said: str) -> str:
     """Make the worktree, and return where it lies; raises Refused when nothing was made."""
     repo = git.repository(identity.working_folder())
-    path, branch = worktrees.place(repo.main.path, shortname), worktrees.branch(shortname)
+    path, branch = worktrees.place(repo.project, shortname), worktrees.branch(shortname)
     base = said or repo.main.branch or repo.main.head
     start = git.run(repo.main.path, "rev-parse", "--verify", "--quiet", f"{git.as_ref(base)}^{{commit}}")
     if not start.ok:

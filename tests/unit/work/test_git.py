@@ -65,9 +65,3 @@ def test_git_when_it_only_looks_then_it_takes_no_lock_and_asks_nobody(
     monkeypatch.setenv("GIT_DIR", "/elsewhere")
     assert git.run(str(tmp_path), "status").out == b"0 0 C []\n"
     assert git.run(str(tmp_path), "merge", bound=git.WRITE_S).out == b" 0 C []\n"
-
-
-def test_repository_when_it_is_bare_then_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    stand_in(tmp_path, monkeypatch, r"printf 'worktree /p/r.git\0bare\0\0'")
-    with pytest.raises(Refused, match=r"/p/r\.git is a bare repository"):
-        git.repository(str(tmp_path))
