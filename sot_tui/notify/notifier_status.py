@@ -15,6 +15,7 @@ from sot_tui.notify import (
     decision_outcome,
     quiet,
     quiet_queue as held,
+    rate_limit,
     running_senders as serving,
     server,
     settings,
@@ -67,8 +68,10 @@ class Standing(NamedTuple):
 def standing(home: Home, environ: Mapping[str, str], config: Config) -> Standing:
     """Look how the notifier stands."""
     base, path, hours = settings.state_base(environ), settings.socket_path(environ), quiet.hours_of(config)
+    target = settings.target(home, environ)
+    limited = rate_limit.PauseFile(home, base, target).read().sentence(home.clock.now()) if target else ""
     return Standing(
-        settings.target(home, environ) is not None,
+        target is not None,
         environ.get("STEWARD_NTFY_DISABLED") == "true",
         path,
         server.holder(home, path),
@@ -77,7 +80,7 @@ def standing(home: Home, environ: Mapping[str, str], config: Config) -> Standing
         held.Gate(home, base, hours).count(),
         _last(home, f"{base}/{decision_log.NAME}"),
         serving.all_here(home, environ),
-        settings.doubts(home, environ),
+        (*settings.doubts(home, environ), *filter(None, [limited])),
     )
 
 

@@ -8,17 +8,21 @@ error's text, which may hold it, ever leaves this module.
 from __future__ import annotations
 
 import http.client
+import os
 from base64 import b64encode
 from contextlib import suppress
 from threading import Lock, Thread
 from typing import TYPE_CHECKING, NamedTuple
-from urllib.parse import unquote, urlsplit
+from urllib.parse import SplitResult, unquote, urlsplit
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.notify.decide import BLOCKED, DONE
+from sot_tui.notify.proxies import proxy_for
+from sot_tui.notify.rate_limit import Pause, PauseFile
 
 if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
+    from sot_tui.comm.home import Home
     from sot_tui.notify.decide import Notice
     from sot_tui.notify.settings import Target
 
@@ -28,8 +32,8 @@ RETRY_SECS = 1.0
 """Before the one further attempt."""
 TOTAL_SECS = 11.0
 """All of a delivery."""
-HOLD_LIMIT_SECS = 3600.0
-"""The longest that a server's Retry-After is believed."""
+BODY_BYTES = 4095
+"""ntfy turns a longer message into an attachment, or refuses it."""
 
 _PRIORITIES = {BLOCKED: "5", DONE: "4"}
 _TAGS = {BLOCKED: "question"}
@@ -53,12 +57,18 @@ class Sent(NamedTuple):
 class Sender:
     """Sends to one topic; safe to call from any thread."""
 
-    def __init__(self, target: Target, host: str, clock: Clock | None = None) -> None:
+    def __init__(self, target: Target, host: str, clock: Clock | None = None, shared: PauseFile | None = None) -> None:
         self._target = target
         self._host = host
         self._clock = clock or SystemClock()
         self._lock = Lock()
-        self._not_before = 0.0
+        self._shared = shared
+        self._pause = Pause()
+
+    @classmethod
+    def sharing(cls, home: Home, base: str, target: Target, host: str) -> Sender:
+        """Return a sender that pauses together with all others that use the state folder `base`."""
+        return cls(target, host, home.clock, PauseFile(home, base, target))
 
     def send(self, notice: Notice) -> Sent:
         """Send one push and return what came of it; it never raises and takes at most 11 seconds."""
@@ -75,14 +85,29 @@ class Sender:
         """Send one push and tell whether the topic took it."""
         return self.send(notice).delivered
 
+    def pause(self) -> Pause:
+        """Return the newest pause that this process or another has recorded."""
+        return self._shared.read() if self._shared and not self._pause.refusals else self._pause
+
     def _wait_for_patience(self, deadline: float) -> bool:
-        with self._lock:
-            not_before = self._not_before
-        if not_before > deadline:
+        left = self.pause().left(self._clock.now())
+        if self._clock.monotonic() + left > deadline:
             return False
-        if (left := not_before - self._clock.monotonic()) > 0:
+        if left:
             self._clock.sleep(left)
         return True
+
+    def _record(self, status: int, retry_after: str) -> None:
+        with self._lock:
+            pause, now = self.pause(), self._clock.now()
+            if status == _TOO_MANY:
+                self._pause = pause.after_refusal(now, retry_after)
+            elif 0 < status < _SUCCESS_BELOW and pause.refusals and not pause.left(now):
+                self._pause = Pause()
+            else:
+                return
+            if self._shared and self._shared.write(self._pause):
+                self._pause = Pause()  # from here on the file decides
 
     def _attempt(self, notice: Notice, deadline: float) -> int:
         """Return the status of one attempt, 0 when there was none within its time."""
@@ -90,9 +115,7 @@ class Sender:
         attempt.start()
         attempt.join(min(ATTEMPT_SECS, max(0.0, deadline - self._clock.monotonic())))
         attempt.give_up()
-        if attempt.status == _TOO_MANY:
-            with self._lock:
-                self._not_before = self._clock.monotonic() + _patience(attempt.retry_after, self._clock.now())
+        self._record(attempt.status, attempt.retry_after)
         return attempt.status
 
 
@@ -130,12 +153,22 @@ class _Attempt(Thread):
         kinds = {"http": http.client.HTTPConnection, "https": http.client.HTTPSConnection}
         if parts.scheme not in kinds or not parts.hostname:
             return
-        connection = self._connection = kinds[parts.scheme](parts.hostname, parts.port, timeout=ATTEMPT_SECS)
+        proxy = proxy_for(parts, os.environ)
+        host, port = (proxy.hostname or "", proxy.port or 80) if proxy else (parts.hostname, parts.port)
+        connection = self._connection = kinds[parts.scheme](host, port, timeout=ATTEMPT_SECS)
+        path = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
+        headers = _headers(self._target, self._notice, self._host)
+        login = {"Proxy-Authorization": _basic(proxy)} if proxy and proxy.username is not None else {}
+        if proxy and parts.scheme == "https":
+            connection.set_tunnel(parts.hostname, parts.port or 443, login)
+        elif proxy:
+            path = f"http://{parts.netloc.rpartition('@')[2]}{path}"
+            headers += login.items()
         connection.connect()
-        body = self._notice.body.encode("utf-8")
-        connection.putrequest("POST", (parts.path or "/") + (f"?{parts.query}" if parts.query else ""))
+        body = self._notice.body.encode()[:BODY_BYTES].decode(errors="ignore").encode()
+        connection.putrequest("POST", path)
         connection.putheader("Content-Length", str(len(body)))
-        for name, value in _headers(self._target, self._notice, self._host):
+        for name, value in headers:
             # As bytes: a string would be written in Latin-1.
             connection.putheader(name, value.encode("utf-8"))
         if self._given_up:
@@ -158,18 +191,10 @@ def _headers(target: Target, notice: Notice, host: str) -> list[tuple[str, str]]
     if target.token:
         found.append(("Authorization", f"Bearer {target.token}"))
     elif parts.username is not None:
-        pair = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
-        found.append(("Authorization", f"Basic {b64encode(pair.encode()).decode()}"))
+        found.append(("Authorization", _basic(parts)))
     return found
 
 
-def _patience(said: str, now: float) -> float:
-    """Return for how many seconds a server asks to be left alone; it says so in seconds or as a date."""
-    if said.isascii() and said.isdigit():
-        return min(float(said[:9]), HOLD_LIMIT_SECS)
-    from email.utils import parsedate_to_datetime  # noqa: PLC0415  (a server rarely says a date)
-
-    try:
-        return min(max(0.0, parsedate_to_datetime(said).timestamp() - now), HOLD_LIMIT_SECS)
-    except (ValueError, OverflowError):
-        return 0.0
+def _basic(url: SplitResult) -> str:
+    pair = f"{unquote(url.username or '')}:{unquote(url.password or '')}"
+    return f"Basic {b64encode(pair.encode()).decode()}"

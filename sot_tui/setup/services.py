@@ -51,6 +51,8 @@ _HANDED_ON = (
     "XDG_STATE_HOME",
     "CLAUDE_CONFIG_DIR",
     "CODEX_HOME",
+    "SSL_CERT_FILE",
+    "SSL_CERT_DIR",
     "STEWARD_NTFY_URL_FILE",
     "STEWARD_NTFY_TOKEN_FILE",
     "STEWARD_NTFY_DISABLED",
@@ -60,6 +62,8 @@ _HANDED_ON = (
     "STEWARD_MODEL_THINKING",
 )
 """What a manager's own environment lacks, and a daemon and the agents in its rows need as the person has it."""
+_PROXIES = ("http_proxy", "https_proxy", "all_proxy", "no_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY")
+"""Passed on for pushes, unless they contain a login."""
 _SECRETS = ("STEWARD_NTFY_URL", "STEWARD_NTFY_TOKEN")
 """What no service file ever holds; the variable with _FILE behind the name says where it lies."""
 _TOPIC, _DISABLED = "STEWARD_NTFY_URL", "STEWARD_NTFY_DISABLED"
@@ -125,6 +129,7 @@ def daemon_command() -> str:
 def service(environ: Mapping[str, str], command: str, platform: str = sys.platform) -> Service:
     """Return the service file of this environment; raises Refused for one that cannot be written down."""
     said = {name: environ[name] for name in _HANDED_ON if environ.get(name)}
+    said |= {name: environ[name] for name in _PROXIES if environ.get(name) and "@" not in environ[name]}
     # A manager starts the daemon in another folder than a person names a file from.
     said |= {name: os.path.abspath(said[name]) for name in map(_file_of, _SECRETS) if name in said}
     for name, value in {**said, NAME: command}.items():

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.daemon
 
-FAULTS = (500, 503, 0, 403, 404, 429)
+FAULTS = (500, 503, 0, 403, 404, 413)
 """What a topic answers when it does not take a push; 0 is a connection that breaks."""
 REPEATED = {500, 503, 0}
 """After which one further request is made."""

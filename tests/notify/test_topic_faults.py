@@ -182,7 +182,7 @@ def test_send_when_the_answer_comes_late_or_byte_by_byte_but_in_time_then_delive
 
 
 @pytest.mark.parametrize("said", ["", "soon", "-5", "1.5", "٣", "Thu, 28 May 2020 20:27:20 GMT", "0"])
-def test_send_when_the_patience_asked_for_is_none_then_the_next_push_goes_at_once(said: str) -> None:
+def test_send_when_the_patience_asked_for_is_none_then_the_next_push_waits_the_shortest_pause(said: str) -> None:
     def refuses(server: Server, peer: socket.socket) -> None:
         server.request(peer)
         peer.sendall(f"HTTP/1.1 429 x\r\nRetry-After: {said}\r\nContent-Length: 0\r\n\r\n".encode())
@@ -192,7 +192,7 @@ def test_send_when_the_patience_asked_for_is_none_then_the_next_push_goes_at_onc
         sends = Sender(Target(server.url, ""), "", clock)
         assert sends.send(NOTICE) == Sent(delivered=False, status=429)
         assert sends.send(NOTICE) == DELIVERED
-        assert clock.slept == []
+        assert clock.slept == [5.0]
 
 
 def test_send_when_a_server_was_patient_then_what_waited_goes_once_and_none_of_the_refused_ones(topic: Ntfy) -> None:

@@ -74,7 +74,10 @@ class Notifier(NamedTuple):
 def of_notifier(found: Notifier) -> tuple[Finding, ...]:
     """Judge the pushes: that nobody is configured is well, that the last one was not delivered is not."""
     what = "pushes"
-    findings = [Finding(Level.WARN, what, doubt, "env | grep ^STEWARD_NTFY_") for doubt in found.doubts]
+    findings = [
+        Finding(Level.WARN, what, doubt, PUSH if "HTTP 429" in doubt else "env | grep ^STEWARD_NTFY_")
+        for doubt in found.doubts
+    ]
     if found.disabled:
         findings.append(Finding(Level.OK, what, "switched off by $STEWARD_NTFY_DISABLED"))
     elif not found.sender:

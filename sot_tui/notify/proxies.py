@@ -1,0 +1,37 @@
+"""Which HTTP proxy a push goes through, according to the usual variables.
+
+Lower-case names win, as in curl. This machine itself is never reached through a proxy. A proxy's address may contain a
+password, so it is never shown.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from ipaddress import ip_address, ip_network
+from typing import TYPE_CHECKING
+from urllib.parse import SplitResult, urlsplit
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+
+def proxy_for(url: SplitResult, environ: Mapping[str, str]) -> SplitResult | None:
+    """Return the proxy for an address, or None to connect directly; raises ValueError for a malformed one."""
+    own, general, exempt = (
+        (environ.get(name) or environ.get(name.upper(), "")).strip()
+        for name in (f"{url.scheme}_proxy", "all_proxy", "no_proxy")
+    )
+    named = own or general
+    patterns = ("localhost", "127.0.0.0/8", "::1", *exempt.lower().replace(",", " ").split())
+    if not named or any(_matches(url, pattern) for pattern in patterns):
+        return None
+    proxy = urlsplit(named if "://" in named else f"http://{named}")
+    return proxy if proxy.scheme == "http" and proxy.hostname else None
+
+
+def _matches(url: SplitResult, pattern: str) -> bool:
+    host = url.hostname or ""
+    with suppress(ValueError):
+        return ip_address(host) in ip_network(pattern.strip("[]"), strict=False)
+    domain = pattern.removesuffix(f":{url.port or (443 if url.scheme == 'https' else 80)}").lstrip("*.")
+    return pattern == "*" or f".{host}".endswith(f".{domain}")

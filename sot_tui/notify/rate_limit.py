@@ -1,0 +1,86 @@
+"""The pause after a push server has answered 429.
+
+ntfy sends no Retry-After and bans clients that keep trying, so each refusal in a row makes the pause longer. Every hook
+is a new process, so the pause is shared through a file. If that cannot be written, it holds for this process only.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.base import jsonline, paths
+from sot_tui.base.clock import age_text
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from sot_tui.comm.home import Home
+    from sot_tui.notify.settings import Target
+
+PAUSES = (5.0, 30.0, 120.0, 600.0, 1800.0, 3600.0)
+"""Seconds after the first refusal, the second, and so on. The last also caps Retry-After."""
+LIMITED = "the push server's limit is reached (HTTP 429; ntfy.sh has a daily limit of 250 messages, and 60 at once)"
+
+
+class Pause(NamedTuple):
+    """When pushes may go out again, and after how many refusals in a row."""
+
+    until: float = 0.0
+    refusals: int = 0
+
+    def left(self, now: float) -> float:
+        """Return the seconds left; none if the clock was set back so far that no pause could be this long."""
+        return self.until - now if 0 < self.until - now <= PAUSES[-1] else 0.0
+
+    def after_refusal(self, now: float, retry_after: str) -> Pause:
+        """Return the next pause. Requests that were sent together count as one refusal."""
+        refusals = max(1, min(self.refusals + (not self.left(now)), len(PAUSES)))
+        seconds = max(PAUSES[refusals - 1], _seconds(retry_after, now), self.left(now))
+        return Pause(now + min(seconds, PAUSES[-1]), refusals)
+
+    def sentence(self, now: float) -> str:
+        """Return what to tell the person; empty if the server took the last push."""
+        if not self.refusals:
+            return ""
+        left = self.left(now)
+        return f"{LIMITED}; " + (f"pushes are paused for {age_text(left)}" if left else "the next push tries again")
+
+
+class PauseFile:
+    """The pause for one topic and token, in the notifier's state folder."""
+
+    def __init__(self, home: Home, base: str, target: Target) -> None:
+        from zlib import crc32  # noqa: PLC0415  (only needed once a topic is configured)
+
+        self._home = home
+        self._path = f"{base}/pause-{crc32(ascii(tuple(target)).encode()) & 0xFFFF:04x}.json"
+
+    def read(self) -> Pause:
+        """Return the stored pause, if there is a usable one."""
+        with suppress(OSError, jsonline.NotStrict):
+            match jsonline.decode_object(self._home.disk.read_up_to(self._path, 256)):
+                case {"version": 1, "until": float(until) | int(until), "refusals": int(refusals)}:
+                    return Pause(until, refusals)
+        return Pause()
+
+    def write(self, pause: Pause) -> bool:
+        """Store a pause, and tell whether that worked."""
+        disk, procs = self._home.disk, self._home.procs
+        data = jsonline.encode({"version": 1, "until": pause.until, "refusals": pause.refusals}).encode()
+        with suppress(OSError):
+            paths.make_folder(disk, os.path.dirname(self._path))
+            disk.replace(f"{self._path}.{procs.pid()}.{procs.serial()}", self._path, data)
+            return True
+        return False
+
+
+def _seconds(retry_after: str, now: float) -> float:
+    """Read a Retry-After header, which holds seconds or a date."""
+    if retry_after.isascii() and retry_after.isdigit():
+        return float(retry_after[:9])
+    from email.utils import parsedate_to_datetime  # noqa: PLC0415  (only after a refusal)
+
+    try:
+        return parsedate_to_datetime(retry_after).timestamp() - now
+    except (ValueError, OverflowError):
+        return 0.0
