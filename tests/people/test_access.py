@@ -1,0 +1,43 @@
+"""After one sudo, and in a read-only home, the step that doctor names helps."""
+
+import json
+import os
+import subprocess
+import sys
+
+import pytest
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root to play two accounts")
+AS_NOBODY = """
+import os
+from sot_tui.verbs import doctor
+import shlex, subprocess, hashlib, pwd, json  # that account may be unable to read this Python
+doctor.main(["--json"])
+os.write(1, b"\\0")
+os.setgroups([]); os.setgid(65534); os.setuid(65534)
+doctor.main(["--json"])
+"""
+
+
+def steps():
+    out = subprocess.check_output([sys.executable, "-c", AS_NOBODY], cwd="/").partition(b"\0")[2]
+    return {one["what"]: one["step"] for one in json.loads(out)["findings"]}
+
+
+def test_doctor_when_sudo_has_left_files_then_one_step_gives_all_of_them_back(comm_home):
+    top = comm_home.parent
+    (comm_home / "inbox").mkdir(parents=True)
+    subprocess.run(["chown", "-R", "65534", top], check=True)
+    (comm_home / "registry.json").touch(0o600)
+    (comm_home / "inbox/a b.jsonl").touch(0o600)
+    (top / "state/sot").mkdir(0o700)
+    (top / "state/sot/daemon.lock").touch()
+    subprocess.run(["sh", "-c", steps()["registry"].removeprefix("sudo ")], check=True)
+    assert {path.lstat().st_uid for path in top.rglob("*")} == {65534}
+
+
+def test_doctor_when_the_home_cannot_be_written_then_it_names_the_variables_and_takes_nothing_over(comm_home):
+    comm_home.parent.chmod(0o755)
+    found = steps()
+    assert all(f" {name}=" in found["comm home"] for name in ("SOT_COMM_HOME", "XDG_STATE_HOME", "XDG_CONFIG_HOME"))
+    assert "chown" not in str(found)
