@@ -21,7 +21,7 @@ from sot_tui.base import paths
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
 from sot_tui.base.proof import UNREAD, SystemProcs
-from sot_tui.engine.rows import lane_server, lane_wire, voyage
+from sot_tui.engine.rows import lane_server, lane_wire, scope, voyage
 from sot_tui.engine.rows.child import Child, program_path
 from sot_tui.engine.rows.emulation import Emulation
 from sot_tui.engine.rows.lane_answers import Place
@@ -135,6 +135,7 @@ def start(told: Order) -> Report:
         return _heard(reader)
     os.close(reader)
     _go_alone()
+    scope.enter(disk, SystemClock(), environ, os.path.basename(told.row))
     _run(disk, told, [program, *told.argv[1:]], environ, root, writer)
     os._exit(0)
 

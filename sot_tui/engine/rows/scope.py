@@ -1,0 +1,66 @@
+"""A systemd scope for each row: systemd-oomd kills whole cgroups, so rows that share one would die together.
+
+The capsule moves itself by its pid before it starts its agent, so nothing of the row is left outside. If there is no
+user manager, or it refuses or does not answer, the row runs where it was started.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.base.clock import Clock
+    from sot_tui.base.disk import Disk
+
+CALL_SECS, MOVE_SECS = 4.0, 2.0
+_CALL = ("--user", "call", "org.freedesktop.systemd1", "/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager")
+
+
+def enter(disk: Disk, clock: Clock, environ: Mapping[str, str], row_id: str) -> None:
+    """Move this process into a scope of its own, if systemd manages this account."""
+    runtime = environ.get("XDG_RUNTIME_DIR", "")
+    if not runtime or not os.path.exists(f"{runtime}/bus"):
+        return
+    name = f"sot-row-{re.sub(r'[^A-Za-z0-9_.-]', '_', row_id)}-{os.getpid()}.scope"
+    # An inherited bus address may be that of an earlier login.
+    given = {key: value for key, value in environ.items() if key != "DBUS_SESSION_BUS_ADDRESS"}
+    with suppress(OSError):
+        if "/session-" in _cgroup(disk):
+            _hold_session()
+        if _requested(name, given):
+            deadline = clock.monotonic() + MOVE_SECS  # the reply only says that the job is queued
+            while name not in _cgroup(disk) and clock.monotonic() < deadline:
+                clock.sleep(0.01)
+
+
+def _requested(name: str, environ: Mapping[str, str]) -> bool:
+    import subprocess  # noqa: PLC0415  (only under systemd)
+
+    basic = [f"PIDs au 1 {os.getpid()}", "CollectMode s inactive-or-failed"]
+    # Newer systemd stops a scope when the kernel kills one process in it; older versions reject the setting.
+    with suppress(subprocess.TimeoutExpired):
+        for properties in ([*basic, "OOMPolicy s continue"], basic):
+            call = f"StartTransientUnit ssa(sv)a(sa(sv)) {name} fail {len(properties)} {' '.join(properties)} 0"
+            words = ["busctl", *_CALL, *call.split()]
+            if subprocess.run(words, env=environ, timeout=CALL_SECS, check=False).returncode == 0:
+                return True
+    return False
+
+
+def _hold_session() -> None:
+    """Leave a `cat` in the login session until this process ends.
+
+    Without lingering, logind stops the user manager and all its scopes once the last session is empty.
+    """
+    reader, _kept_open = os.pipe()
+    os.posix_spawnp("cat", ["cat"], {}, file_actions=[(os.POSIX_SPAWN_DUP2, reader, 0)])
+    os.close(reader)
+
+
+def _cgroup(disk: Disk) -> str:
+    return os.fsdecode(disk.read("/proc/self/cgroup"))
