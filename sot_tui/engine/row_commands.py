@@ -7,6 +7,7 @@ its outcome, word for word. Nothing is decided here, and no row is touched but b
 from __future__ import annotations
 
 import asyncio
+import os
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -29,7 +30,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.doors import key_door
 from sot_tui.engine.hosting import row_refusal
-from sot_tui.engine.rows import making
+from sot_tui.engine.rows import making, origin
 from sot_tui.engine.rows.dialogs import Dialogs
 from sot_tui.engine.rows.row import Refused
 from sot_tui.session import spawning
@@ -56,7 +57,7 @@ class RowCommands:
     async def carry_out(self, command: object, rows: Rows | None, fleet: Fleet) -> object:
         """Return the outcome of a command; without rows it is refused in its own form."""
         if isinstance(command, ListFolders):
-            return await self._folders(fleet, command.prefix)
+            return await self._folders(fleet, command)
         if rows is None:
             return row_refusal(command, fleet.stance_why or "the rows of this box are not known yet")
         match command:
@@ -65,12 +66,12 @@ class RowCommands:
             case EndRow(row, remove):
                 return await self._ended(rows, row, remove=remove)
             case ResumeRow(row):
-                resumed = await rows.resume(row)
+                resumed = await rows.resume(row, command.asker)
                 if isinstance(resumed, Refused):
                     return Outcome(good=False, sentence=resumed.sentence)
                 return Outcome(good=True, sentence=f"row '{resumed.label}' runs again")
             case ResumeLine(row):
-                return await self._in_thread(lambda: rows.resume_line(row))
+                return await self._in_thread(lambda: rows.resume_line(row, command.asker))
             case _:
                 return await self._at_dialogs(command, rows, fleet)
 
@@ -103,7 +104,7 @@ class RowCommands:
         for note in await self._in_thread(partial(spawning.announce, self._home, planned, made.id, made.agent)):
             self._noted(note)
         whose = f" of @{planned.handle}" if planned.handle else ""
-        return RowDone(good=True, sentence=f"started row '{made.label}'{whose} in {made.root}", row=made.id)
+        return RowDone(good=True, sentence=f"started row '{made.label}'{whose} in {made.cwd}", row=made.id)
 
     async def _ended(self, rows: Rows, key: str, *, remove: bool) -> Outcome:
         row = rows.find(key)
@@ -115,9 +116,14 @@ class RowCommands:
         words = "is removed" if remove else "has ended; it stays in the list"
         return Outcome(good=True, sentence=f"row '{row.label}' {words}")
 
-    async def _folders(self, fleet: Fleet, prefix: str) -> Folders:
+    async def _folders(self, fleet: Fleet, asked: ListFolders) -> Folders:
+        def listed() -> Folders:
+            theirs = origin.of_process(self._home, asked.asker).get("PATH", "")  # agents are looked for there too
+            path = f"{theirs}:{self._environ.get('PATH', os.defpath)}"
+            return making.folders({**self._environ, "PATH": path}, fleet, asked.prefix)
+
         try:
             async with asyncio.timeout(making.LIST_SECS):
-                return await self._in_thread(lambda: making.folders(self._environ, fleet, prefix))
+                return await self._in_thread(listed)
         except TimeoutError:
-            return Folders(fault=f"{prefix}: it could not be listed within {making.LIST_SECS:g} s")
+            return Folders(fault=f"{asked.prefix}: it could not be listed within {making.LIST_SECS:g} s")

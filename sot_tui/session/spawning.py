@@ -38,7 +38,7 @@ class Wish(NamedTuple):
     """What a spawn asks for."""
 
     folder: str
-    """Where the project is."""
+    """Where the agent is to work; empty for the root of the current project."""
     label: str = ""
     name: str = ""
     """A handle to give it; empty: the derived one."""
@@ -94,7 +94,9 @@ def spawn(home: Home, environ: Mapping[str, str], here: Context, wish: Wish) -> 
         registry.touch(home, here.name)
     late = rows.until_ready(daemon, made, seconds)
     if late is None:
-        return Done(f"Spawned @{planned.handle} (row {made}, '{planned.label}') at {project.root}.", notes)
+        return Done(
+            f"Spawned @{planned.handle} (row {made}, '{planned.label}') at {planned.folder or project.root}.", notes
+        )
     stays = f"it is not removed: comm-despawn.sh @{planned.handle} does that"
     return Failed(f"FAILED: row {made} of @{planned.handle} was made, but {late.why}; {stays}", notes)
 
@@ -167,6 +169,14 @@ class Plan(NamedTuple):
     """The declared host of the daemon's box."""
     label: str
     handle: str
+    folder: str = ""
+    """Where the agent works, if that is not the project's root."""
+
+
+def subfolder(project: Project, named: str) -> str:
+    """Return the folder that was named, unless it is the project's root."""
+    real = os.path.realpath(named) if named else ""
+    return "" if real == project.folder else real
 
 
 def _project(home: Home, here: Context, wish: Wish) -> Project | Failed:
@@ -201,7 +211,7 @@ def _planned(daemon: Daemon, here: Context, book: Registry, holders: Holders, wi
         return Failed(f"comm-spawn.sh: {reused}. {way}")
     if any(row.handle == handle for row in present):
         return Failed(f"comm-spawn.sh: REFUSING: @{handle} {PROMISED}; nothing was spawned")
-    return Plan(project, host, wish.label or project.repo, handle)
+    return Plan(project, host, wish.label or project.repo, handle, subfolder(project, wish.folder))
 
 
 def _request(plan: Plan, wish: Wish) -> dict[str, Any]:
@@ -214,6 +224,7 @@ def _request(plan: Plan, wish: Wish) -> dict[str, Any]:
         "agent_name": plan.handle,
         "task": wish.task,
         **({"account": wish.account} if wish.account else {}),
+        **({"folder": plan.folder} if plan.folder else {}),
         "boot": True,
     }
 

@@ -39,7 +39,7 @@ def main(argv: list[str]) -> int:
         return misused(USAGE, f"comm-spawn.sh: {names.not_a_handle(said['name'])}")
     said["name"] = said.get("name", "").removeprefix("@")
     home = home_here()
-    wish = spawning.Wish(words[0] if words else ".", **said)
+    wish = spawning.Wish(words[0] if words else "", **said)
     return told(spawning.spawn(home, os.environ, who_am_i(home), wish))
 
 

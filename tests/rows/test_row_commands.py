@@ -98,7 +98,7 @@ async def test_create_when_asked_below_a_projects_top_then_the_row_is_the_projec
     (folder / "src").mkdir()
     async with engine_on(comm_home) as engine:
         done = await engine.do(CreateRow("", str(folder / "src"), "none", command=SHELL))
-        assert done == RowDone(good=True, sentence=f"started row 'api' in {folder}", row=done.row)
+        assert done == RowDone(good=True, sentence=f"started row 'api' in {folder}/src", row=done.row)
         assert engine.fleet.rows[done.row].label == "api"
         assert engine.fleet.rows[done.row].handle == ""
         (line,) = [one for one in (await engine.do(ReadEvents())).lines if one.text == done.sentence]

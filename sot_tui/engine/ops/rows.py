@@ -73,6 +73,9 @@ async def create(control: Control, asked: Asked) -> Reply:
         task=asked.text("task", ""),
         account="" if asked.text("account", "") == "default" else asked.text("account", ""),
         runtime=asked.text("runtime", ""),
+        folder=asked.text("folder", ""),
+        # A request from another machine arrives through sshd, whose environment is nobody's terminal.
+        asker=asked.peer.pid if asked.peer.hello.host.lower() == control.host.lower() else 0,
     )
     if denied := await unless_own_name(control, asked, wanted.agent_name):
         return denied

@@ -23,6 +23,7 @@ from sot_tui.engine.rows.values import History, Snapshot
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
+    from sot_tui.base.clock import Clock
     from sot_tui.engine.rows.values import Key, Mouse
     from sot_tui.wake.terminal import Screen
 
@@ -36,6 +37,10 @@ PASTE_WAIT_SECS = 5.0
 PASTE_PAUSE_SECS = 0.01
 
 _OUTGOING_LIMIT = 1 << 22
+STILL_SECS = 0.3
+"""How long a screen has not changed before Enter follows a typed text (docs/wire.md)."""
+STILL_LIMIT_SECS = 3.0
+"""How long that is waited for."""
 
 
 class LaneGone(SotError):
@@ -381,3 +386,14 @@ class Lane:
 def _too_much(length: int) -> str:
     limit = lane_wire.QUEUE_LIMIT
     return f"more than {limit} bytes at once; nothing was typed" if length > limit else ""
+
+
+async def until_still(lane: Lane, clock: Clock) -> None:
+    """Wait until the row's screen has been unchanged for a moment, within a bound."""
+    deadline = clock.monotonic() + STILL_LIMIT_SECS
+    revision, since = (await lane.status()).revision, clock.monotonic()
+    while clock.monotonic() - since < STILL_SECS and clock.monotonic() < deadline:
+        await asyncio.sleep(STILL_SECS / 6)
+        now = (await lane.status()).revision
+        if now != revision:
+            revision, since = now, clock.monotonic()

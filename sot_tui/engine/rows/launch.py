@@ -21,6 +21,7 @@ from sot_tui.agents.doors import own_server
 from sot_tui.agents.table import Table, expanded
 from sot_tui.base import paths
 from sot_tui.comm import names
+from sot_tui.engine.rows import other_projects
 from sot_tui.setup import scripts
 
 if TYPE_CHECKING:
@@ -62,8 +63,6 @@ _NEVER_INHERITED = frozenset(
         "COLUMNS",
         "LINES",
         # Where this program's own Python is.
-        "VIRTUAL_ENV",
-        "VIRTUAL_ENV_PROMPT",
         "PYTHONHOME",
         "PYTHONPATH",
     }
@@ -107,6 +106,8 @@ class Place:
     """The control socket; empty when there is none."""
     program: str
     """Folder of our own commands: `sotd` and `sot-tui`."""
+    path: str = ""
+    """The daemon's own search path, the last place to look for an agent."""
 
 
 def place(home: str, host: str, socket: str) -> Place:
@@ -142,6 +143,8 @@ def plan(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resum
     if table is None or (row.agent in known.faults and table is not catalog.SHELL):
         raise NotFound(known.faults.get(row.agent) or f"there is no {catalog.own_folder(environ)}/{row.agent}.toml")
     given = environment(row, table, environ, here)
+    searched = (other_projects.removed(environ, row.root).get("PATH", ""), environ.get("PATH", os.defpath), here.path)
+    environ = {**environ, "PATH": ":".join(searched)}
     if not table.program and row.command:
         return Launch((_found(row.command[0], environ, *table.search), *row.command[1:]), given)
     if not table.program:
@@ -187,8 +190,8 @@ def offered(known: own_files.Known, environ: Mapping[str, str]) -> tuple[tuple[s
     return tuple(found.items())
 
 
-def _conversation(home: Home, row: Row, table: Table, given: Mapping[str, str], row_folder: str) -> str:
-    """Return the conversation that a row takes up; empty when there is none."""
+def _conversation(home: Home, row: Row, table: Table, given: dict[str, str], row_folder: str) -> str:
+    """Return the conversation that a row takes up, empty for none, and point `given` at the folder that has it."""
     folder = table.folder_in(given)
     try:
         kept = conversations.of_row(home, row_folder, row.agent)
@@ -197,7 +200,14 @@ def _conversation(home: Home, row: Row, table: Table, given: Mapping[str, str], 
         raise NotFound(f"which conversation it had could not be read in {row_folder}: {error.strerror}") from error
     if kept is None:
         return conversations.of_older_row(table, folder, row.root, row.created)
-    return kept if any(conversations.can_resume(table, one, kept) for one in (folder, moved)) else ""
+    if conversations.can_resume(table, folder, kept):
+        return kept
+    if not conversations.can_resume(table, moved, kept):
+        return ""
+    given.pop(table.folder_variable, None)
+    if table.folder_variable and table.folder_in(given) != moved:
+        given[table.folder_variable] = moved
+    return kept
 
 
 def _scripts_folder(environ: Mapping[str, str]) -> str:
@@ -206,7 +216,7 @@ def _scripts_folder(environ: Mapping[str, str]) -> str:
 
 def environment(row: Row, table: Table, environ: Mapping[str, str], here: Place) -> dict[str, str]:
     """Return the whole environment of a row's agent."""
-    kept = {name: value for name, value in environ.items() if _is_inherited(name)}
+    kept = {name: value for name, value in other_projects.removed(environ, row.root).items() if _is_inherited(name)}
     # Claude Code may be started by hand in any row.
     kept |= {name: expanded(value, environ) for name, value in (*catalog.DEFAULT.environment, *table.environment)}
     told = {
@@ -228,7 +238,7 @@ def environment(row: Row, table: Table, environ: Mapping[str, str], here: Place)
     # Our own commands come last: a row that has no other `sot-tui` or `comm-poll.sh` finds these.
     ours = [folder for folder in (_scripts_folder(environ), here.program) if folder not in searched.split(":")]
     first = [local] if local not in searched.split(":") else []
-    return kept | told | {"PATH": ":".join([*first, searched, *ours]), "PWD": row.root}
+    return kept | told | {"PATH": ":".join([*first, searched, *ours]), "PWD": row.cwd}
 
 
 def self_file(here: Place, row_id: str) -> str:

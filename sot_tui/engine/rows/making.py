@@ -48,14 +48,14 @@ def plan(home: Home, environ: Mapping[str, str], asked: CreateRow) -> spawning.P
     label = asked.label or project.repo
     host = names.declared_host(environ, home.procs)
     if asked.agent == "none" and not asked.agent_name:
-        return spawning.Plan(project, host, label, "")
+        return spawning.Plan(project, host, label, "", spawning.subfolder(project, folder))
     book = registry.read(home)
     if isinstance(book, registry.Unread):
         return Refused("registry_unread", "FAILED: the registry could not be read; nothing was spawned")
     handle = asked.agent_name or Holders(home, environ, project).free(book, names.raw_host(environ, home.procs))
     if fault := spawning.handle_fault(book, handle):
         return Refused("handle_in_use", f"{fault}. If it is an orphan: select it and press x")
-    return spawning.Plan(project, host, label, handle)
+    return spawning.Plan(project, host, label, handle, spawning.subfolder(project, folder))
 
 
 def wanted(planned: spawning.Plan, asked: CreateRow) -> Wanted:
@@ -68,6 +68,8 @@ def wanted(planned: spawning.Plan, asked: CreateRow) -> Wanted:
         task=asked.task.strip().split("\n", 1)[0][:TASK_CHARS],
         account="" if asked.account == launch.DEFAULT_ACCOUNT else asked.account,
         command=asked.command,
+        folder=planned.folder,
+        asker=asked.asker,
     )
 
 

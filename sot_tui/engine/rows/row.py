@@ -67,6 +67,13 @@ class Row:
     ended_at: float = 0.0
     crashed: bool = False
     """The last run ended badly, and nobody had asked it to end."""
+    folder: str = ""
+    """Where its agent works, if that is below the root: a package of a monorepo."""
+
+    @property
+    def cwd(self) -> str:
+        """Return the folder that its agent starts in."""
+        return self.folder or self.root
 
     @property
     def session_name(self) -> str:
@@ -107,3 +114,6 @@ class Wanted:
     account: str = ""
     runtime: str = ""
     command: tuple[str, ...] = ()
+    folder: str = ""
+    asker: int = 0
+    """The process whose environment it gets; 0 for the engine's own."""

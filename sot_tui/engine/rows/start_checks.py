@@ -32,7 +32,7 @@ def check(
     home: Home, environ: Mapping[str, str], here: launch.Place, present: Sequence[Row], wanted: Wanted
 ) -> Row | Refused:
     """Return the row to make, or the first thing against it."""
-    if refused := no_folder(wanted.root):
+    if refused := no_folder(wanted.root) or _outside(wanted):
         return refused
     slug = _slug(wanted, present)
     same = next((row for row in present if row.slug == slug), None)
@@ -54,6 +54,7 @@ def check(
         task=wanted.task,
         account=wanted.account,
         command=wanted.command,
+        folder=wanted.folder,
         phase=Phase.STARTING,
     )
     others = [other for other in present if other is not same]
@@ -92,6 +93,15 @@ def no_folder(root: str) -> Refused | None:
     if not os.path.isdir(root):
         return Refused("not_a_directory", f"project_root is not a directory: {root}")
     return None
+
+
+def _outside(wanted: Wanted) -> Refused | None:
+    if not wanted.folder:
+        return None
+    if refused := no_folder(wanted.folder):
+        return refused
+    inside = f"{os.path.realpath(wanted.folder)}/".startswith(f"{os.path.realpath(wanted.root)}/")
+    return None if inside else Refused("no_such_path", f"folder is not inside project_root: {wanted.folder}")
 
 
 def _folder_taken(root: str, slug: str, present: Sequence[Row]) -> Refused | None:

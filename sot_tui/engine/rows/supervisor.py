@@ -23,18 +23,15 @@ from sot_tui.base import paths
 from sot_tui.base.clock import age_text
 from sot_tui.base.errors import SotError, Unreadable
 from sot_tui.comm import names, registry
-from sot_tui.comm.registry_lock import Wait
-from sot_tui.comm.registry_text import Registry
 from sot_tui.engine.client import Line
 from sot_tui.engine.duties import give_up, until
-from sot_tui.engine.rows import capsules, launch, orphans, start_checks, voyage
-from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone
+from sot_tui.engine.rows import bindings, capsules, launch, origin, orphans, start_checks, voyage
+from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone, until_still
 from sot_tui.engine.rows.row import BOOT_AT_ONCE, LATCHED, RUNS, Phase, Refused, Row, Wanted, run_id
 from sot_tui.engine.rows.store import Store, one_holder
-from sot_tui.session import identity
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
+    from collections.abc import Callable, Mapping
 
     from sot_tui.comm.home import Home
     from sot_tui.engine.executors import InThread
@@ -53,11 +50,6 @@ CRASH_WINDOW_SECS = 60.0
 """Seconds in which there may be so many crashes; with one more the row is given up."""
 END_SECS = 20.0
 """Seconds in which an ended run must be on disk: the capsule's own steps to end an agent, and some."""
-PRUNE_WAIT = Wait.RULED
-STILL_SECS = 0.3
-"""How long a screen has not changed before Enter follows a typed text (docs/wire.md)."""
-STILL_LIMIT_SECS = 3.0
-"""How long that is waited for."""
 _LONG_AGO_SECS = 60.0
 """From when on an end is told with how long ago it was: no engine ran, or it was not to be seen."""
 COLUMNS, LINES = 120, 40
@@ -92,6 +84,8 @@ class _Kept:
     crashes: deque[float] = field(default_factory=deque)
     poke: asyncio.Event = field(default_factory=asyncio.Event)
     observer: asyncio.Task[None] | None = None
+    environ: Mapping[str, str] = field(default_factory=dict, repr=False)
+    """What it was last started from; a restart after a crash gets the same."""
 
 
 class Rows:
@@ -116,7 +110,7 @@ class Rows:
         """Hears of each lane that is opened, with its row's id."""
         self._home = home
         self._environ = dict(environ)
-        self.here = here
+        self.here = replace(here, path=environ.get("PATH", ""))
         self._blocking, self._starting, self._told = blocking, starting, told
         self._store = Store(home, environ, here.host)
         self._rows: dict[str, _Kept] = {}
@@ -134,7 +128,7 @@ class Rows:
         rows, faults = await self._blocking(self._store.load)
         for fault in faults:
             self._told(fault, False)
-        bound = await self._blocking(lambda: self._bound(rows))
+        bound = await self._blocking(lambda: bindings.in_registry(self._home, self.here.host, rows))
         for row in one_holder(rows, bound):
             self._rows[row.id] = _Kept(row)
         await self._read_slots()
@@ -215,18 +209,17 @@ class Rows:
 
     async def create(self, wanted: Wanted) -> Row | Refused:
         """Make a row and start its agent; a refusal leaves everything as it was (docs/wire.md)."""
+        environ = await self._environment(wanted.asker)
         async with self._makes:
             present = self.listed()
-            checked = await self._blocking(
-                lambda: start_checks.check(self._home, self._environ, self.here, present, wanted)
-            )
+            checked = await self._blocking(lambda: start_checks.check(self._home, environ, self.here, present, wanted))
             if isinstance(checked, Refused):
                 return checked
             before = self._rows.get(checked.id)
             kept = before or _Kept(checked)
             async with kept.lock:
                 was = kept.row
-                kept.row = checked
+                kept.row, kept.environ = checked, environ
                 self._rows[checked.id] = kept
                 refused = await self._saved_and_started(kept)
                 if refused is not None:
@@ -246,8 +239,7 @@ class Rows:
             not_ended = await self._ended(kept, f"workspace '{row.slug}' deleted")
             if not_ended:
                 return Refused("capsule_end_not_reached", f"capsule workspace could not be safely deleted: {not_ended}")
-            handle = row.agent_name
-            pruned = await self._blocking(lambda: self._prune(row.id, handle))
+            pruned = await self._blocking(lambda: bindings.prune(self._home, self.here.host, row))
             if pruned:
                 self._told(f"row {row.id}: its registry entry stays: {pruned}", False)
             try:
@@ -272,8 +264,8 @@ class Rows:
                 return Refused("capsule_end_not_reached", f"row '{kept.row.slug}' has not ended: {not_ended}")
         return kept.row
 
-    async def resume(self, key: str) -> Row | Refused:
-        """Start a row's agent again, in the conversation it had."""
+    async def resume(self, key: str, asker: int = 0) -> Row | Refused:
+        """Start a row's agent again, in the conversation it had, with the environment of process `asker`."""
         kept = self._kept(key)
         if kept is None:
             return _unknown(key)
@@ -282,16 +274,18 @@ class Rows:
             if phase not in LATCHED and phase is not Phase.STOPPED:
                 return Refused("capsule_not_ready", f"row '{kept.row.slug}' is not over (phase: {phase.value})")
             kept.crashes.clear()
+            kept.environ = await self._environment(asker)
             refused = await self._start(kept, resumes=bool(kept.row.run))
         return refused or kept.row
 
-    def resume_line(self, key: str) -> Line:
+    def resume_line(self, key: str, asker: int = 0) -> Line:
         """Return the command that a resume would run, for a person, or why there is none."""
         kept = self._kept(key)
         if kept is None:
             return Line("", _unknown(key).sentence)
         try:
-            planned = launch.plan(self._home, kept.row, self._environ, self.here, resumes=bool(kept.row.run))
+            environ = origin.environment(self._home, self._environ, asker)
+            planned = launch.plan(self._home, kept.row, environ, self.here, resumes=bool(kept.row.run))
         except launch.NotFound as why:
             return Line("", str(why))
         return Line(planned.shown)
@@ -349,7 +343,7 @@ class Rows:
         if not enter:
             return Typed(len(data), "not_sent")
         try:
-            await self._still(lane)
+            await until_still(lane, self._home.clock)
             refused = await lane.type(b"\r")
         except LaneGone:
             return Typed(len(data), "unknown")
@@ -382,6 +376,9 @@ class Rows:
 
     # -- a row's start -----------------------------------------------------------------------------------------------
 
+    async def _environment(self, asker: int) -> Mapping[str, str]:
+        return await self._starting(lambda: origin.environment(self._home, self._environ, asker))
+
     async def _saved_and_started(self, kept: _Kept) -> Refused | None:
         row = kept.row
         try:
@@ -406,14 +403,15 @@ class Rows:
         row = kept.row
         self._set(kept, phase=Phase.STARTING, activation_error="")
         run = run_id(self._home.clock.now(), secrets.token_bytes(10))
+        kept.environ = kept.environ or await self._environment(0)
         try:
             ready = await self._blocking(
-                partial(launch.prepare, self._home, row, self._environ, self.here, resumes=resumes)
+                partial(launch.prepare, self._home, row, kept.environ, self.here, resumes=resumes)
             )
             order = capsules.Order(
                 folder=paths.row_folder(self._environ, row.id),
                 run=run,
-                root=row.root,
+                root=row.cwd,
                 words=ready.words,
                 environ=ready.environ,
                 columns=COLUMNS,
@@ -455,7 +453,10 @@ class Rows:
                 return
             self._set(kept, run=run)
             if await self._opened(kept):
-                await self._look(kept)
+                if await self._look(kept) and kept.status:
+                    kept.environ = await self._blocking(
+                        partial(origin.of_capsule, self._home, self._environ, kept.status.pid)
+                    )
                 return
             if await self._settled(kept):
                 return
@@ -649,17 +650,6 @@ class Rows:
         if lane is not None:
             await lane.close()
 
-    async def _still(self, lane: Lane) -> None:
-        """Wait until the row's screen has been unchanged for a moment, within a bound."""
-        clock = self._home.clock
-        deadline = clock.monotonic() + STILL_LIMIT_SECS
-        revision, since = (await lane.status()).revision, clock.monotonic()
-        while clock.monotonic() - since < STILL_SECS and clock.monotonic() < deadline:
-            await asyncio.sleep(STILL_SECS / 6)
-            now = (await lane.status()).revision
-            if now != revision:
-                revision, since = now, clock.monotonic()
-
     # -- what is kept ------------------------------------------------------------------------------------------------
 
     def _folder(self, kept: _Kept) -> str:
@@ -688,36 +678,7 @@ class Rows:
 
     async def _read_slots(self) -> None:
         ids = tuple(self._rows)
-        self._by_slot = await self._blocking(lambda: self._slots(ids))
-
-    def _slots(self, ids: Iterable[str]) -> dict[str, str]:
-        found: dict[str, str] = {}
-        for row_id in ids:
-            with suppress(SotError):
-                handle = identity.handle_in_slot(self._home, launch.self_file(self.here, row_id))
-                if names.is_file_safe(handle):
-                    found[row_id] = handle
-        return found
-
-    def _bound(self, rows: Iterable[Row]) -> dict[str, str]:
-        """Return which row the registry binds each declared handle of this host to."""
-        book = registry.read(self._home)
-        if not isinstance(book, Registry):
-            return {}
-        declared = {row.agent_handle for row in rows if row.agent_handle}
-        entries = {handle: book.entry(handle) or {} for handle in declared}
-        return {
-            handle: str(entry.get("workspace_id", ""))
-            for handle, entry in entries.items()
-            if registry.is_of_host(entry, self.here.host)
-        }
-
-    def _prune(self, row_id: str, handle: str) -> str:
-        """Remove a row's entries from the registry; return why that failed."""
-        written = registry.replace(
-            self._home, lambda book: registry.forget_row(book, row_id, handle, self.here.host), PRUNE_WAIT
-        )
-        return written.sentence if isinstance(written, registry.NotWritten) else ""
+        self._by_slot = await self._blocking(lambda: bindings.in_slots(self._home, self.here, ids))
 
 
 CLOSED_SECS = 0.2
