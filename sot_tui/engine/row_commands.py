@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -20,6 +21,7 @@ from sot_tui.engine.client import (
     Folders,
     ListFolders,
     OnScreens,
+    OpenShell,
     Outcome,
     ReadDialog,
     ReadScreens,
@@ -32,7 +34,7 @@ from sot_tui.engine.doors import key_door
 from sot_tui.engine.hosting import row_refusal
 from sot_tui.engine.rows import making, origin
 from sot_tui.engine.rows.dialogs import Dialogs
-from sot_tui.engine.rows.row import Refused
+from sot_tui.engine.rows.row import LATCHED, Phase, Refused, Wanted
 from sot_tui.session import spawning
 
 if TYPE_CHECKING:
@@ -53,6 +55,7 @@ class RowCommands:
         self._home, self._environ = home, environ
         self._in_thread, self._noted = in_thread, noted
         self._dialogs = Dialogs(home.clock)
+        self._opening = asyncio.Lock()
 
     async def carry_out(self, command: object, rows: Rows | None, fleet: Fleet) -> object:
         """Return the outcome of a command; without rows it is refused in its own form."""
@@ -63,10 +66,13 @@ class RowCommands:
         match command:
             case CreateRow():
                 return await self._made(rows, command)
+            case OpenShell():
+                async with self._opening:
+                    return await self._shell(rows, command)
             case EndRow(row, remove):
                 return await self._ended(rows, row, remove=remove)
             case ResumeRow(row):
-                resumed = await rows.resume(row, command.asker)
+                resumed = await rows.resume(row, command.asker, command.size)
                 if isinstance(resumed, Refused):
                     return Outcome(good=False, sentence=resumed.sentence)
                 return Outcome(good=True, sentence=f"row '{resumed.label}' runs again")
@@ -105,6 +111,22 @@ class RowCommands:
             self._noted(note)
         whose = f" of @{planned.handle}" if planned.handle else ""
         return RowDone(good=True, sentence=f"started row '{made.label}'{whose} in {made.cwd}", row=made.id)
+
+    async def _shell(self, rows: Rows, asked: OpenShell) -> RowDone:
+        if row := rows.find(asked.beside):
+            wanted = Wanted(row.label, row.root, folder=row.folder, beside=row.beside or row.id)
+        elif asked.beside.startswith("/"):
+            folder = asked.beside.rstrip("/") or "/"
+            wanted = Wanted(os.path.basename(folder), folder, beside=folder)
+        else:
+            return RowDone(good=False, sentence="that agent is gone; no shell was opened", code="unknown_workspace")
+        for shell in rows.listed():
+            if shell.beside == wanted.beside and shell.phase not in {*LATCHED, Phase.ENDING}:
+                return RowDone(good=True, sentence="", row=shell.id)
+        made = await rows.create(replace(wanted, asker=asked.asker, size=asked.size))
+        if isinstance(made, Refused):
+            return RowDone(good=False, sentence=made.sentence, code=made.code)
+        return RowDone(good=True, sentence=f"opened a shell in {made.cwd}", row=made.id)
 
     async def _ended(self, rows: Rows, key: str, *, remove: bool) -> Outcome:
         row = rows.find(key)

@@ -114,6 +114,10 @@ class RowSeen(NamedTuple):
     """What its program has told the terminal."""
     screen: Report = NOTHING
     """What the screen shows: a dialog, or the hints of an agent that reports nothing. No source: it was not read."""
+    folder: str = ""
+    """Where its agent works, if that is below the root."""
+    beside: str = ""
+    """For a side shell, the id of its agent's row, or the folder of a session that has no row."""
 
 
 class Request(NamedTuple):

@@ -28,6 +28,9 @@ INPUT_SECS = 20.0
 DESTROY_SECS = 35.0
 """The same for the end of a row: an agent may take 20 to end, and the registry lock 10."""
 NO_DAEMON = "no sotd daemon found (`sotd run` is one, and so is an open dashboard)"
+SIDE_SHELL = ".shell"
+"""How the id of a shell beside an agent ends; every other id ends in a number."""
+NO_HANDLE = "a shell beside an agent has no handle; for a second agent in this project, run: sot-tui worktree-new NAME"
 POLL_SECS = 1.0
 """Between two looks at a row that starts."""
 

@@ -136,7 +136,8 @@ def no_identity(script: str, here: Context) -> str:
 
 def _may_not(script: str, here: Context) -> str:
     """Return why a process may not start or end rows; a plain shell needs no handle for that."""
-    return no_identity(script, here) if here.refusal or here.row else ""
+    needs_handle = here.row and not here.row.endswith(rows.SIDE_SHELL)
+    return no_identity(script, here) if here.refusal or needs_handle else ""
 
 
 def label_fault(label: str, repo: str) -> str:

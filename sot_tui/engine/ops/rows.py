@@ -56,10 +56,10 @@ async def join(control: Control, asked: Asked) -> Reply:
 
 
 async def listed(control: Control, _asked: Asked) -> Reply:
-    """Return every row, with what the registry says of its handle (docs/wire.md)."""
+    """Return every row but side shells, with what the registry says of its handle (docs/wire.md)."""
     book = await control.in_thread(lambda: registry.read(control.home))
     known = None if isinstance(book, registry.Unread) else book
-    return Reply({"workspaces": [_object(control, row, known) for row in control.rows.listed()]})
+    return Reply({"workspaces": [_object(control, row, known) for row in control.rows.listed() if not row.beside]})
 
 
 async def create(control: Control, asked: Asked) -> Reply:

@@ -20,6 +20,7 @@ from sot_tui.agents import conversations
 from sot_tui.base import paths
 from sot_tui.base.errors import told_by
 from sot_tui.base.text import visible
+from sot_tui.engine.rows import lane_wire
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -30,6 +31,8 @@ START_SECS = 15.0
 """Seconds in which a capsule is up or has said why not."""
 HELD_STATUS = 70
 """Exit status of a capsule whose row another one holds (docs/wire.md)."""
+COLUMNS, LINES = 120, 40
+"""The size of a row that nobody looks at yet."""
 _SAID_LIMIT = 500
 """Characters of what a capsule says that are kept."""
 _EXCLUSIVE_AT_ONCE = 2 | 4
@@ -66,6 +69,13 @@ class NotStarted:
     why: str
     held: bool = False
     """Another capsule holds the row."""
+
+
+def fitted(size: tuple[int, int] | None) -> tuple[int, int]:
+    """Return the size that a terminal starts with; a window that is not laid out yet asks for 0 by 0."""
+    if size is None or min(size) < 1:
+        return COLUMNS, LINES
+    return min(size[0], lane_wire.COLUMNS[1]), min(size[1], lane_wire.LINES[1])
 
 
 def start(disk: Disk, order: Order) -> Started | NotStarted:

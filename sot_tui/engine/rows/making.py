@@ -70,6 +70,7 @@ def wanted(planned: spawning.Plan, asked: CreateRow) -> Wanted:
         command=asked.command,
         folder=planned.folder,
         asker=asked.asker,
+        size=asked.size,
     )
 
 
@@ -101,7 +102,7 @@ def _below(parent: str, begun: str) -> Iterable[str]:
 
 
 def _recent(fleet: Fleet) -> Iterable[str]:
-    taken = {os.path.realpath(row.root) for row in fleet.rows.values()}
+    taken = {os.path.realpath(row.root) for row in fleet.rows.values() if not row.beside}
     here = (one for one in fleet.agents.values() if one.host.lower() == fleet.host.lower() and one.root.startswith("/"))
     roots = dict.fromkeys(
         one.root

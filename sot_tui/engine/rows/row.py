@@ -7,6 +7,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Container
 
 
 class Phase(Enum):
@@ -69,11 +73,18 @@ class Row:
     """The last run ended badly, and nobody had asked it to end."""
     folder: str = ""
     """Where its agent works, if that is below the root: a package of a monorepo."""
+    beside: str = ""
+    """For a side shell, the id of its agent's row, or the folder of a session that has no row."""
 
     @property
     def cwd(self) -> str:
         """Return the folder that its agent starts in."""
         return self.folder or self.root
+
+    def is_spent_shell(self, ids: Container[str]) -> bool:
+        """Tell whether this is a side shell that no longer runs, or whose agent's row is not among `ids`."""
+        is_orphan = not self.beside.startswith("/") and self.beside not in ids
+        return bool(self.beside) and (is_orphan or self.phase in LATCHED or self.phase is Phase.STOPPED)
 
     @property
     def session_name(self) -> str:
@@ -117,3 +128,5 @@ class Wanted:
     folder: str = ""
     asker: int = 0
     """The process whose environment it gets; 0 for the engine's own."""
+    size: tuple[int, int] | None = None
+    beside: str = ""

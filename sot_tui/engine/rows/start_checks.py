@@ -16,6 +16,7 @@ from sot_tui.comm import names
 from sot_tui.engine.rows import launch, store
 from sot_tui.engine.rows.row import Phase, Refused, Row, Wanted
 from sot_tui.session import spawning
+from sot_tui.session.rows import SIDE_SHELL
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -34,6 +35,9 @@ def check(
     """Return the row to make, or the first thing against it."""
     if refused := no_folder(wanted.root) or _outside(wanted):
         return refused
+    if wanted.beside:
+        return _side_shell(home, environ, present, wanted)
+    present = [row for row in present if not row.beside]
     slug = _slug(wanted, present)
     same = next((row for row in present if row.slug == slug), None)
     refused = (
@@ -59,6 +63,13 @@ def check(
     )
     others = [other for other in present if other is not same]
     return _cannot_run(home, environ, here, row) or _with_handle(row, others, here, names.raw_host(environ, home.procs))
+
+
+def _side_shell(home: Home, environ: Mapping[str, str], present: Sequence[Row], wanted: Wanted) -> Row:
+    """Return a shell beside an agent. It takes no folder, label or handle, so nothing can be in its way."""
+    row_id = _new_id(home, environ, names.slug(wanted.label), {row.id for row in present}, SIDE_SHELL)
+    row = Row(row_id, row_id, f"{wanted.label} shell", wanted.root, int(home.clock.now()))
+    return replace(row, folder=wanted.folder, beside=wanted.beside, phase=Phase.STARTING)
 
 
 def _slug(wanted: Wanted, present: Sequence[Row]) -> str:
@@ -155,11 +166,11 @@ def _cannot_run(home: Home, environ: Mapping[str, str], here: launch.Place, row:
     return None
 
 
-def _new_id(home: Home, environ: Mapping[str, str], slug: str, taken: set[str]) -> str:
+def _new_id(home: Home, environ: Mapping[str, str], slug: str, taken: set[str], ending: str = "") -> str:
     """Return an id that no row of this box has or had: `ws-<slug>-<hex>` (docs/wire.md)."""
     number = home.procs.pid() ^ int(home.clock.now())
     while True:
-        row_id = f"ws-{slug[:_SLUG_IN_ID]}-{number:x}"
+        row_id = f"ws-{slug[:_SLUG_IN_ID]}-{number:x}{ending}"
         if row_id not in taken and not os.path.lexists(paths.row_folder(environ, row_id)):
             return row_id
         number += 1

@@ -29,6 +29,7 @@ from sot_tui.engine.rows import bindings, capsules, launch, origin, orphans, sta
 from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone, until_still
 from sot_tui.engine.rows.row import BOOT_AT_ONCE, LATCHED, RUNS, Phase, Refused, Row, Wanted, run_id
 from sot_tui.engine.rows.store import Store, one_holder
+from sot_tui.session.rows import NO_HANDLE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -52,8 +53,6 @@ END_SECS = 20.0
 """Seconds in which an ended run must be on disk: the capsule's own steps to end an agent, and some."""
 _LONG_AGO_SECS = 60.0
 """From when on an end is told with how long ago it was: no engine ran, or it was not to be seen."""
-COLUMNS, LINES = 120, 40
-"""The size of a row that nobody looks at yet."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,6 +85,7 @@ class _Kept:
     observer: asyncio.Task[None] | None = None
     environ: Mapping[str, str] = field(default_factory=dict, repr=False)
     """What it was last started from; a restart after a crash gets the same."""
+    size: tuple[int, int] | None = None
 
 
 class Rows:
@@ -219,7 +219,7 @@ class Rows:
             kept = before or _Kept(checked)
             async with kept.lock:
                 was = kept.row
-                kept.row, kept.environ = checked, environ
+                kept.row, kept.environ, kept.size = checked, environ, wanted.size
                 self._rows[checked.id] = kept
                 refused = await self._saved_and_started(kept)
                 if refused is not None:
@@ -236,10 +236,12 @@ class Rows:
             return _unknown(key)
         async with kept.lock:
             row = kept.row
+            if row.id not in self._rows:  # removed while this call waited for the lock
+                return Gone(row)
             not_ended = await self._ended(kept, f"workspace '{row.slug}' deleted")
             if not_ended:
                 return Refused("capsule_end_not_reached", f"capsule workspace could not be safely deleted: {not_ended}")
-            pruned = await self._blocking(lambda: bindings.prune(self._home, self.here.host, row))
+            pruned = "" if row.beside else await self._blocking(lambda: bindings.prune(self._home, self.here.host, row))
             if pruned:
                 self._told(f"row {row.id}: its registry entry stays: {pruned}", False)
             try:
@@ -251,6 +253,7 @@ class Rows:
         if kept.observer:
             kept.observer.cancel()
         self._say("destroyed", row)
+        await self._close_shells(row.id)
         return Gone(row)
 
     async def end(self, key: str, reason: str) -> Row | Refused:
@@ -262,9 +265,15 @@ class Rows:
             not_ended = await self._ended(kept, reason)
             if not_ended:
                 return Refused("capsule_end_not_reached", f"row '{kept.row.slug}' has not ended: {not_ended}")
+        await self._close_shells(kept.row.id)
         return kept.row
 
-    async def resume(self, key: str, asker: int = 0) -> Row | Refused:
+    async def _close_shells(self, beside: str) -> None:
+        for shell in self.listed():
+            if shell.beside == beside:
+                await self.destroy(shell.id)
+
+    async def resume(self, key: str, asker: int = 0, size: tuple[int, int] | None = None) -> Row | Refused:
         """Start a row's agent again, in the conversation it had, with the environment of process `asker`."""
         kept = self._kept(key)
         if kept is None:
@@ -274,7 +283,7 @@ class Rows:
             if phase not in LATCHED and phase is not Phase.STOPPED:
                 return Refused("capsule_not_ready", f"row '{kept.row.slug}' is not over (phase: {phase.value})")
             kept.crashes.clear()
-            kept.environ = await self._environment(asker)
+            kept.environ, kept.size = await self._environment(asker), size or kept.size
             refused = await self._start(kept, resumes=bool(kept.row.run))
         return refused or kept.row
 
@@ -299,6 +308,8 @@ class Rows:
         kept = self._rows.get(row_id)
         if kept is None:
             return Refused("unknown_workspace", f'unknown workspace: "{row_id}"')
+        if kept.row.beside:
+            return Refused("bad_handle", NO_HANDLE)
         async with kept.lock:
             if kept.row.agent_handle == handle:
                 return None
@@ -403,6 +414,7 @@ class Rows:
         row = kept.row
         self._set(kept, phase=Phase.STARTING, activation_error="")
         run = run_id(self._home.clock.now(), secrets.token_bytes(10))
+        columns, lines = capsules.fitted(kept.size)
         kept.environ = kept.environ or await self._environment(0)
         try:
             ready = await self._blocking(
@@ -414,8 +426,8 @@ class Rows:
                 root=row.cwd,
                 words=ready.words,
                 environ=ready.environ,
-                columns=COLUMNS,
-                lines=LINES,
+                columns=columns,
+                lines=lines,
                 resumes=resumes,
             )
             started = await self._starting(lambda: capsules.start(self._home.disk, order))
@@ -476,7 +488,9 @@ class Rows:
             kept.poke.clear()
             try:
                 pause = await self._observed(kept)
-                if pause is not None:
+                if kept.row.is_spent_shell(self._rows):
+                    await self.destroy(kept.row.id)
+                elif pause is not None:
                     await asyncio.sleep(pause)
                     await self._restart(kept)
             except SotError as fault:

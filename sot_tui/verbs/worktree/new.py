@@ -13,7 +13,7 @@ from sot_tui.base.errors import Exit, Refused, SotError
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import home_here
-from sot_tui.session import identity, spawning
+from sot_tui.session import identity, rows, spawning
 from sot_tui.session.holders import Holders
 from sot_tui.verbs.shared.console import answer, failed, misused, named, tell, who_am_i
 from sot_tui.verbs.spawn import told
@@ -58,7 +58,8 @@ def main(argv: list[str]) -> int:
         path = _made(words[0], values.get("--base", ""))
     except SotError as error:
         return failed(f"{_SAYS} {error.sentence}")
-    if _NO_ROW not in argv and here.name and endpoints.of_this_box(home, os.environ).endpoint:
+    may_start = here.name or here.row.endswith(rows.SIDE_SHELL)
+    if _NO_ROW not in argv and may_start and endpoints.of_this_box(home, os.environ).endpoint:
         return _row(home, here, path, values)
     book, project = registry.read(home), identity.make_project(os.path.realpath(path))
     free = "" if isinstance(book, registry.Unread) else Holders(home, os.environ, project).free(book, here.handle_host)
