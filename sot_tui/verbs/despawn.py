@@ -11,12 +11,13 @@ from sot_tui.verbs.spawn import told
 
 USAGE = """\
 Examples:
-  sot-tui despawn @Docs-box    end the row of a handle, and remove its entry
-  sot-tui despawn ws-docs-9f31 the same, by the row's id, slug or label
+  sot-tui despawn @Docs-box    stop an agent and remove it from the list
+  sot-tui despawn ws-docs-9f31 the same, by its id, slug or label
 
 Usage: sot-tui despawn @HANDLE|ROW [--endpoint ENDPOINT]
 
-The inbox stays, and so does the project. The entry of a session that has no row any more: sot-tui leave --name HANDLE.
+Its messages and the project's files are kept. To remove an agent that sot-tui did not start, use
+`sot-tui leave --name HANDLE`.
 """
 
 

@@ -13,16 +13,17 @@ from sot_tui.verbs.shared.console import answer, failed, misused, named, tell, w
 
 USAGE = """\
 Examples:
-  sot-tui spawn                            a row with Claude Code for the project in this folder
-  sot-tui spawn ~/src/Docs --agent codex   for another one, with Codex
+  sot-tui spawn                            start Claude Code in the current project
+  sot-tui spawn ~/src/Docs --agent codex   start Codex in another project
   sot-tui spawn ~/src/Docs --task 'the API pages'
 
 Usage: sot-tui spawn [FOLDER] [--agent AGENT] [--task TEXT] [--label LABEL] [--name HANDLE]
                      [--account NAME] [--endpoint ENDPOINT]
 
 AGENT is claude, codex, gemini, copilot, opencode, pi, none (a shell), or one of your own (docs/agents.md).
-A row is named after its repository, never after its task. A second session on one repository works in a worktree:
-sot-tui worktree-new. It waits until the row is ready, $SOT_COMM_SPAWN_CAPSULE_WAIT seconds (90).
+The agent works in FOLDER, which may be a package in a monorepo, and gets this terminal's environment.
+It is named after its project. To run a second agent in the same project, use `sot-tui worktree-new`.
+The command waits up to 90 seconds for the agent to start; set $SOT_COMM_SPAWN_CAPSULE_WAIT to change that.
 """
 _OPTIONS = ("--agent", "--task", "--label", "--name", "--account", "--endpoint")
 

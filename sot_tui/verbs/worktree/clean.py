@@ -23,16 +23,16 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui worktree-clean              remove each worktree whose work is in its base
-  sot-tui worktree-clean --dry-run    say which these are, and why the others stay
-  sot-tui worktree-clean rotation     that one alone
+  sot-tui worktree-clean              remove every worktree that has been merged
+  sot-tui worktree-clean --dry-run    show what would be removed, and why the rest is kept
+  sot-tui worktree-clean rotation     remove only this one
 
 Usage: sot-tui worktree-clean [--dry-run] [--ignored] [SHORTNAME...]
 
   --dry-run    remove nothing
-  --ignored    remove also those that hold files which git ignores (a build, an .env)
+  --ignored    also remove worktrees that contain ignored files, such as build output or .env
 
-Only what worktree-new made is looked at, and only a branch that its base has whole is removed with it.
+Only worktrees created by worktree-new are removed, along with their branches. Uncommitted or unmerged work is kept.
 """
 _SAYS = "comm-worktree-clean.sh:"
 _OPTIONS = ("--dry-run", "--ignored")

@@ -27,15 +27,15 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui worktree-new rotation                          from the branch of the main folder
-  sot-tui worktree-new rotation --base v2                from another branch
-  sot-tui worktree-new rotation --task 'turn the axes'   its row is told what to do
+  sot-tui worktree-new rotation                          branch off the main checkout's branch
+  sot-tui worktree-new rotation --base v2                branch off v2
+  sot-tui worktree-new rotation --task 'turn the axes'   describe the new agent's task
 
 Usage: sot-tui worktree-new SHORTNAME [--base BRANCH] [--agent AGENT] [--task TEXT] [--no-row]
 
-SHORTNAME names the worktree, never the task: the folder is <repo>-wt-SHORTNAME, the branch wt/SHORTNAME, and its
-session @<repo>-wt-SHORTNAME-<host>. Where this box has a daemon, that is asked for a row there, as `sot-tui spawn`
-asks, unless --no-row says not to. `sot-tui worktree-clean` removes a worktree once its base has all that is in it.
+Creates the folder <repo>-wt-SHORTNAME on a new branch, wt/SHORTNAME. Its agent is @<repo>-wt-SHORTNAME-<host>.
+If you have joined and a dashboard or daemon is running, the agent is started too; --no-row skips that.
+Once the work is merged, `sot-tui worktree-clean` removes the worktree.
 """
 _SAYS = "comm-worktree-new.sh:"
 _NO_ROW = "--no-row"

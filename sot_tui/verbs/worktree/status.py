@@ -21,8 +21,8 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui worktree-status             each worktree, and what is in it that its base has not
-  sot-tui worktree-status --json      the same for a program (docs/json.md)
+  sot-tui worktree-status             list the worktrees with their changes and unmerged commits
+  sot-tui worktree-status --json      the same as JSON (docs/json.md)
 
 Usage: sot-tui worktree-status [--json]
 """

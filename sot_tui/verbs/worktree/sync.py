@@ -25,12 +25,12 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui worktree-sync            remind each session whose worktree is behind its base
-  sot-tui worktree-sync --merge    merge the base into the worktree in this folder
+  sot-tui worktree-sync            message each agent whose worktree is behind its base branch
+  sot-tui worktree-sync --merge    merge the base branch into the current worktree
 
 Usage: sot-tui worktree-sync [--merge]
 
-A merge is refused while a change or an operation of git's is open there, and one that conflicts is taken back.
+--merge refuses to run with uncommitted changes or during a merge or rebase. If there are conflicts, it is undone.
 """
 _SAYS = "comm-worktree-sync.sh:"
 _UNREAD = "FAILED: the registry could not be read; nobody was reminded"
