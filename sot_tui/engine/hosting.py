@@ -30,6 +30,7 @@ from sot_tui.engine.client import (
     Listed,
     MarkOpened,
     OnScreens,
+    OpenShell,
     Outcome,
     ReadDialog,
     ReadScreens,
@@ -202,7 +203,7 @@ def refusal(command: object, why: str) -> object | None:
             return BroadcastDone(good=False, sentence=sentence, left=command.only)
         case ClearDone() | Leave() | SetAside() | SetAway() | KeepDraft() | DropDraft():
             return Outcome(good=False, sentence=f"{why}; nothing was written")
-        case CreateRow() | EndRow() | ResumeRow() | AnswerDialog() | AnswerNeed():
+        case CreateRow() | OpenShell() | EndRow() | ResumeRow() | AnswerDialog() | AnswerNeed():
             return row_refusal(command, why)
         case Recover():
             return Recovered(Recovery.REFUSED, f"{why}; the lock was left as it is")
@@ -217,7 +218,7 @@ def refusal(command: object, why: str) -> object | None:
 def row_refusal(command: object, why: str) -> Outcome | RowDone | Line | RowDialog | OnScreens:
     """Return what a command about a row is answered where no rows are run."""
     match command:
-        case CreateRow():
+        case CreateRow() | OpenShell():
             return RowDone(good=False, sentence=f"{why}; nothing was started")
         case ReadScreens():
             return OnScreens()

@@ -26,6 +26,7 @@ from sot_tui.engine.client import (
     Happening,
     Leave,
     Listed,
+    OpenShell,
     Outcome,
     Recover,
     Recovered,
@@ -116,7 +117,7 @@ def of_command(command: object, outcome: object) -> tuple[Said, ...]:
             return (Said(What.MAIL, sentence, good), *(Said(What.MAIL, line, good=False) for line in failed))
         case Recover(), Recovered(what, sentence):
             return (Said(What.LOCK, sentence, what is not Recovery.REFUSED),)
-        case CreateRow(), RowDone(good, sentence):
+        case CreateRow() | OpenShell(), RowDone(good, sentence) if sentence:
             return (Said(What.ROW, sentence, good),)
         case _, Outcome(good, sentence) if sentence and type(command) in _ABOUT:
             return (Said(_ABOUT[type(command)], sentence, good),)

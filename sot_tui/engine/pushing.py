@@ -77,7 +77,8 @@ class Pusher:
         self._host, self._base = settings.host(home), settings.state_base(environ)
         self._path = settings.socket_path(environ)
         self._gate = quiet_queue.gate_of(home, environ, self._base)
-        self._sender = sender.Sender(target, self._host, home.clock)
+        self._sender = sender.Sender.sharing(home, self._base, target, self._host)
+        self._paused_until = 0.0
         self._listens, self._works, self._disk = Executor("notify"), Executor("push"), Executor("notify-disk")
         self._book: Book | None = None
         self._seen: object = None
@@ -165,6 +166,10 @@ class Pusher:
             if self._home.clock.monotonic() >= self._release_at:
                 self._release_at = self._home.clock.monotonic() + quiet_queue.RELEASE_SECS
                 await self._under_way(self._release)
+            pause, now = await self._works.run(self._sender.pause), self._home.clock.now()
+            if pause.refusals and pause.until != self._paused_until:
+                self._paused_until = pause.until
+                self._told(pause.sentence(now), False)
             well()
             await until(changed, self._tick_s)
 

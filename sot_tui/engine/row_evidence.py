@@ -85,8 +85,8 @@ class RowEvidence:
         how = (row.ended, row.activation_error, row.crashed)
         run = self._followed.get(row.id)
         if run is None or (row.phase not in RUNS and row.phase is not Phase.ENDING):
-            return RowSeen(*what, *how, row.ended_at)
-        return RowSeen(*what, *how, run.since, run.running, run.report, run.screen)
+            return RowSeen(*what, *how, row.ended_at, folder=row.folder, beside=row.beside)
+        return RowSeen(*what, *how, run.since, run.running, run.report, run.screen, row.folder, row.beside)
 
     def _opened(self, row_id: str, lane: Lane) -> None:
         run = self._followed[row_id] = _Followed()

@@ -11,10 +11,12 @@ from __future__ import annotations
 
 import asyncio
 import re
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents import catalog, signs
+from sot_tui.agents import catalog, conversations, signs
+from sot_tui.base import paths
 from sot_tui.base.clock import seconds_of
 from sot_tui.comm import inbox, registry
 from sot_tui.comm.registry_text import Registry
@@ -315,9 +317,13 @@ class Wakes:
         said = said or self._environ.get("CLAUDE_CONFIG_DIR", "")
         own = said or f"{home}/.claude"
         of_all = f"{said or home}/.claude.json"
-        project = f"{row.root}/.claude"
+        project = f"{row.cwd}/.claude"
         names = (of_all, f"{own}/settings.json", f"{project}/settings.json", f"{project}/settings.local.json")
-        return any(self._names_vim(name) for name in names)
+        seen = ""  # the row's environment may name another folder than the engine's
+        with suppress(OSError):
+            seen = conversations.folder_of_row(self._home, paths.row_folder(self._environ, row.id), row.agent)
+        theirs = (f"{seen}/.claude.json", f"{seen}/settings.json", f"{seen}.json") if seen else ()
+        return any(self._names_vim(name) for name in (*names, *theirs))
 
     def _names_vim(self, path: str) -> bool:
         disk = self._home.disk

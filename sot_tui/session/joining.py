@@ -23,6 +23,7 @@ from sot_tui.session import identity, operators, row_claims, scratch, slots, tur
 from sot_tui.session.holders import UNKNOWN, Holders
 from sot_tui.session.identity import Binding, Context
 from sot_tui.session.row_claims import NOT_ASKED, Clearance
+from sot_tui.session.rows import NO_HANDLE, SIDE_SHELL
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -97,6 +98,8 @@ def join(home: Home, environ: Mapping[str, str], cwd: str, wish: Wish, pin: Pin 
     here = identity.who_am_i(home, environ, cwd, pin)
     if why := here.refusal or (not pin and operators.refusal(home, wish.name or here.name, home.procs.pid())):
         return NotJoined((f"comm-join.sh: REFUSING to bind: {why}",), Exit.FAILED)
+    if here.row.endswith(SIDE_SHELL):
+        return NotJoined((f"comm-join.sh: REFUSING to bind: {NO_HANDLE}",), Exit.FAILED)
     outcome = _join(home, environ, here, wish, is_session=pin is None)
     if here.row and isinstance(outcome, Joined):
         scratch.remove(home, scratch.join_owed(here.row))

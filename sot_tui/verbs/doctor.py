@@ -26,6 +26,7 @@ from sot_tui.hooks import hook_entries, settings as hook_settings
 from sot_tui.notify import settings as notifier
 from sot_tui.setup import scripts, services
 from sot_tui.setup.checks import (
+    access_checks,
     box_checks,
     daemon_checks,
     door_checks,
@@ -139,7 +140,9 @@ def _findings(home: Home) -> list[Finding]:
     findings += notifier_checks.of_notifier(_notifier(home, settings))
     findings += _taken(home, notifier.socket_path(os.environ))
     findings += terminal_checks.of_terminal(_terminal(), ascii_signs=settings.switch("ascii"))
-    return findings
+    others = [notifier.state_base(os.environ), notifier.socket_path(os.environ), endpoints.own_socket(home, os.environ)]
+    others += [f"{one.folder_in(os.environ)}/{one.hooks_file}" for one in SHIPPED.values() if one.hooks_file]
+    return access_checks.corrected(findings, home.path, os.environ, others)
 
 
 def _in_home(home: Home, host: str) -> list[Finding]:

@@ -176,7 +176,7 @@ def _deliver_here(home: Home, options: Options, target: Target | None, frame: Fr
     from sot_tui.notify import quiet_queue  # noqa: PLC0415  (a rehearsal holds nothing back)
     from sot_tui.notify.sender import Sender  # noqa: PLC0415
 
-    send = Sender(target, host, home.clock).delivers
+    send = Sender.sharing(home, base, target, host).delivers
     gate = quiet_queue.gate_of(home, os.environ, base)
     deliver(Channel(home, base, host, send, say, tell, keep=gate.keep), frame)
     with suppress(OSError):  # what cannot be read now is told by whoever can
@@ -197,7 +197,8 @@ def _test(home: Home) -> int:
         tell(f"sot-tui notify: {doubt}")
     host = settings.host(home)
     notice = Notice(f"sot-tui · {host}", "A push for a test.", INFO)
-    sent = Sender(target, host, home.clock).send(notice)
+    sender = Sender.sharing(home, settings.state_base(os.environ), target, host)
+    sent = sender.send(notice)
     came = "" if sent.delivered else decision_log.NOT_SENT
     if not decision_log.append_own(home, settings.state_base(os.environ), engine_pushes.TEST, notice, came):
         tell("sot-tui notify: the decision log could not be written")
@@ -205,6 +206,8 @@ def _test(home: Home) -> int:
         say(f"delivered: the server answered {sent.status}\n")
         return Exit.OK
     tell(f"sot-tui notify: not delivered: {f'the server answered {sent.status}' if sent.status else 'no answer'}")
+    if limited := sender.pause().sentence(home.clock.now()):
+        tell(f"sot-tui notify: {limited}")
     return Exit.FAILED
 
 

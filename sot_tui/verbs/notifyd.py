@@ -56,7 +56,7 @@ def _serve(home: Home, base: str, target: Target | None) -> int:
     from sot_tui.notify.sender import Sender  # noqa: PLC0415
 
     host = settings.host(home)
-    send = None if target is None else Sender(target, host, home.clock).delivers
+    send = None if target is None else Sender.sharing(home, base, target, host).delivers
     gate = quiet_queue.gate_of(home, os.environ, base)
     served = delivery.served(home, os.environ, base, host, send, gate, say=say, warn=tell)
     serving = server.Server(served.channel, tell, cancel=served.cancel)

@@ -412,10 +412,11 @@ class _Bridge:
 def bridge_command(where: Remote, *, shared: tuple[str, ...]) -> list[str]:
     """Return the command that runs another box's bridge; `shared` says how its connection is to others.
 
-    The target stands behind `--`, so that no name of a box is ever read as an option.
+    The target stands behind `--`, so that no name of a box is ever read as an option. The login shell over there
+    may be fish or tcsh, so it only gets to start `sh`.
     """
     bridge = "sotd stdio-bridge" + (f" --host {where.host}" if where.host else "")
-    return [*_SSH, *shared, "--", where.target, f"{_PRELUDE}; {bridge}"]
+    return [*_SSH, *shared, "--", where.target, f"sh -c '{_PRELUDE}; exec \"$@\"' sh {bridge}"]
 
 
 def _shared_connection() -> tuple[str, ...]:

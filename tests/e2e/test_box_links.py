@@ -341,8 +341,8 @@ def test_doctor_when_the_link_stands_or_not_then_both_boxes_say_so_and_what_to_d
     until(lambda: "Permission denied" in boxes.lab.links()["why"], "the lab knows why")
     found = told(boxes.lab, "link", "FAULT")
     assert "Permission denied" in found["fact"]
-    assert found["step"].startswith("ssh -o BatchMode=yes -- hub 'PATH=")
-    assert found["step"].endswith("; sotd stdio-bridge </dev/null'")
+    assert found["step"].startswith("ssh -o BatchMode=yes -- hub 'sh -c ")
+    assert found["step"].endswith(" sh sotd stdio-bridge </dev/null'")
     found = told(boxes.hub, "links", "warn")
     assert (found["fact"], found["step"]) == ("not linked: lab; linked: nobody", "ssh -- lab sot-tui doctor")
     assert "which does not stand for " in boxes.lab.run("info")[1]

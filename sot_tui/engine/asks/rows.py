@@ -20,8 +20,16 @@ class RowDone:
     """What kind of refusal it was, as the wire calls it (docs/wire.md)."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FromProcess:
+    """A command whose result depends on the environment of the dashboard that gives it."""
+
+    asker: int = 0
+    """That dashboard's pid, filled in by the control socket; 0 if it hosts the engine itself."""
+
+
 @dataclass(frozen=True, slots=True)
-class CreateRow(Command[RowDone]):
+class CreateRow(FromProcess, Command[RowDone]):
     """Make a row for the project in a folder, and start its agent."""
 
     label: str
@@ -34,6 +42,17 @@ class CreateRow(Command[RowDone]):
     task: str = ""
     account: str = ""
     command: tuple[str, ...] = ()
+    size: tuple[int, int] | None = None
+    """Columns and lines that its terminal starts with."""
+
+
+@dataclass(frozen=True, slots=True)
+class OpenShell(FromProcess, Command[RowDone]):
+    """Start a shell in an agent's folder, or return the one that is there already."""
+
+    beside: str
+    """The id of the agent's row; for a session without a row, its absolute folder."""
+    size: tuple[int, int] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,10 +64,11 @@ class EndRow(Command[Outcome]):
 
 
 @dataclass(frozen=True, slots=True)
-class ResumeRow(Command[Outcome]):
+class ResumeRow(FromProcess, Command[Outcome]):
     """Start the agent of a row that is over again, in the conversation it had."""
 
     row: str
+    size: tuple[int, int] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +81,7 @@ class Line:
 
 
 @dataclass(frozen=True, slots=True)
-class ResumeLine(Command[Line]):
+class ResumeLine(FromProcess, Command[Line]):
     """Bring the command that `ResumeRow` would run."""
 
     row: str
@@ -84,7 +104,7 @@ class Folders:
 
 
 @dataclass(frozen=True, slots=True)
-class ListFolders(Command[Folders]):
+class ListFolders(FromProcess, Command[Folders]):
     """Bring the folders whose path begins with what was typed, and the accounts; a `~` is the person's own folder."""
 
     prefix: str

@@ -10,11 +10,12 @@ from __future__ import annotations
 
 import asyncio
 import json
+from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from sot_tui.agents.doors.form import listed
-from sot_tui.engine.client import ANSWERS, Outcome, ReadScreens, RestWrites
+from sot_tui.engine.client import ANSWERS, FromProcess, Outcome, ReadScreens, RestWrites
 from sot_tui.engine.ops import deltas, values
 from sot_tui.engine.ops.request import Asked, BadPayload, Control, Reply, refused
 from sot_tui.fleet import as_json
@@ -106,6 +107,8 @@ async def do(control: Control, asked: Asked) -> Reply:
     why = await _not_a_person(control, asked.peer)
     if why:
         return refused("not_a_person", f"{name} is not done for {why}")
+    if isinstance(command, FromProcess):
+        command = cast("Any", replace(command, asker=asked.peer.pid))
     outcome: object
     if isinstance(command, RestWrites):
         outcome = await _rested(control, asked.peer, command)

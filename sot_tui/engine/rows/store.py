@@ -130,6 +130,8 @@ def parse(text: str, slug: str) -> Row:
         task=_text(said, "task"),
         account=_text(said, "account"),
         command=tuple(command),
+        folder=_text(own, "folder") if isinstance(own, dict) else "",
+        beside=_text(own, "beside") if isinstance(own, dict) else "",
     )
 
 
@@ -154,6 +156,7 @@ def text_of(row: Row, foreign: str = "") -> str:
     lines += ["", f"[{_OWN_TABLE}]", f"{stored.KEY} = {stored.FORMAT}"]
     if row.command:
         lines += [f"command = [{', '.join(_value(word) for word in row.command)}]"]
+    lines += [f"{key} = {_value(value)}" for key, value in (("folder", row.folder), ("beside", row.beside)) if value]
     return "\n".join([*lines, ""]) + (f"\n{foreign}" if foreign else "")
 
 

@@ -201,8 +201,8 @@ async def test_link_when_this_box_is_a_frontend_then_it_says_who_it_is_over_one_
         words = Path(os.environ["SAID"]).read_text().splitlines()
         assert len(words) == 1
         assert "-o BatchMode=yes" in words[0]
-        assert "-o ControlMaster=no -o ControlPath=none -- hub PATH=" in words[0]
-        assert words[0].endswith("; sotd stdio-bridge")
+        assert "-o ControlMaster=no -o ControlPath=none -- hub sh -c " in words[0]
+        assert words[0].endswith(" sh sotd stdio-bridge")
         assert one.link.standing() == LinkStanding("hub", up=True)
         assert one.log == [("the link to hub stands", True)]
         assert (one.well, one.faults) == (1, [])

@@ -357,7 +357,8 @@ LAB, HUB = Concern("hub"), Concern(others=("lab", "desk"))
 UP = LinkStanding("hub", up=True, since_s=200)
 DOWN = LinkStanding("hub", since_s=7200, why="Permission denied (publickey).", next_try_s=30)
 BRIDGE = (
-    """ssh -o BatchMode=yes -- hub 'PATH="$HOME/.local/share/sot/bin:$HOME/.cargo/bin:$HOME/.local/bin:$PATH"; """
+    """ssh -o BatchMode=yes -- hub 'sh -c '"'"'"""
+    """PATH="$HOME/.local/share/sot/bin:$HOME/.cargo/bin:$HOME/.local/bin:$PATH"; exec "$@"'"'"' sh """
     "sotd stdio-bridge </dev/null'"
 )
 
