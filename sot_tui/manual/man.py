@@ -1,0 +1,100 @@
+"""`sot-tui man`: the man page of both commands. A wheel carries the same page in `share/man`."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import tempfile
+
+from sot_tui import cli, sotd
+from sot_tui.base import about, program
+from sot_tui.base.errors import Exit
+from sot_tui.manual import usage
+from sot_tui.verbs.shared.console import ask, failed, misused, say
+
+USAGE = """\
+Examples:
+  sot-tui man                                       read the manual
+  sot-tui man > ~/.local/share/man/man1/sot-tui.1   save it where man sot-tui finds it
+
+Usage: sot-tui man
+
+Opens the manual with man. If the output is not a terminal, prints the source of the page instead.
+"""
+
+_HEAD = r""".TH SOT-TUI 1 "" "sot-tui {version}" "User Commands"
+.nh
+.ad l
+.SH NAME
+sot-tui, sotd \- run many coding agents and see which one needs you
+.SH SYNOPSIS
+.nf
+\fBsot\-tui\fR [\-\-readonly | \-\-help | \-\-version]
+\fBsot\-tui\fR COMMAND [ARGUMENTS...]
+\fBsotd\fR COMMAND [ARGUMENTS...]
+.fi
+.SH DESCRIPTION
+Without a command, \fBsot\-tui\fR opens the dashboard.
+There, \fBn\fR starts an agent, \fB?\fR lists the keys and \fBq\fR quits.
+Agents keep running after you quit.
+With \fB\-\-readonly\fR the dashboard changes nothing.
+.SH COMMANDS
+"""
+_FOOT = r""".SH FILES
+.TP
+\(ti/.sot\-comm
+Handles and messages; $SOT_COMM_HOME moves it.
+.TP
+\(ti/.config/sot
+Settings; $XDG_CONFIG_HOME moves it.
+.TP
+\(ti/.local/state/sot
+Recordings, drafts and logs; $XDG_STATE_HOME moves it.
+.SH EXIT STATUS
+0 on success, 1 on failure, 2 for wrong usage,
+3 if the identity belongs to another project, 75 if the inbox is busy.
+"""
+_SIGNS = {"\\": r"\e", "-": r"\-", "'": r"\(aq", "`": r"\(ga", "~": r"\(ti", "^": r"\(ha"}
+
+
+def main(argv: list[str]) -> int:
+    """Show the page, or print its source."""
+    if argv:
+        return Exit.OK if ask(argv, USAGE) else misused(USAGE, "sot-tui man: it takes no arguments")
+    if not os.isatty(1):
+        say(page())
+        return Exit.OK
+    if not program.on_path("man", os.environ):
+        return failed("sot-tui man: man is not installed; sot-tui COMMAND --help has the same text")
+    with tempfile.NamedTemporaryFile("w", encoding="ascii", prefix="sot-tui-", suffix=".1") as file:
+        file.write(page())
+        file.flush()
+        return Exit.FAILED if subprocess.call(["man", file.name]) else Exit.OK
+
+
+def page() -> str:
+    """Return the page in roff."""
+    helps = {f"sot-tui {verb}": f"{what[0].upper()}{what[1:]}.\n\n{usage.of(verb)}" for verb, what in cli.VERBS.items()}
+    sections = (
+        f".SS {_escaped(name)}\n" + ".PP\n".join(map(_paragraph, text.strip().split("\n\n")))
+        for name, text in {**helps, "sotd": sotd.USAGE}.items()
+    )
+    return _HEAD.format(version=about.version()) + "".join(sections) + _FOOT
+
+
+def _paragraph(text: str) -> str:
+    """Return a paragraph of help so that it fits any width: its indented two-column lines become a tagged list."""
+    lines = []
+    for line in text.splitlines():
+        if re.match(r"  \S", line):
+            tag, _, rest = line.strip().partition("  ")
+            lines += [".TP", rf"\fB{_escaped(tag)}\fR", _escaped(rest.strip())]
+        else:
+            lines += [".br" if re.match(r" +sot(-tui|d) ", line) else "", _escaped(line.strip())]
+    return "".join(f"{line}\n" for line in lines if line)
+
+
+def _escaped(text: str) -> str:
+    signs = (_SIGNS.get(sign, sign) if sign.isascii() else rf"\[u{ord(sign):04X}]" for sign in text)
+    return (r"\&" if text.startswith(".") else "") + "".join(signs)

@@ -1,0 +1,90 @@
+"""Tab in the real shells, and the man page."""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+from importlib import import_module
+
+import pexpect
+import pytest
+
+from sot_tui import cli
+from sot_tui.manual import completion, man, usage
+
+LINES = {
+    "sot-tui worktree-n": "worktree-new",
+    "sot-tui hooks install --agent=ge": "hooks|install|--agent=gemini",
+    "sot-tui send @do": "send|@Docs-box",
+    "sot-tui send @Docs-box --file my\\ n": "send|@Docs-box|--file|my notes",
+    "sot-tui spawn my": "spawn|my project",
+    "sotd topology pl": "topology|plan",
+}
+
+
+@pytest.fixture
+def _things(tmp_path, comm_home):
+    (tmp_path / "my project").mkdir()
+    (tmp_path / "my notes").touch()
+    comm_home.mkdir(mode=0o700)
+    (comm_home / "registry.json").write_text(
+        json.dumps({"protocol_version": 1, "agents": {"Docs-box": {}, "do;x": {}}})
+    )
+
+
+def need(program):
+    if not shutil.which(program):
+        pytest.skip(f"{program} is not installed")
+
+
+@pytest.mark.usefixtures("_things")
+@pytest.mark.parametrize(
+    ("command", "setup"),
+    [
+        ("bash --norc", 'eval "$(sot-tui completion bash)"'),
+        ("zsh -f", 'bindkey -e; autoload compinit; compinit -uD; eval "$(sot-tui completion zsh)"'),
+    ],
+    ids=["bash", "zsh"],
+)
+def test_tab_when_pressed_in_a_shell_then_the_line_is_completed(tmp_path, command, setup):
+    need(command.split()[0])
+    with pexpect.spawn(
+        command, cwd=tmp_path, env={**os.environ, "TERM": "vt100"}, encoding="utf-8", timeout=240
+    ) as shell:
+        shell.sendline(setup + """; show() { shift; local IFS='|'; echo "<<$*>>"; }; PS1=rea''dy""")
+        for typed, wanted in LINES.items():
+            shell.expect("ready")
+            shell.sendline(f"{typed}\t\x01show ")
+            shell.expect("<<(.*?)/?>>")
+            assert shell.match[1] == wanted
+        shell.sendline("exit")
+        shell.expect(pexpect.EOF)
+
+
+@pytest.mark.usefixtures("_things")
+def test_fish_when_asked_to_complete_then_it_offers_the_same(tmp_path):
+    need("fish")
+    script = "sot-tui completion fish | source; for line in $argv; complete -C $line; end"
+    said = subprocess.check_output(["fish", "-c", script, *LINES], cwd=tmp_path, text=True)
+    assert [line.split("\t")[0].rstrip("/") for line in said.splitlines()] == [
+        one.split("|")[-1] for one in LINES.values()
+    ]
+
+
+def test_options_when_a_help_text_shows_them_then_they_are_completed():
+    for verb in cli.VERBS:
+        text = import_module(cli.module_of(verb)).USAGE
+        assert usage.of(verb) == text
+        shown = " ".join(re.findall(rf"(?m)^  (?:sot-tui {verb} |(?=--))(\S+(?: \S+)*)", text))
+        assert set(re.findall(r"--[a-z-]+", shown)) <= set(completion.candidates("sot-tui", [verb], "-")), verb
+    assert {"working", "idle", "done"} <= set(completion.candidates("sot-tui", ["status"], ""))
+
+
+def test_man_page_when_formatted_then_it_has_every_help_text_and_no_warning():
+    need("groff")
+    command = ["groff", "-man", "-Tutf8", "-ww", "-P-cbou"]
+    ran = subprocess.run(command, input=man.page(), capture_output=True, encoding="utf-8", check=True)
+    assert ran.stderr == ""
+    page = "".join(ran.stdout.split())
+    assert [verb for verb in cli.VERBS if "".join(usage.of(verb).split()) not in page] == []
