@@ -14,7 +14,7 @@ WORKERS ?= $(shell echo $$(( $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) 
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help env run install uninstall demo test fast check bench mutants torture live snapshots pictures docs
+.PHONY: help env run install uninstall dist demo test fast check bench mutants torture live snapshots pictures docs
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  make %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -36,6 +36,10 @@ install: $(STAMP) ## link sot-tui and sotd into ~/.local/bin (ARGS=/another/fold
 
 uninstall: $(STAMP) ## remove exactly these links
 	@$(BIN)/python tools/links.py uninstall $(ARGS)
+
+dist: $(STAMP) ## build the wheel and the source distribution into dist/
+	rm -f dist/sot_tui-*
+	$(BIN)/python -m hatchling build
 
 demo: $(STAMP) ## open the dashboard on eight sessions at work, in a folder of its own (ARGS="--headless 60")
 	@$(BIN)/python tools/demo.py $(ARGS)
@@ -63,7 +67,7 @@ bench: $(STAMP) ## take the figures beside their peers, and write docs/bench.md 
 mutants: $(STAMP) ## weaken every guard of comm, wake and the claims, and list those that no test notices (an hour)
 	$(BIN)/python -m tools.mutants --write
 
-torture: $(STAMP) ## run the long forms of the stress tests (hours), or all of PART=mail|lock|disk|daemon|bytes|soak
+torture: $(STAMP) ## run the long forms of the stress tests (hours), or all of PART=mail|lock|disk|daemon|bytes|install|soak
 	-@$(BIN)/python -m pip install --quiet --disable-pip-version-check --only-binary :all: --group fuzz
 	$(BIN)/python -m pytest -rP -m "$(or $(PART),torture)"
 

@@ -67,7 +67,7 @@ def fault_of(variable: Variable) -> str:
 
 def release() -> str:
     """Return the release of this program, as an install stamps it."""
-    return about.version(otherwise="unreleased")
+    return about.RELEASE
 
 
 def host_of(home: Home) -> tuple[str, str]:

@@ -1,0 +1,71 @@
+"""What a build adds to the source: the commit, the package page, the man page and the completion scripts."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+import tempfile
+from hashlib import sha256
+from pathlib import Path
+from typing import Any
+
+from hatchling.builders.hooks.plugin.interface import BuildHookInterface
+from hatchling.metadata.plugin.interface import MetadataHookInterface
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from sot_tui.base import about
+from sot_tui.manual import completion, man
+
+
+def commit(root: str) -> str:
+    """Return the commit that is built. Uncommitted changes add their hash, because pip skips a version that it has."""
+    name, changes = about.commit(root), about.git(root, "diff", "HEAD", "--", "sot_tui", "pyproject.toml")
+    return f"{name}.dirty{sha256(os.fsencode(changes)).hexdigest()[:6]}" if name and changes else name
+
+
+def package_page(readme: str) -> str:
+    """Return the README without what only works inside the repository: pictures, links and the table of pages."""
+    text = re.sub(r"(?s)<picture>.*?</picture>\n*|!\[[^]]*\]\([^)]*\)", "", readme.partition("## Documentation")[0])
+    text = re.sub(r"\[([^]]+)\]\((?!https?:)[^)]+\)", r"\1", text)
+    return f"{text}## Documentation\n\nRun `sot-tui man`. The pages in `docs/` come with the source distribution.\n"
+
+
+class Metadata(MetadataHookInterface):
+    """The fields that pyproject.toml leaves dynamic."""
+
+    def update(self, metadata: dict[str, Any]) -> None:
+        """Set the version and the package page."""
+        page = package_page(Path(self.root, "README.md").read_text(encoding="utf-8"))
+        metadata.update(
+            version=about.version_of(commit(self.root)), readme={"content-type": "text/markdown", "text": page}
+        )
+
+
+class Files(BuildHookInterface):
+    """The generated files; none is written into the source."""
+
+    def initialize(self, version: str, build_data: dict[str, Any]) -> None:
+        """Add them to a wheel or a source distribution. An editable install follows its clone instead."""
+        self._folder = tempfile.TemporaryDirectory()
+        if version == "editable":
+            return
+        build_data["force_include"].update(self._written({"sot_tui/COMMIT": f"{commit(self.root)}\n"}))
+        if self.target_name == "wheel":
+            shared, page = {"share/zsh/site-functions/_sot-tui": completion.script("zsh")}, man.page()
+            for name in ("sot-tui", "sotd"):
+                shared[f"share/man/man1/{name}.1"] = page
+                shared[f"share/bash-completion/completions/{name}"] = completion.script("bash")
+                shared[f"share/fish/vendor_completions.d/{name}.fish"] = completion.script("fish")
+            build_data["shared_data"].update(self._written(shared))
+
+    def finalize(self, *_: object) -> None:
+        """Remove the temporary copies."""
+        self._folder.cleanup()
+
+    def _written(self, texts: dict[str, str]) -> dict[str, str]:
+        places = {f"{self._folder.name}/{os.path.basename(name)}": name for name in texts}
+        for path, name in places.items():
+            Path(path).write_text(texts[name], encoding="utf-8")
+        return places
