@@ -46,10 +46,18 @@ VERBS = {
     "web": "serve the dashboard to a browser of this machine",
     "screen": "replay a recording of a screen, and say what the wake makes of it",
     "record": "make a recording of a row's screen, or of a program's",
+    "completion": "print the Tab completion script for bash, zsh or fish",
+    "man": "show the manual",
 }
 """The verbs, each a module of the same name in `verbs/` unless it is one of `ELSEWHERE`, and what each is for."""
 
-ELSEWHERE = {"screen": "sot_tui.engine.casts", "record": "sot_tui.engine.recording", "web": "sot_tui.web"}
+ELSEWHERE = {
+    "screen": "sot_tui.engine.casts",
+    "record": "sot_tui.engine.recording",
+    "web": "sot_tui.web",
+    "completion": "sot_tui.manual.completion",
+    "man": "sot_tui.manual.man",
+}
 """The verbs that no session calls, and that load what no session's may."""
 
 READ_ONLY = "--readonly"
@@ -145,8 +153,9 @@ def _run(words: list[str]) -> int:
             return 0
         if verb != "hook" and os.environ.get("CODEX_THREAD_ID"):
             from sot_tui.comm.home import home_here
-            from sot_tui.session.codex_thread import before_verb
+            from sot_tui.session.codex_thread import before_verb, sandbox_notes
 
+            tell(*sandbox_notes(home_here(), os.environ, verb))
             before_verb(home_here(), os.environ, verb)
         return int(module.main(words[1:]))
     if verb in {"-h", "--help", "help"}:
@@ -178,6 +187,11 @@ def _dashboard(*, readonly: bool) -> int:
     # Until the dashboard takes its signals. A KeyboardInterrupt that falls into an import's callback would be dropped.
     signal.signal(signal.SIGINT, lambda *_: os._exit(INTERRUPTED))
     gc.disable()  # until the first frame stands; what is loaded before it is no garbage
+    from sot_tui.base.errors import Refused
+    from sot_tui.setup.libraries import conflict
+
+    if why := conflict(pinned_only=True):
+        raise Refused(why)
     from sot_tui.screens.app import main as open_dashboard
 
     return int(open_dashboard(readonly=readonly) or 0)
@@ -197,7 +211,10 @@ def _fault(error: Exception) -> int:
         return 1
     if os.environ.get("SOT_TRACEBACK"):
         raise error
-    tell(f"sot-tui: a fault in this program: {type(error).__name__}: {error} (SOT_TRACEBACK=1 shows where)")
+    from sot_tui.setup.libraries import conflict
+
+    why = conflict() or f"a fault in this program: {type(error).__name__}: {error}"
+    tell(f"sot-tui: {why} (SOT_TRACEBACK=1 shows where)")
     return 1
 
 

@@ -121,6 +121,11 @@ def _answered(words: list[str]) -> int:
     except OSError as error:
         tell(f"sotd: {error.strerror or error}")
         return 1
+    except ImportError as error:
+        from sot_tui.setup.libraries import conflict  # noqa: PLC0415
+
+        tell(f"sotd: {conflict() or error}")
+        return 1
 
 
 def _run(words: list[str]) -> int:

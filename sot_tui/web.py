@@ -34,7 +34,8 @@ Examples:
 
 Usage: sot-tui web [--write] [--port N]
 
-It needs the extra: pip install 'sot-tui[web]'. It listens on 127.0.0.1 alone; its address opens once, in one browser.
+Needs the extra: add [web] to the wheel or folder that you install from, as in pipx install --force '.[web]'.
+It listens only on 127.0.0.1, and its address works once, in one browser.
 """
 _HOST = "127.0.0.1"
 _PORTS = range(1 << 16)
@@ -55,7 +56,7 @@ def main(argv: list[str]) -> int:
     try:
         return asyncio.run(_serve(int(said), writes="--write" in argv))
     except ImportError:
-        tell("sot-tui web: the extra is not installed; pip install 'sot-tui[web]'")
+        tell("sot-tui web: the extra is not installed; install again with it, as in pipx install --force '.[web]'")
     except OSError as error:
         tell(f"sot-tui web: {_HOST}:{said}: {error.strerror or error}")
     return Exit.FAILED

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import claude, codex, copilot, gemini, opencode, pi, shell
+from sot_tui.agents.table import expanded
 from sot_tui.base import paths
 from sot_tui.base.light import TYPE_CHECKING
 
@@ -54,6 +55,20 @@ def running(program: str, tables: Mapping[str, Table] = SHIPPED) -> Table | None
 def reporting(app: str) -> Table | None:
     """Return the agent that calls itself so in its reports."""
     return next((table for table in SHIPPED.values() if app and table.app == app), None)
+
+
+def accounts(table: Table, environ: Mapping[str, str]) -> dict[str, str]:
+    """Return the name and folder of each further account of an agent."""
+    from sot_tui.comm.names import is_file_safe  # noqa: PLC0415  (a capsule loads this module, and nothing of comm)
+
+    folder = expanded(table.accounts, environ)
+    try:
+        found = {name: f"{folder}/{name}" for name in sorted(os.listdir(folder))}
+    except OSError:
+        return {}
+    return {
+        name: path for name, path in found.items() if is_file_safe(name) and name != "default" and os.path.isdir(path)
+    }
 
 
 def own_folder(environ: Mapping[str, str]) -> str:

@@ -58,6 +58,15 @@ TABLE = Table(
     telltales=("CLAUDE_PID", "CLAUDECODE"),
     session_variable="CLAUDE_CODE_SESSION_ID",
     accounts="~/.claude-auth",
+    settings=("settings.json",),
+    project_settings=(".claude/settings.json", ".claude/settings.local.json"),
+    managed_settings=tuple(
+        f"{folder}/managed-settings{end}"
+        for folder in ("/etc/claude-code", "/Library/Application Support/ClaudeCode")
+        for end in (".json", ".d/*.json")
+    ),
+    hooks_off=(("disableAllHooks", True), ("env.SOT_COMM_HOOKS", "off")),
+    managed_hooks_off=(("allowManagedHooksOnly", True),),
     hooks_file="settings.json",
     hooks=(
         Entry("SessionStart", "session-start", timeout_s=30),

@@ -11,6 +11,9 @@ SETTINGS = frozenset({"-c", "--config", "--enable", "--disable"})
 LOCKS = "thread-writer-locks"
 """Its folder with a lock for each open thread."""
 
+SANDBOX_STEP = "sot-tui hooks install --sandbox"
+"""What lets join, send, poll and status out of its sandbox."""
+
 TABLE = Table(
     key="codex",
     name="Codex",
@@ -32,6 +35,11 @@ TABLE = Table(
     package="@openai/codex",
     session_variable="CODEX_THREAD_ID",
     joins_as="cx",
+    settings=("config.toml",),
+    project_settings=(".codex/config.toml",),
+    managed_settings=("/etc/codex/*.toml",),
+    hooks_off=(("features.hooks", False), ("features.codex_hooks", False)),
+    managed_hooks_off=(("allow_managed_hooks_only", True),),
     hooks_file="hooks.json",
     hooks=(
         Entry("UserPromptSubmit", "prompt --agent codex"),

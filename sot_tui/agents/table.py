@@ -98,6 +98,16 @@ class Table(NamedTuple):
     """Those that are added for a person who wants pushes."""
     newer_hooks: Pairs = ()
     """The words of entries that stored format 1 did not have, each with what it had in their place, if anything."""
+    settings: Words = ()
+    """The files below its folder that can switch hooks off."""
+    project_settings: Words = ()
+    """The same below a project."""
+    managed_settings: Words = ()
+    """The same for an administrator, as globs."""
+    hooks_off: tuple[tuple[str, object], ...] = ()
+    """Dotted keys, each with the value that switches hooks off."""
+    managed_hooks_off: tuple[tuple[str, object], ...] = ()
+    """Those that count only in an administrator's file."""
     after_install: str = ""
     """What is left for the person to do when hooks were added."""
     timeouts_per_second: int = 1

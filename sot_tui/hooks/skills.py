@@ -90,7 +90,7 @@ def install(home: Home, path: str, name: str) -> Skill:
 
 
 def uninstall(home: Home, path: str, name: str) -> Skill:
-    """Remove a skill that we wrote, and its folder when nothing else is in it; return what lay there."""
+    """Remove a skill that we wrote, and the folders that held nothing else; return what lay there."""
     found = standing(home, path, name)
     if found in {Skill.OURS, Skill.OTHER}:
         try:
@@ -98,7 +98,9 @@ def uninstall(home: Home, path: str, name: str) -> Skill:
         except OSError as error:
             raise Unreadable(f"{path} could not be removed: {error.strerror}") from error
         with suppress(OSError):  # a person keeps something in it
-            home.disk.rmdir(os.path.dirname(path))
+            for _ in range(2 if name in SKILLS else name.count("/")):
+                path = os.path.dirname(path)
+                home.disk.rmdir(path)
     return found
 
 

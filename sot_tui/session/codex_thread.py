@@ -61,6 +61,19 @@ def _is_shared_slot_taken(home: Home, environ: Mapping[str, str]) -> bool:
 def before_verb(home: Home, environ: MutableMapping[str, str], verb: str) -> None:
     """Make the environment of a verb that Codex runs."""
     own_environment(home, environ, environ[codex.TABLE.session_variable], joins=verb in {"join", "session-start"})
-    rules = f"{codex.TABLE.folder_in(environ)}/{codex.TABLE.sandbox_rules}"
-    if verb in UNSANDBOXED and os.path.exists(rules):
+    if verb in UNSANDBOXED and _has_rules(environ):
         environ[NO_PROGRAMS] = "1"
+
+
+def sandbox_notes(home: Home, environ: Mapping[str, str], verb: str) -> list[str]:
+    """Return what helps, if the sandbox is about to stop a verb that could be let out."""
+    if verb not in UNSANDBOXED or os.access(
+        home.path if os.path.exists(home.path) else os.path.dirname(home.path), os.W_OK
+    ):
+        return []
+    step = "run the command alone on its line" if _has_rules(environ) else f"ask the user to run `{codex.SANDBOX_STEP}`"
+    return [f"sot-tui: {home.path} is read-only here; if the Codex sandbox is the cause, {step}"]
+
+
+def _has_rules(environ: Mapping[str, str]) -> bool:
+    return os.path.exists(f"{codex.TABLE.folder_in(environ)}/{codex.TABLE.sandbox_rules}")

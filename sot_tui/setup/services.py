@@ -12,7 +12,7 @@ import sys
 from contextlib import suppress
 from enum import Enum
 
-from sot_tui.base import paths
+from sot_tui.base import paths, program
 from sot_tui.base.disk import FILE_MODE
 from sot_tui.base.errors import Refused, Unreadable
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
@@ -117,8 +117,8 @@ class Found(NamedTuple):
 
 
 def daemon_command() -> str:
-    """Return the path of the daemon's command: beside this interpreter, else on the search path; "" for none."""
-    beside = f"{os.path.dirname(os.path.abspath(sys.executable))}/{NAME}"
+    """Return the path of the daemon's command: beside this program, else on the search path; "" for none."""
+    beside = f"{program.folder()}/{NAME}"
     folders = os.environ.get("PATH", os.defpath).split(os.pathsep)
     for found in (beside, *(f"{folder}/{NAME}" for folder in folders if folder.startswith("/"))):
         if os.path.isfile(found) and os.access(found, os.X_OK):

@@ -10,7 +10,7 @@ import stat
 import sys
 from contextlib import suppress
 
-from sot_tui.agents.catalog import HOOKED, IN_CONTRACT, SHIPPED
+from sot_tui.agents.catalog import IN_CONTRACT, SHIPPED
 from sot_tui.base import about, config, machine, paths, program
 from sot_tui.base.clock import is_stamp_shape, seconds_of
 from sot_tui.base.disk import FOLDER_MODE
@@ -22,9 +22,9 @@ from sot_tui.comm import cursor, mounts, names, registry, registry_lock
 from sot_tui.comm.home import home_here, is_anothers, open_entries
 from sot_tui.comm.registry import Registry
 from sot_tui.fleet import left_behind, look, set_aside
-from sot_tui.hooks import hook_entries, settings as hook_settings
+from sot_tui.hooks import hook_entries, settings as hook_settings, skills, switches, targets
 from sot_tui.notify import settings as notifier
-from sot_tui.setup import scripts, services
+from sot_tui.setup import libraries, scripts, services
 from sot_tui.setup.checks import (
     access_checks,
     box_checks,
@@ -46,16 +46,17 @@ if TYPE_CHECKING:
     from sot_tui.base.config import Config
     from sot_tui.comm.home import Home
     from sot_tui.comm.mounts import LockRecord
+    from sot_tui.hooks.targets import Target
 
 USAGE = """\
 Examples:
-  sot-tui doctor                one line for each thing that was looked at, and the next step
-  sot-tui doctor --json         the same for a program (docs/json.md)
-  sot-tui doctor --try          also prove the doors of Claude Code and Codex with a session each; costs model requests
+  sot-tui doctor                check the setup, and show how to fix each problem
+  sot-tui doctor --json         the same as JSON (docs/json.md)
+  sot-tui doctor --try          also test answers and messages with real Claude Code and Codex sessions (uses tokens)
 
 Usage: sot-tui doctor [--json] [--try]
 
-Without --try it looks and changes nothing. The exit code is 0 when nothing is a FAULT, else 1.
+Without --try nothing is changed. Exits with 1 if any check reports a FAULT; warnings do not count.
 """
 
 _CURSOR_BYTES = 1 << 16
@@ -124,8 +125,7 @@ def _findings(home: Home) -> list[Finding]:
         wanted = settings.of("operator")
         findings.append(box_checks.of_operator(look.operator(host, settings), wanted, settings.path))
         findings += _ways(home, host)
-    run, link = program.of_the_scripts(os.environ), program.to_link(os.environ)
-    findings.append(box_checks.of_command(*run, program.own_path(), link))
+    findings += _installation()
     findings += _settings(home, settings)
     root = paths.state_root(os.environ)
     findings.append(box_checks.of_state_root(root, mounts.mount_under(home, root), setup_look.entry_at(home, root)))
@@ -305,13 +305,45 @@ def _agents(home: Home) -> list[Finding]:
     """Judge the hooks of each agent, and the doors of those that are here."""
     findings, engine = [], bool(endpoints.of_this_box(home, os.environ).endpoint)
     for table in SHIPPED.values():
-        hooks = _hooks(home, table.key) if table.hooks else None
-        if hooks and (hooks.here or table in IN_CONTRACT):
-            findings.append(box_checks.of_hooks(hooks))
-        if hooks.here if hooks else program.on_path(table.program, os.environ):
+        each = [(target, _hooks(home, target)) for target in targets.of(table, os.environ) if table.hooks]
+        judged = [_of_hooks(home, target, hooks) for target, hooks in each if hooks.here or table in IN_CONTRACT]
+        findings += [one for some in judged for one in some]
+        if each[0][1].here if each else program.on_path(table.program, os.environ):
             rules = os.path.isfile(f"{table.folder_in(os.environ)}/{table.sandbox_rules}")
-            findings.append(door_checks.of_doors(table, hooks, engine=engine, rules=rules))
+            run = not each or judged[0][0].level is Level.OK
+            findings.append(door_checks.of_doors(table, hooks=run, engine=engine, rules=rules))
     return findings
+
+
+def _of_hooks(home: Home, target: Target, hooks: Hooks) -> list[Finding]:
+    """Judge whether the hooks of one account run, and then the files that go with them."""
+    found = box_checks.of_hooks(hooks)._replace(what=f"hooks of {target.name}")
+    if not hooks.here:
+        return [found]
+    off = [Finding(Level.WARN, found.what, *one) for one in switches.off(home, target.environ, target.table)]
+    if found.level is not Level.OK:
+        return [found, *off]
+    findings, what = off or [found], f"files of {target.name}"
+    for name, path in target.files().items():
+        try:
+            if skills.standing(home, path, name) in {skills.Skill.MISSING, skills.Skill.OTHER}:
+                step = f"sot-tui hooks install --agent {hooks.agent}"
+                findings.append(Finding(Level.WARN, what, f"{path} is missing or out of date", step))
+        except SotError as error:
+            findings.append(Finding(Level.WARN, what, error.sentence, f"ls -l {finding.word(path)}"))
+    return findings
+
+
+def _installation() -> list[Finding]:
+    """Judge where this program is installed, and with which libraries."""
+    if why := program.in_cache(os.environ):
+        command = Finding(Level.WARN, "command", why, program.OWN_ENVIRONMENT)
+    else:
+        run, link = program.of_the_scripts(os.environ), program.to_link(os.environ)
+        command = box_checks.of_command(*run, program.own_path(), link)
+    level = Level.FAULT if libraries.conflict(pinned_only=True) else Level.WARN
+    fact, _, step = libraries.conflict().partition("; ")
+    return [command, Finding(level, "libraries", fact, step)] if fact else [command]
 
 
 def _tried(home: Home) -> list[Finding]:
@@ -327,12 +359,10 @@ def _tried(home: Home) -> list[Finding]:
     return findings or [Finding(Level.WARN, "doors", "neither Claude Code nor Codex is set up here, so none was tried")]
 
 
-def _hooks(home: Home, agent: str) -> Hooks:
+def _hooks(home: Home, target: Target) -> Hooks:
     """Return how an agent's settings stand to our hooks, by the table and the reader that an install goes by."""
-    path, total = hook_settings.place(os.environ, agent), len(HOOKED[agent].hooks)
-    found = Hooks(
-        agent, path, setup_look.entry_at(home, HOOKED[agent].folder_in(os.environ)).mode is not None, total=total
-    )
+    agent, path = target.table.key, target.path
+    found = Hooks(agent, path, setup_look.entry_at(home, target.folder).mode is not None, total=len(target.table.hooks))
     if not found.here:
         return found
     notify = notifier.target(home, os.environ) is not None
@@ -342,7 +372,7 @@ def _hooks(home: Home, agent: str) -> Hooks:
         found = found._replace(total=len(hook_entries.wanted(there, agent, notify=notify)))
     except SotError as error:
         return found._replace(fault=error.sentence)
-    return found._replace(missing=len(missing), off=there.get("disableAllHooks") is True)
+    return found._replace(missing=len(missing))
 
 
 def _notifier(home: Home, settings: Config) -> notifier_checks.Notifier:

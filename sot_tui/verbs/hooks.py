@@ -10,12 +10,13 @@ import os
 from functools import partial
 
 from sot_tui.agents.catalog import HOOKED
+from sot_tui.agents.codex import SANDBOX_STEP
 from sot_tui.agents.table import HOOK
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.base.light import TYPE_CHECKING
-from sot_tui.base.program import own_command
+from sot_tui.base.program import as_typed, own_command, refuse_cache
 from sot_tui.comm.home import home_here
-from sot_tui.hooks import hook_entries, settings as hook_settings, skills
+from sot_tui.hooks import hook_entries, settings as hook_settings, skills, switches, targets
 from sot_tui.hooks.settings import Changed
 from sot_tui.hooks.skills import Skill
 from sot_tui.notify import settings
@@ -26,26 +27,29 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.table import Entry
     from sot_tui.comm.home import Home
+    from sot_tui.hooks.targets import Target
 
 USAGE = """\
 Examples:
-  sot-tui hooks install                  into the settings of every agent that is here
-  sot-tui hooks install --agent claude   of one of them, and make the file when there is none
-  sot-tui hooks diff                     show what an install would change
-  sot-tui hooks install --notify         with those that push to you when you are away (sot-tui notify --help)
-  sot-tui hooks install --sandbox        also let join, send, poll and status out of Codex' sandbox
-  sot-tui hooks uninstall                take out exactly what an install put in; with --notify, only those that push
+  sot-tui hooks install                  add hooks and skills to every agent and account on this machine
+  sot-tui hooks install --agent claude   only to Claude Code, even if it has no settings yet
+  sot-tui hooks diff                     preview what install would change
+  sot-tui hooks status                   show what is installed, and anything that switches it off
+  sot-tui hooks uninstall                remove exactly what install added
 
 Usage: sot-tui hooks install|uninstall|status|diff [--agent claude|codex|gemini|copilot] [--notify] [--sandbox] [--json]
 
-Claude Code: settings.json in $CLAUDE_CONFIG_DIR, else ~/.claude. Codex: hooks.json in $CODEX_HOME, else ~/.codex; it
-runs a new hook once you trust it (/hooks). Gemini CLI: ~/.gemini/settings.json. Copilot CLI: a file of hooks and an
-extension in ~/.copilot. A change is shown as a diff; the old file is kept beside it, as *.bak. --json is for status.
-Two skills go into the folder skills/ beside it, and tell the agent how to send, poll and declare.
-The hooks that push are Claude Code's; without --notify they are installed where a topic to push to is configured, or
-where they stand already. An event at which another entry pushes already (steward notify) gets none of ours.
-The exit code of status and diff is 1 when an install would change something; that of diff stays 0 for a whole install
-of an earlier release.
+  --notify    also add Claude Code's push notification hooks (the default if a topic is configured);
+              with uninstall, remove only those
+  --sandbox   with install: let Codex run join, send, poll and status outside its sandbox
+  --json      with status: print JSON
+
+Hooks report an agent's state and tell it about new messages; two skills teach it to send and read them. They go into
+~/.claude (or $CLAUDE_CONFIG_DIR), each account in ~/.claude-auth, ~/.codex (or $CODEX_HOME), ~/.gemini and ~/.copilot.
+A settings file is backed up as *.bak before it is changed. Codex runs new hooks only after you trust them with /hooks.
+
+status exits with 1 if something is missing or switched off. diff exits with 1 if install would change something,
+unless it would only update a complete install of an earlier release.
 """
 
 
@@ -64,60 +68,58 @@ def main(argv: list[str]) -> int:
         return misused(USAGE, "sot-tui hooks: --sandbox is for install")
     do = partial(_install, consents=True) if "--sandbox" in argv else _DO[words[0]]
     home = home_here()
-    if "--agent" not in values:
-        agents = [agent for agent in agents if os.path.isdir(_folder(agent))]
+    if words[0] == "install":
+        refuse_cache(os.environ)
+    known = [target for agent in agents for target in targets.of(HOOKED[agent], os.environ)]
+    here = [target for target in known if "--agent" in values or os.path.isdir(target.folder)]
     notify = notify or (words[0] != "uninstall" and settings.target(home, os.environ) is not None)
     if as_json:
-        return _status_as_json(home, agents, notify=notify)
-    if not agents:
-        return failed(f"sot-tui hooks: no agent is here: there is no {' and no '.join(map(_folder, HOOKED))}")
-    return max(_each(home, agent, do, notify=notify) for agent in agents)
+        return _status_as_json(home, here, notify=notify)
+    if not here:
+        return failed(f"sot-tui hooks: no agent is here: there is no {' and no '.join(one.folder for one in known)}")
+    return max(_each(home, target, do, notify=notify) for target in here)
 
 
-def _each(home: Home, agent: str, do: Callable[[Home, str, bool], Exit], *, notify: bool) -> Exit:
+def _each(home: Home, target: Target, do: Callable[[Home, Target, bool], Exit], *, notify: bool) -> Exit:
     """Do it for one agent; what is wrong with its settings keeps no other agent from its own."""
     try:
-        return do(home, agent, notify)
+        return do(home, target, notify)
     except SotError as error:
-        return failed(f"{agent}: {error.sentence}")
+        return failed(f"{target.name}: {error.sentence}")
 
 
-def _install(home: Home, agent: str, notify: bool, *, consents: bool = False) -> Exit:
-    path, program = _place(agent), hook_settings.program(os.environ)
-    before = hook_settings.read(home, path).data
+def _install(home: Home, target: Target, notify: bool, *, consents: bool = False) -> Exit:
+    agent, path, program = target.table.key, target.path, hook_settings.program(os.environ)
     done = hook_settings.change(home, path, lambda was: hook_entries.installed(was, agent, program, notify=notify))
     entries = hook_entries.wanted(hook_settings.read(home, path).settings, agent, notify=notify)
     count = len(entries)
     if isinstance(done, Changed):
-        answer(_difference(path, before, hook_settings.read(home, path).data or b"").rstrip("\n"))
-        answer(f"{agent}: {count} hooks stand in {path}{_kept(done)}")
-        answer("  sessions that are running get them when you start them again")
+        answer(f"{target.name}: {count} hooks stand in {path}{_kept(done)}")
+        answer(f"  they run {program} at {', '.join(dict.fromkeys(entry.event for entry in entries))}")
+        answer("  restart running sessions to use them")
         if HOOKED[agent].after_install:
             answer(f"  {HOOKED[agent].after_install}")
     else:
-        answer(f"{agent}: all {count} hooks stand in {path} already")
+        answer(f"{target.name}: all {count} hooks stand in {path} already")
     pushing = sum(entry in HOOKED[agent].push_hooks for entry in entries)
     if notify or pushing:
         _tell_of_pushes(home, agent, pushing)
-    files = _files(agent, consents=consents)
-    for name in files:
-        found = skills.install(home, _skill(agent, name), name)
+    files = target.files(sandbox=consents)
+    for name, file in files.items():
+        found = skills.install(home, file, name)
         new = "stands" if found is Skill.MISSING else "is brought up to date"
-        answer(
-            f"  {_called(name)} {found.value if found in {Skill.OURS, Skill.FOREIGN} else new}: {_skill(agent, name)}"
-        )
+        answer(f"  {_called(name)} {found.value if found in {Skill.OURS, Skill.FOREIGN} else new}: {file}")
     if HOOKED[agent].sandbox_rules not in {"", *files}:
-        answer(
-            "  its sandbox blocks join, send, poll and status; to let these four out: sot-tui hooks install --sandbox"
-        )
+        answer(f"  its sandbox blocks join, send, poll and status; to allow them: {as_typed(SANDBOX_STEP, os.environ)}")
+    _tell_if_off(home, target)
     return Exit.OK
 
 
-def _files(agent: str, *, consents: bool = False) -> list[str]:
-    """Return what is put beside the hooks; rules that stand were agreed to."""
-    table = HOOKED[agent]
-    agreed = consents or os.path.isfile(_skill(agent, table.sandbox_rules))
-    return [*skills.SKILLS, *filter(None, (table.extension, table.sandbox_rules if agreed else ""))]
+def _tell_if_off(home: Home, target: Target) -> bool:
+    found = switches.off(home, target.environ, target.table)
+    for one in found:
+        answer(f"  but {one.why}; next: {one.step}")
+    return bool(found)
 
 
 def _called(name: str) -> str:
@@ -135,36 +137,36 @@ def _tell_of_pushes(home: Home, agent: str, pushing: int) -> None:
         answer("  they push nothing before STEWARD_NTFY_URL, or STEWARD_NTFY_URL_FILE, is set where the agent runs")
 
 
-def _uninstall(home: Home, agent: str, notify: bool) -> Exit:
-    path, what = _place(agent), "hook that pushes" if notify else "hook"
+def _uninstall(home: Home, target: Target, notify: bool) -> Exit:
+    path, what = target.path, "hook that pushes" if notify else "hook"
     done = hook_settings.change(home, path, lambda was: hook_entries.uninstalled(was, only_notify=notify), make=False)
     if isinstance(done, Changed):
-        answer(f"{agent}: no {what} stands in {path} any more{_kept(done)}")
+        answer(f"{target.name}: no {what} stands in {path} any more{_kept(done)}")
     else:
-        answer(f"{agent}: no {what} stood in {path}")
+        answer(f"{target.name}: no {what} stood in {path}")
     if notify:
         return Exit.OK
-    for name in _files(agent):
-        found = skills.uninstall(home, _skill(agent, name), name)
+    for name, file in target.files().items():
+        found = skills.uninstall(home, file, name)
         if found is not Skill.MISSING:
-            answer(f"  {_called(name)} {found.value if found is Skill.FOREIGN else 'is gone'}: {_skill(agent, name)}")
+            answer(f"  {_called(name)} {found.value if found is Skill.FOREIGN else 'is gone'}: {file}")
     return Exit.OK
 
 
-def _status(home: Home, agent: str, notify: bool) -> Exit:
-    path, program = _place(agent), hook_settings.program(os.environ)
+def _status(home: Home, target: Target, notify: bool) -> Exit:
+    agent, path, program = target.table.key, target.path, hook_settings.program(os.environ)
     there = hook_settings.read(home, path).settings
     missing = hook_entries.missing(there, agent, program, notify=notify)
     count = len(hook_entries.wanted(there, agent, notify=notify))
-    answer(f"{agent}: {count - len(missing)} of {count} hooks stand in {path}")
+    answer(f"{target.name}: {count - len(missing)} of {count} hooks stand in {path}")
     for entry in missing:
         answer(f"  missing: {entry.event}{f' ({entry.matcher})' if entry.matcher else ''}: {_said(entry)}")
     absent = False
-    for name in _files(agent):
-        found = skills.standing(home, _skill(agent, name), name)
+    for name, file in target.files().items():
+        found = skills.standing(home, file, name)
         answer(f"  {_called(name)} {found.value}")
         absent = absent or found in {Skill.MISSING, Skill.OTHER}
-    if missing or absent:
+    if _tell_if_off(home, target) or missing or absent:
         return Exit.FAILED
     if hook_entries.installed(there, agent, program, notify=notify) != there:
         answer("  others of ours stand there too, of another version or place; an install takes them out")
@@ -172,11 +174,11 @@ def _status(home: Home, agent: str, notify: bool) -> Exit:
     return Exit.OK
 
 
-def _status_as_json(home: Home, agents: list[str], *, notify: bool) -> Exit:
+def _status_as_json(home: Home, here: list[Target], *, notify: bool) -> Exit:
     code = Exit.OK
     found: list[dict[str, object]] = []
-    for agent in agents:
-        path = _place(agent)
+    for target in here:
+        agent, path = target.table.key, target.path
         shown: dict[str, object] = {"agent": agent, "file": path, "hooks": len(HOOKED[agent].hooks)}
         try:
             there = hook_settings.read(home, path).settings
@@ -184,18 +186,19 @@ def _status_as_json(home: Home, agents: list[str], *, notify: bool) -> Exit:
             shown["hooks"] = len(hook_entries.wanted(there, agent, notify=notify))
             shown["missing"] = [entry._asdict() for entry in missing]
             shown["skills"] = {
-                name: skills.standing(home, _skill(agent, name), name).name.lower() for name in skills.SKILLS
+                name: skills.standing(home, target.files()[name], name).name.lower() for name in skills.SKILLS
             }
         except SotError as error:
             missing, shown["fault"] = list(HOOKED[agent].hooks), error.sentence
+        shown["off"] = [one.why for one in switches.off(home, target.environ, target.table)]
         found.append(shown)
-        code = Exit.FAILED if missing else code
+        code = Exit.FAILED if missing or shown["off"] else code
     say_json({"agents": found})
     return code
 
 
-def _diff(home: Home, agent: str, notify: bool) -> Exit:
-    path = _place(agent)
+def _diff(home: Home, target: Target, notify: bool) -> Exit:
+    agent, path = target.table.key, target.path
     was = hook_settings.read(home, path)
     after = hook_entries.installed(was.settings, agent, hook_settings.program(os.environ), notify=notify)
     if after == was.settings:
@@ -213,24 +216,12 @@ def _difference(path: str, before: bytes | None, after: bytes) -> str:
     return "".join(line if line.endswith("\n") else f"{line}\n\\ No newline at end of file\n" for line in lines)
 
 
-_DO: dict[str, Callable[[Home, str, bool], Exit]] = {
+_DO: dict[str, Callable[[Home, Target, bool], Exit]] = {
     "install": _install,
     "uninstall": _uninstall,
     "status": _status,
     "diff": _diff,
 }
-
-
-def _place(agent: str) -> str:
-    return hook_settings.place(os.environ, agent)
-
-
-def _skill(agent: str, name: str) -> str:
-    return skills.place(os.environ, agent, name)
-
-
-def _folder(agent: str) -> str:
-    return HOOKED[agent].folder_in(os.environ)
 
 
 def _said(entry: Entry) -> str:

@@ -16,15 +16,15 @@ from sot_tui.verbs.shared.console import answer, failed, misused, tell
 
 USAGE = """\
 Examples:
-  sot-tui install               put comm-join.sh, comm-poll.sh and the others into the comm home's bin/
-  sot-tui install --force       also over the scripts of another install
-  sot-tui install --steward     with one named steward, for hooks and units that call the notifier by that name
+  sot-tui install               write comm-join.sh, comm-poll.sh and the other scripts to bin/ in the comm home
+  sot-tui install --force       overwrite scripts that another client installed
+  sot-tui install --steward     also write steward, for hooks and services that call the notifier by that name
 
 Usage: sot-tui install [--force] [--steward | --no-steward]
 
-Each script runs the sot-tui of the box it is run on, or what $SOT_TUI_BIN names. Add bin/ to the search path of your
-sessions, so that they find comm-poll.sh when they are told to run it. What another install put there is never removed.
-steward is put there only when it is asked for, stays until --no-steward, and never takes another program's place.
+Agents started from the dashboard already have these scripts. For other agents, add bin/ to their PATH. Each script
+runs the sot-tui on PATH, or $SOT_TUI_BIN if that is set. Another client's files are never removed. steward stays until
+you pass --no-steward, and never replaces another program of that name.
 """
 
 _OPTIONS = ("--force", "--steward", "--no-steward")

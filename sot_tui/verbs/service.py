@@ -9,6 +9,7 @@ import os
 
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.program import refuse_cache
 from sot_tui.comm.home import home_here
 from sot_tui.setup import services
 from sot_tui.setup.services import Manager, Stand
@@ -21,18 +22,18 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui service install                write the service file of the daemon, and say how to start it
-  sot-tui service status                 how the file stands, and who does the duties now
-  sot-tui service uninstall              remove what an install wrote, and nothing else
+  sot-tui service install     write a service file that runs the daemon at login, and show how to start it
+  sot-tui service status      show whether the file is up to date, and which process acts as the daemon
+  sot-tui service uninstall   remove the file
 
 Usage: sot-tui service install [--force] | uninstall | status
 
-Linux: systemd's sotd.service for this account, in $XDG_CONFIG_HOME/systemd/user, else ~/.config/systemd/user. macOS: a
-launch agent in ~/Library/LaunchAgents. It holds your search path, your comm home and where the secrets of your pushes
-lie ($STEWARD_NTFY_URL_FILE, $STEWARD_NTFY_TOKEN_FILE) as they are now, and never a secret; install it again when they
-change. Stopping the daemon ends no row. On Linux the daemon and its rows end with your last logout unless linger
-is on (loginctl enable-linger). A file that you wrote or changed is left alone; --force writes over it.
-The exit code of status is 1 when an install would write something.
+On Linux this is the systemd user unit sotd.service in ~/.config/systemd/user (or below $XDG_CONFIG_HOME); on macOS, a
+launch agent in ~/Library/LaunchAgents. It records your PATH, comm home, $STEWARD_NTFY_URL_FILE and
+$STEWARD_NTFY_TOKEN_FILE, but no secrets; install it again when they change. A file that you wrote or edited is
+overwritten only with --force. status exits with 1 if install would change something.
+
+Agents keep running when the daemon stops. On Linux both end at your last logout, unless you run loginctl enable-linger.
 """
 
 
@@ -55,6 +56,7 @@ def main(argv: list[str]) -> int:
 
 
 def _install(home: Home, one: Service, *, force: bool) -> Exit:
+    refuse_cache(os.environ)
     written = services.install(home, one, force=force)
     answer(f"{one.path} {'was written' if written else 'stands already'}")
     left = services.left_out(os.environ)

@@ -10,7 +10,6 @@ from __future__ import annotations
 import os
 import shlex
 import stat
-import sys
 import uuid
 from contextlib import suppress
 from dataclasses import dataclass
@@ -20,8 +19,10 @@ from sot_tui.agents import catalog, conversations, own_files
 from sot_tui.agents.doors import own_server
 from sot_tui.agents.table import Table, expanded
 from sot_tui.base import paths
+from sot_tui.base.program import folder as commands_folder
 from sot_tui.comm import names
 from sot_tui.engine.rows import other_projects
+from sot_tui.hooks import targets
 from sot_tui.setup import scripts
 
 if TYPE_CHECKING:
@@ -112,7 +113,7 @@ class Place:
 
 def place(home: str, host: str, socket: str) -> Place:
     """Return what a row is told of the daemon in this process."""
-    return Place(home, host, socket, os.path.dirname(os.path.abspath(sys.executable)))
+    return Place(home, host, socket, commands_folder())
 
 
 @dataclass(frozen=True, slots=True)
@@ -175,6 +176,8 @@ def prepare(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, re
     """Return how a row is started, having written what it needs; raises NotFound and OSError."""
     launch = plan(home, row, environ, here, resumes=resumes)
     scripts.provide(home, _scripts_folder(environ))
+    if row.account:
+        targets.equip(home, catalog.table_of(row.agent), environ, row.account)
     if row.agent != catalog.SHELL.key:
         conversations.keep(home, paths.row_folder(environ, row.id), row.agent, launch.conversation)
     return launch
@@ -253,16 +256,7 @@ def account_folder(environ: Mapping[str, str], account: str) -> str:
 
 def accounts(environ: Mapping[str, str]) -> list[tuple[str, str]]:
     """Return the accounts of Claude Code on this box and the folder of each, the default one first."""
-    folder = account_folder(environ, "")
-    try:
-        found = sorted(name for name in os.listdir(folder) if names.is_file_safe(name))
-    except OSError:
-        found = []  # nobody has made another one, or this process may not know of it
-    found = [name for name in found if name != DEFAULT_ACCOUNT and os.path.isdir(account_folder(environ, name))]
-    return [
-        (DEFAULT_ACCOUNT, catalog.DEFAULT.folder_in(environ)),
-        *((name, account_folder(environ, name)) for name in found),
-    ]
+    return [(DEFAULT_ACCOUNT, catalog.DEFAULT.folder_in(environ)), *catalog.accounts(catalog.DEFAULT, environ).items()]
 
 
 def _is_inherited(name: str) -> bool:

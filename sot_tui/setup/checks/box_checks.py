@@ -146,8 +146,6 @@ class Hooks(NamedTuple):
     total: int = 0
     fault: str = ""
     """Why the settings say nothing."""
-    off: bool = False
-    """The settings switch every hook off."""
 
 
 def of_hooks(found: Hooks) -> Finding:

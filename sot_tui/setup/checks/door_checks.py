@@ -2,21 +2,19 @@
 
 from __future__ import annotations
 
+from sot_tui.agents.codex import SANDBOX_STEP
 from sot_tui.base.light import TYPE_CHECKING
-from sot_tui.setup.checks.finding import Finding, Level, word
+from sot_tui.setup.checks.finding import Finding, Level
 
 if TYPE_CHECKING:
     from sot_tui.agents.table import Table
-    from sot_tui.setup.checks.box_checks import Hooks
 
 
-def of_doors(table: Table, hooks: Hooks | None, *, engine: bool, rules: bool) -> Finding:
-    """Judge the doors of an agent that is here; what its hooks lack is told with them."""
-    what = f"doors of {table.key}"
-    if hooks and hooks.off:
-        fact = f"its settings switch hooks off, which leaves {table.closed_doors}"
-        return Finding(Level.WARN, what, fact, f"${{EDITOR:-vi}} {word(hooks.path)}")
-    fact = table.closed_doors if hooks and (hooks.missing or hooks.fault) else table.doors
+def of_doors(table: Table, *, hooks: bool, engine: bool, rules: bool) -> Finding:
+    """Judge the doors of an agent that is here; `hooks` says whether it runs ours."""
+    fact, step = table.doors if hooks else table.closed_doors, ""
     if table.sandbox_rules and not rules:
-        fact += "; its sandbox blocks the mail's commands (sot-tui hooks install --sandbox)"
-    return Finding(Level.OK, what, fact if engine else f"once a dashboard or sotd runs: {fact}")
+        fact, step = f"{fact}; its sandbox blocks join, send, poll and status", SANDBOX_STEP
+    return Finding(
+        Level.OK, f"doors of {table.key}", fact if engine else f"once a dashboard or sotd runs: {fact}", step
+    )

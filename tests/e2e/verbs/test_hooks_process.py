@@ -513,7 +513,7 @@ def test_newcomer_when_the_pages_three_commands_are_typed_then_a_push_comes_and_
         env = {**agents.env, "PATH": f"{Path(COMMAND).parent}:{os.defpath}"}
         ran = subprocess.run(["sh", "-ec", script], env=env, cwd=agents.work, capture_output=True, check=False)
     assert (ran.returncode, ran.stderr) == (0, b"")
-    assert ran.stdout.startswith(b"delivered: the server answered 200\n--- ")
+    assert ran.stdout.startswith(b"delivered: the server answered 200\nclaude: ")
     assert b"\nclaude: 14 hooks stand in " in ran.stdout
     assert len(topic.got) == 1
 

@@ -1,0 +1,81 @@
+"""Where hooks and skills go: one target for each agent, and one more for each further account of it.
+
+An account's folder replaces the agent's own as a whole, so it needs its own copy of both.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.agents import catalog
+from sot_tui.base.errors import SotError
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.program import refuse_cache
+from sot_tui.hooks import hook_entries, settings, skills
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.agents.table import Table
+    from sot_tui.comm.home import Home
+
+
+class Target(NamedTuple):
+    """An agent, and the environment in which it uses one of its folders."""
+
+    table: Table
+    environ: Mapping[str, str]
+    account: str = ""
+
+    @property
+    def name(self) -> str:
+        """Return what a report calls it."""
+        return f"{self.table.key} (account {self.account})" if self.account else self.table.key
+
+    @property
+    def folder(self) -> str:
+        """Return its folder."""
+        return self.table.folder_in(self.environ)
+
+    @property
+    def path(self) -> str:
+        """Return the file that holds its hooks."""
+        return settings.place(self.environ, self.table.key)
+
+    def files(self, *, sandbox: bool = False) -> dict[str, str]:
+        """Return name and path of what goes beside the hooks; sandbox rules only if asked for, now or earlier."""
+        rules = self.table.sandbox_rules
+        agreed = sandbox or os.path.isfile(f"{self.folder}/{rules}")
+        names = (*skills.SKILLS, self.table.extension, rules if agreed else "")
+        return {name: skills.place(self.environ, self.table.key, name) for name in names if name}
+
+
+def of(table: Table, environ: Mapping[str, str]) -> list[Target]:
+    """Return an agent's own target and those of its accounts; if the environment selects an account, only that one."""
+    own, accounts = Target(table, environ), catalog.accounts(table, environ)
+    if os.path.normpath(own.folder) in accounts.values():
+        return [own]
+    return [own, *(Target(table, {**environ, table.folder_variable: path}, name) for name, path in accounts.items())]
+
+
+def equip(home: Home, table: Table, environ: Mapping[str, str], account: str) -> None:
+    """Give an account that is newer than `hooks install` what the main account has. `doctor` reports a failure."""
+    main, *others = of(table, environ)
+    for target in (one for one in others if one.account == account):
+        with suppress(SotError, OSError):
+            _equip(home, main, target)
+
+
+def _equip(home: Home, main: Target, target: Target) -> None:
+    model, own = (settings.read(home, one.path).settings for one in (main, target))
+    # An uninstall leaves a backup, and must not be undone.
+    was_changed = any(name.endswith("Z.bak") for name in home.disk.listdir(target.folder))
+    if was_changed or hook_entries.uninstalled(own) != own or hook_entries.uninstalled(model) == model:
+        return
+    refuse_cache(main.environ)
+    agent, program = main.table.key, settings.program(main.environ)
+    notify = hook_entries.uninstalled(model, only_notify=True) != model
+    for name, path in target.files().items():
+        skills.install(home, path, name)
+    settings.change(home, target.path, lambda was: hook_entries.installed(was, agent, program, notify=notify))
