@@ -15,6 +15,8 @@ from sot_tui import cli
 from sot_tui.base.light import NamedTuple
 
 _OPTION = re.compile(r"(?<![\w-])(--?[a-z][a-z-]*)(?: ('[^']*'|@?\w[\w:.|-]*))?")
+_LIST = re.compile(r"(?m)^(?!Usage)(?:[A-Z]+ is|[A-Z][^:\n]*:) ([a-z][^.]*)")
+"""How a placeholder is spelled out: "VERB is a, b or c." or "Events: a, b (why), c."."""
 
 
 class Syntax(NamedTuple):
@@ -48,7 +50,7 @@ def syntax(usage: str, command: str) -> Syntax:
     text = "\n".join(forms(usage, command))
     rest = re.findall(r"@?\w[\w.-]*", _OPTION.sub("", text))
     words = [word for word in rest if word.islower()]
-    if {"VERB", "STATE", "EVENT"} & set(rest):  # spelled out in lists such as "Events: a, b (why), c."
-        for listed in re.findall(r"(?m)^(?!Usage)[A-Z][^:\n]*: ([a-z][^.]*)", re.sub(r"\s\([^)]*\)", "", usage)):
-            words += [word for word in re.split(r",\s+|\sand\s", listed) if re.fullmatch(r"[a-z-]+", word)]
+    if {"VERB", "STATE", "EVENT"} & set(rest):
+        for listed in _LIST.findall(re.sub(r"\s\([^)]*\)", "", usage)):
+            words += [word for word in re.split(r",\s+|\s(?:and|or)\s", listed) if re.fullmatch(r"[a-z-]+", word)]
     return Syntax(dict(_OPTION.findall(text)), words, [word for word in rest if not word.islower()])
