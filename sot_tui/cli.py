@@ -12,40 +12,40 @@ import sys
 from contextlib import suppress
 
 VERBS = {
-    "join": "take a handle for this project",
-    "send": "send a message to a handle, or to all",
-    "poll": "show the mail past the read cursor, then move it",
-    "list": "show every handle, live or stale, and what it does",
-    "explain": "say why a handle is shown as it is",
-    "needs": "show what waits for you, whole, with its answers",
-    "answer": "answer one of them",
-    "away": "say that you are away, or back",
-    "status": "say what this session does",
-    "leave": "give the handle back, or remove an orphan's entry",
-    "relay": "send by way of the hub",
-    "spawn": "start a row for a project, by its daemon",
-    "despawn": "end a row, and remove its entry",
-    "probe": "start a row with a bare shell to try something in",
-    "session-start": "join as a session that starts",
-    "hook": "what an agent runs at its events",
-    "hooks": "let the agents run the hooks, or no longer",
-    "context": "show who this process is to the others",
-    "self-audit": "compare each row's identity slot with the project it names",
-    "lock-clear": "clear the registry lock of a holder that is proved dead",
-    "worktree-new": "make a second working folder of this repository",
-    "worktree-clean": "remove the worktrees whose work is in their base",
-    "worktree-status": "show what each worktree holds, and who is there",
-    "worktree-sync": "remind the sessions whose worktree is behind, or merge",
-    "install": "put the script names (comm-poll.sh, ...) into the comm home",
-    "service": "let systemd or launchd run the daemon, or no longer",
-    "notify": "tell a person who is away what an agent's hook says",
-    "notifyd": "take what the hooks say, and push each once",
-    "session-metadata": "say which name a session was given with its pushes",
-    "doctor": "check that everything is set up, and say the next step",
-    "info": "show every path and every setting",
-    "web": "serve the dashboard to a browser of this machine",
-    "screen": "replay a recording of a screen, and say what the wake makes of it",
-    "record": "make a recording of a row's screen, or of a program's",
+    "join": "register this session so it can send and receive messages",
+    "send": "send a message to one agent, or to all",
+    "poll": "show new messages and mark them as read",
+    "list": "list the agents and what they are doing",
+    "explain": "show the evidence for an agent's status",
+    "needs": "list the requests that are waiting for you",
+    "answer": "answer a request",
+    "away": "turn away mode on or off",
+    "status": "report what this session is doing",
+    "leave": "unregister this session, or one that no longer exists",
+    "relay": "send a message through the hub",
+    "spawn": "start an agent in a project",
+    "despawn": "stop an agent and remove it from the list",
+    "probe": "start a shell in a scratch folder",
+    "session-start": "join at the start of a session",
+    "hook": "handle an agent's event (agents run this themselves)",
+    "hooks": "install, check or remove the agents' hooks",
+    "context": "show this session's name, project and files",
+    "self-audit": "find identity files that name the wrong project",
+    "lock-clear": "remove a registry lock whose owner has died",
+    "worktree-new": "create a git worktree and start an agent in it",
+    "worktree-clean": "remove worktrees that have been merged",
+    "worktree-status": "show each worktree's changes and agent",
+    "worktree-sync": "remind agents whose worktree is behind, or merge",
+    "install": "install the protocol's scripts (comm-poll.sh, ...)",
+    "service": "run the daemon as a systemd or launchd service",
+    "notify": "send a push notification for an agent's event",
+    "notifyd": "run the push notifier on its own",
+    "session-metadata": "print the title used in a session's pushes",
+    "doctor": "check your setup and suggest fixes",
+    "info": "show all paths and settings",
+    "web": "serve the dashboard to a browser on this machine",
+    "screen": "replay a recording and show the status detected in it",
+    "record": "record the terminal of an agent or a program",
     "completion": "print the Tab completion script for bash, zsh or fish",
     "man": "show the manual",
 }
@@ -74,25 +74,25 @@ _HELP = """\
 Run many coding-agent sessions, and see at a glance who needs you.
 
 Examples:
-  sot-tui                                  open the dashboard on the comm home
-  sot-tui --readonly                       look at it only: join nobody, write nothing
-  sot-tui join                             take a handle for the project in this folder
+  sot-tui                                  open the dashboard
+  sot-tui --readonly                       open it read-only
+  sot-tui join                             register a session for the project in this folder
   sot-tui send @Docs-box 'ready to merge'  send a message
-  sot-tui poll                             read the mail of this session
-  sot-tui list                             who is there, and what they do
-  sot-tui notify test                      push to your phone (sot-tui notify --help says how)
+  sot-tui poll                             read this session's messages
+  sot-tui list                             list the agents and what they are doing
+  sot-tui notify test                      send a test push to your phone
 
 Usage: sot-tui [--readonly | VERB [WORDS...]]
 
-Verbs (sot-tui VERB --help says more):
+Verbs (see sot-tui VERB --help):
 {verbs}
 
 Options:
-  --readonly     open a dashboard that writes nothing
-  -h, --help     show this and exit
+  --readonly     open the dashboard without changing anything
+  -h, --help     show this help and exit
   --version      show the version and exit
 
-The comm home is $SOT_COMM_HOME, else ~/.sot-comm.
+Messages and the list of agents are stored in $SOT_COMM_HOME (default: ~/.sot-comm).
 """
 
 
@@ -145,11 +145,14 @@ def _run(words: list[str]) -> int:
         return _dashboard(readonly=bool(words))
     from sot_tui.verbs.shared.console import ask, say, tell
 
+    if words[0] == "help" and words[1:] and words[1] in VERBS:
+        words = [words[1], "--help"]
     verb = words[0]
     if verb in VERBS:
         # Called by name, so that nothing but the one verb is loaded.
         module = __import__(module_of(verb), fromlist=["main"])
-        if verb not in ELSEWHERE and ask(words[1:], module.USAGE):
+        text_after = module.text_after(words[1:]) if hasattr(module, "text_after") else None
+        if ask(words[1:], module.USAGE, text_after):
             return 0
         if verb != "hook" and os.environ.get("CODEX_THREAD_ID"):
             from sot_tui.comm.home import home_here
@@ -233,10 +236,14 @@ def _reserve_standard_descriptors() -> None:
 
 
 def _as_utf8(words: list[str]) -> list[str]:
-    """Return the words as the UTF-8 text that their bytes are, whatever the locale took them for."""
+    """Return the words as the UTF-8 text that their bytes are; only other bytes are read by the locale."""
     if sys.getfilesystemencoding() == "utf-8":
         return words
-    return [os.fsencode(word).decode("utf-8", "surrogateescape") for word in words]
+    found = list(words)
+    for place, word in enumerate(words):
+        with suppress(UnicodeError):
+            found[place] = os.fsencode(word).decode()
+    return found
 
 
 def _meant(word: str) -> str:

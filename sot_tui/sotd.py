@@ -11,52 +11,54 @@ import os
 import sys
 from contextlib import suppress
 
+from sot_tui.base import options, typed
 from sot_tui.base.errors import Misuse, SotError
 from sot_tui.comm import names
 from sot_tui.comm.home import home_here
-from sot_tui.verbs.shared.console import named, say, tell
+from sot_tui.verbs.shared.console import say, tell
 from sot_tui.wire import endpoints, topology
 
 _CONNECT_SECS, _END_SECS, _POLL_SECS = 2.0, 15.0, 0.05
 """How long `stop` waits for a daemon to take the call, and for its end: its drain takes ten seconds at most."""
 
 USAGE = """\
-The daemon of this box: it runs the rows, files mail for its comm home, and is asked at its control socket.
+The background daemon of sot-tui: it runs your agents and delivers their messages.
 
 Examples:
-  sotd run                           run it here until it is told to stop (SIGTERM, Ctrl-C)
-  sotd stop                          end the one that runs; its rows run on
-  sotd restart                       switch to the installed version after an upgrade
-  sotd moved /home/old               find your projects again after your home folder has moved
-  sotd session-socket-path sot       where the daemon of a label listens
-  sotd stdio-bridge                  speak to this box's daemon by standard input and output
-  sotd topology relay-endpoint       where this box reaches the hub
-
+  sotd run                        run it in this terminal until Ctrl-C or SIGTERM
+  sotd stop                       stop the daemon; your agents keep running
+  sotd restart                    switch to the installed version after an upgrade
+  sotd moved /home/old            find your projects again after your home folder has moved
+  sotd session-socket-path sot    print the path of its socket
+  sotd stdio-bridge               talk to it over stdin and stdout
+  sotd topology relay-endpoint    print how this machine reaches the hub
+  sotd comm poll                  do what comm-poll.sh does
 Usage: sotd run [--socket PATH] [--while-rows]
        sotd stop
        sotd restart
        sotd moved OLD [NEW]
        sotd session-socket-path LABEL
-       sotd stdio-bridge [--endpoint unix:PATH | --host BOX]
+       sotd stdio-bridge [--endpoint unix:PATH | --host MACHINE]
        sotd topology relay-endpoint
-       sotd topology plan --self BOX
+       sotd topology plan --self MACHINE
+       sotd comm VERB [ARGS...]
        sotd --version
 
-Its log is sotd.log in the state root, $XDG_STATE_HOME/sot, else ~/.local/state/sot. A service manager that asks for it
-is told when it serves (NOTIFY_SOCKET), and that it is alive (WATCHDOG_USEC).
+It logs to sotd.log in $XDG_STATE_HOME/sot (default: ~/.local/state/sot), and supports systemd's readiness and watchdog
+notifications (NOTIFY_SOCKET, WATCHDOG_USEC).
 """
 
 _USAGES = {
     "run": """\
-Run the daemon here until it is told to stop (SIGTERM, Ctrl-C); the rows outlive it.
+Run the daemon in this terminal until Ctrl-C or SIGTERM. Your agents keep running after it stops.
 
 Usage: sotd run [--socket PATH] [--while-rows]
 
-PATH is absolute; without it the socket is the one that sotd session-socket-path names, or $SOT_SOCKET. With
---while-rows it ends by itself a minute after the last row and the last window, as the one does that a dashboard leaves.
+  --socket PATH    listen on this absolute path (default: $SOT_SOCKET, or what sotd session-socket-path prints)
+  --while-rows     exit a minute after the last agent and the last dashboard have closed
 """,
     "stop": """\
-End the daemon that runs, and wait for its end. The rows run on; `sotd run` or a dashboard finds them again.
+Stop the daemon and wait for it to exit. Your agents keep running; `sotd run` or the dashboard picks them up again.
 
 Usage: sotd stop
 """,
@@ -73,22 +75,29 @@ Usage: sotd moved OLD [NEW]
 NEW defaults to your home folder. Close the dashboard and stop the daemon first.
 """,
     "session-socket-path": """\
-Print where the daemon of a label listens.
+Print the path of a daemon's socket.
 
 Usage: sotd session-socket-path [LABEL]
 
-Without LABEL it is sot.
+The default LABEL is sot.
 """,
     "stdio-bridge": """\
-Speak to a daemon by standard input and output: this box's own, where neither option is given.
+Talk to a daemon over stdin and stdout. The default is this machine's daemon.
 
-Usage: sotd stdio-bridge [--endpoint unix:PATH | --host BOX]
+Usage: sotd stdio-bridge [--endpoint unix:PATH | --host MACHINE]
 """,
     "topology": """\
-Print how this box reaches the hub, or how a box reaches each of the others; hosts.toml says so.
+Print how this machine reaches the hub, or how a machine reaches all the others, according to hosts.toml.
 
 Usage: sotd topology relay-endpoint
-       sotd topology plan --self BOX
+       sotd topology plan --self MACHINE
+""",
+    "comm": """\
+Run one of the protocol's scripts, with the same output and exit code.
+
+Usage: sotd comm VERB [ARGS...]
+
+VERB is the script's name without comm- and .sh: sotd comm poll does what comm-poll.sh does.
 """,
 }
 """The usage of each command."""
@@ -129,25 +138,37 @@ def _answered(words: list[str]) -> int:
 
 
 def _run(words: list[str]) -> int:
-    if words and words[0] in _USAGES and {"-h", "--help"} & set(words[1:]):
-        say(_USAGES[words[0]])
-        return 0
+    given = options.Given([], [], "")
+    if words and words[0] in _USAGES:
+        given = options.read(words[1:], _USAGES[words[0]], 0 if words[0] == "comm" else None)
+        if given.has("-h", "--help"):
+            say(_USAGES[words[0]])
+            return 0
+        if given.wrong:
+            raise Misuse(given.wrong)
+        words = [words[0], *given.words]
+    return _command(words, given.values)
+
+
+def _command(words: list[str], values: dict[str, str]) -> int:
     asked = {("stop",): _stop, ("topology", "relay-endpoint"): _relay_endpoint, ("--version",): _version}
-    if tuple(words) in asked:
+    if tuple(words) in asked and not values:
         say(f"{asked[tuple(words)]()}\n")
         return 0
     match words:
         case ["run", *more]:
-            return _daemon(more)
+            return _daemon(more, values)
+        case ["comm", *more]:
+            return _comm(more)
         case ["session-socket-path", *more] if len(more) <= 1:
             say(endpoints.session_socket(home_here(), os.environ, (more or [endpoints.DEFAULT_LABEL])[0]) + "\n")
             return 0
         case ["restart" | "moved", *_]:
             return _upkeep(words)
         case ["stdio-bridge", *more]:
-            return _bridge(more)
+            return _bridge(more, values)
         case ["topology", "plan", *more]:
-            return _plan(more)
+            return _plan(more, values)
         case [] | ["-h" | "--help" | "help"]:
             say(USAGE)
             return 0 if words else 2
@@ -156,15 +177,24 @@ def _run(words: list[str]) -> int:
     raise Misuse(f"{wrong}; sotd --help lists them")
 
 
-def _daemon(words: list[str]) -> int:
-    while_rows = "--while-rows" in words
-    values, left, wrong = named([word for word in words if word != "--while-rows"], ("--socket",))
-    socket = values.get("--socket", "")
-    if wrong or left or (socket and not socket.startswith("/")):
-        raise Misuse(wrong or (f"unexpected word {left[0]}" if left else "the path of a socket is absolute"))
+def _comm(words: list[str]) -> int:
+    from sot_tui import cli  # noqa: PLC0415  (no other command needs them)
+    from sot_tui.setup.scripts import SCRIPTS  # noqa: PLC0415
+
+    verbs = {script.removeprefix("comm-").removesuffix(".sh"): verb for script, verb in SCRIPTS.items()}
+    if not words or words[0] not in verbs:
+        wrong = f"comm has no verb {words[0]!r}" if words else "comm needs a verb"
+        raise Misuse(f"{wrong}; use one of {', '.join(verbs)}")
+    return cli.main([verbs[words[0]], *words[1:]])
+
+
+def _daemon(left: list[str], values: dict[str, str]) -> int:
+    socket = typed.path(values.get("--socket", ""), os.environ)
+    if left or (socket and not socket.startswith("/")):
+        raise Misuse(f"unexpected word {left[0]}" if left else "the path of a socket is absolute")
     from sot_tui.engine import daemon  # noqa: PLC0415  (the light commands load none of it)
 
-    return daemon.main(home_here(), socket, while_rows=while_rows)
+    return daemon.main(home_here(), socket, while_rows="--while-rows" in values)
 
 
 def _upkeep(words: list[str]) -> int:
@@ -210,10 +240,9 @@ def _stop() -> str:
     return f"sotd, pid {pid}, has ended; its rows run on"
 
 
-def _bridge(words: list[str]) -> int:
-    values, left, wrong = named(words, ("--endpoint", "--host"))
-    if wrong or left or len(values) > 1:
-        raise Misuse(wrong or "stdio-bridge takes one of --endpoint and --host")
+def _bridge(left: list[str], values: dict[str, str]) -> int:
+    if left or len(values) > 1:
+        raise Misuse("stdio-bridge takes one of --endpoint and --host")
     path = _bridge_path(values)
     from sot_tui.wire import bridge  # noqa: PLC0415  (no other command needs it)
 
@@ -250,11 +279,10 @@ def _relay_endpoint() -> str:
     return way or f"unix:{endpoints.own_socket(home, os.environ)}"
 
 
-def _plan(words: list[str]) -> int:
-    values, left, wrong = named(words, ("--self",))
+def _plan(left: list[str], values: dict[str, str]) -> int:
     host = values.get("--self", "")
-    if wrong or left or not host:
-        raise Misuse(wrong or "topology plan needs --self BOX")
+    if left or not host:
+        raise Misuse("topology plan needs --self MACHINE")
     home = home_here()
     found = topology.read(os.environ, home.disk)
     if isinstance(found, topology.Unlisted):

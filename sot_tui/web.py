@@ -18,9 +18,9 @@ import signal
 import sys
 from typing import TYPE_CHECKING
 
-from sot_tui.base import peers
+from sot_tui.base import options, peers
 from sot_tui.base.errors import Exit
-from sot_tui.verbs.shared.console import ask, misused, named, say, tell
+from sot_tui.verbs.shared.console import misused, say, tell
 
 if TYPE_CHECKING:
     from aiohttp import web
@@ -47,14 +47,13 @@ _OWN_FONT = (
 
 def main(argv: list[str]) -> int:
     """Serve until a signal; the exit code is 0, 1 (the extra is missing, or nothing could listen) or 2 (usage)."""
-    if ask(argv, USAGE):
-        return Exit.OK
-    values, words, wrong = named([word for word in argv if word != "--write"], ("--port",))
+    given = options.read(argv, USAGE)
+    values, words, wrong = given.values, given.words, given.wrong
     said = values.get("--port", "0")
     if wrong or words or not said.isdecimal() or int(said) not in _PORTS:
         return misused(USAGE, f"sot-tui web: {wrong or 'say --write, or --port and a number'}")
     try:
-        return asyncio.run(_serve(int(said), writes="--write" in argv))
+        return asyncio.run(_serve(int(said), writes=given.has("--write")))
     except ImportError:
         tell("sot-tui web: the extra is not installed; install again with it, as in pipx install --force '.[web]'")
     except OSError as error:

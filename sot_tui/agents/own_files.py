@@ -48,7 +48,10 @@ def read(disk: Disk, environ: Mapping[str, str]) -> Known:
     for name in names:
         key, path = name.removesuffix(".toml"), f"{folder}/{name}"
         said, wrong = config.read_toml(path, disk)
-        fault = f"{path}: {wrong or 'it is a link that leads nowhere'}" if said is None else _fault(path, key, said)
+        said = said and config.respelled(said, KEYS)
+        fault = (
+            f"{path}: {wrong or 'it is a link that leads nowhere'}" if said is None else _fault(disk, path, key, said)
+        )
         if said is None or fault:
             faults[key] = fault
         else:
@@ -57,14 +60,17 @@ def read(disk: Disk, environ: Mapping[str, str]) -> Known:
     return Known(tables, faults)
 
 
-def _fault(path: str, key: str, said: dict[str, Any]) -> str:
+def _fault(disk: Disk, path: str, key: str, said: dict[str, Any]) -> str:
     if key in _TAKEN:
         return f"{path}: the name {key} is taken; rename the file"
     if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,23}", key):
         return f"{path}: an agent's name has up to 24 letters, digits, dots, dashes and underscores; rename the file"
-    if unknown := config.unknown_keys(path, said, KEYS):
+    if unknown := config.unknown_keys(path, said, KEYS, lambda name: config.line_of(path, disk, name)):
         return unknown[0]
-    return next((f"{path}: {field} {why}" for field, value in said.items() if (why := _unfit(field, value))), "")
+    for field, value in said.items():
+        if why := _unfit(field, value):
+            return f"{path}: {field} {why}{config.line_of(path, disk, field)}"
+    return ""
 
 
 def _unfit(field: str, value: Any) -> str:

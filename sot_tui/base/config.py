@@ -7,15 +7,16 @@ a command or of the dashboard. Nothing here writes.
 
 from __future__ import annotations
 
+import re
 from enum import Enum
 
-from sot_tui.base import paths
+from sot_tui.base import paths, saved, typed
 from sot_tui.base.disk import Disk
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import visible
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Mapping, Sequence
     from typing import Any
 
 FILE_LIMIT = 1 << 20
@@ -33,7 +34,8 @@ _TOML_WORDS = (
 )
 """What stands in a TOML file as a text or a comment. A text that does not end goes to the end of its line, one of
 several lines to the file's: if it were none, each quote in it would be tried again, for hours in a long file."""
-
+_BARE_TRUTH = r"=[ \t]*+(?P<truth>[A-Za-z]++)(?=[ \t]*+(?:[#,}\r\n]|\Z))"
+"""A value like `True` or `yes`, which TOML does not have."""
 
 _TOLD_KEYS = 10
 """Keys of one table that are not known and are told by name."""
@@ -49,11 +51,11 @@ _DAY_HOURS, _HOUR_MINUTES = 24, 60
 class Kind(Enum):
     """What a value of the file may be; the value of the member says it to a person."""
 
-    TEXT = "a text"
+    TEXT = "text in quotes"
     SWITCH = "true or false"
     SECONDS = f"a number of seconds from 1 to {SECS_LIMIT}"
     CHOICE = "one of its words"
-    HOURS = "a span of hours like 22:00-07:00, or an empty text"
+    HOURS = "a span of hours like 22:00-07:00, or empty"
 
 
 class Key(NamedTuple):
@@ -76,34 +78,34 @@ class Key(NamedTuple):
 
 
 KEYS = (
-    Key("operator", Kind.TEXT, "", "Your own handle; `operator-<host>` when it is empty."),
+    Key("operator", Kind.TEXT, "", "The name agents use to message you. If empty, `operator-<machine>`."),
     Key(
         "theme",
         Kind.TEXT,
         "sot-dark",
-        "The colours: `sot-dark`, `sot-light`, `sot-ansi` (the terminal's own 16), `sot-mono` (none, like `NO_COLOR`), "
-        "or any that the palette lists.",
+        "Colour theme: `sot-dark`, `sot-light`, `sot-ansi` (your terminal's 16), `sot-mono` (none, like `NO_COLOR`), "
+        "or any theme in the command palette.",
     ),
     Key(
         "ascii",
         Kind.SWITCH,
         False,
-        "Draw shapes, bars and lines with ASCII signs alone; when it is not set, a locale that is not UTF-8 does so.",
+        "Draw with ASCII characters only. If unset, this is on when your locale is not UTF-8.",
     ),
-    Key("mouse", Kind.SWITCH, True, "Take clicks and the wheel; when false, the terminal keeps the mouse to itself."),
-    Key("doubt_secs", Kind.SECONDS, 300, "After how long without a heartbeat `working` becomes `working?`."),
+    Key("mouse", Kind.SWITCH, True, "Use the mouse to click and scroll. If false, your terminal handles the mouse."),
+    Key("doubt_secs", Kind.SECONDS, 300, "Seconds without a sign of life before `working` becomes `working?`."),
     Key(
         "agent_folders",
         Kind.TEXT,
         "",
-        "More folders in which sessions of Claude Code, Codex and Copilot CLI are looked for, with `:` between them.",
+        "Extra folders to search for Claude Code, Codex and Copilot CLI sessions, separated by `:`.",
     ),
-    Key("editor", Kind.TEXT, "vi", "The command that a message is written or opened with.", ("VISUAL", "EDITOR")),
+    Key("editor", Kind.TEXT, "vi", "The editor command for writing and viewing messages.", ("VISUAL", "EDITOR")),
     Key(
         "on_leave",
         Kind.CHOICE,
         "rows",
-        "When the last dashboard is closed, a background daemon (`sotd run`) goes on with the duties: when `rows` run, "
+        "Whether a background daemon takes over when you close the last dashboard: `rows` (if agents are running), "
         "`always`, or `never`.",
         words=("rows", "always", "never"),
     ),
@@ -119,25 +121,25 @@ KEYS = (
         "recordings",
         Kind.SWITCH,
         True,
-        "Keep on disk what a row's terminal shows, and its last screen; a change holds from a row's next start.",
+        "Save each agent's terminal output and last screen to disk. Applies from the agent's next start.",
     ),
     Key(
         "quiet_hours",
         Kind.HOURS,
         "",
-        "Hours of this machine's clock in which no push is sent, as `22:00-07:00`; what came meanwhile is told in one "
-        "push after them. Empty: none.",
+        "Local hours during which no pushes are sent, such as `22:00-07:00`. You get one summary "
+        "afterwards. Leave empty for none.",
     ),
     Key(
         "osc",
         Kind.CHOICE,
         "off",
-        "Tell the terminal of each new need by OSC `9` (iTerm2, WezTerm, kitty, Ghostty) or `777` (foot, VTE, urxvt); "
-        "inside tmux that needs `allow-passthrough`.",
+        "Show a desktop notification when an agent needs you, using OSC `9` (iTerm2, WezTerm, kitty, Ghostty) or "
+        "`777` (foot, VTE, urxvt). In tmux, this needs `allow-passthrough`.",
         words=("off", "9", "777"),
     ),
-    Key("bell", Kind.SWITCH, False, "Ring the terminal's bell once for each new need."),
-    Key("quiet_blocked", Kind.SWITCH, False, "Send a push that asks you for something within the quiet hours too."),
+    Key("bell", Kind.SWITCH, False, "Ring the terminal bell when an agent needs you."),
+    Key("quiet_blocked", Kind.SWITCH, False, "Send pushes that need an answer even during quiet hours."),
 )
 """Every key there is, in the order in which they are shown."""
 
@@ -182,7 +184,7 @@ def read(environ: Mapping[str, str], disk: Disk | None = None) -> Config:
     """Return the person's settings: the file's word, else the environment's, else the default."""
     path = paths.settings_file(environ)
     said, wrong = read_toml(path, disk or Disk())
-    said = said or {}
+    said = respelled(said or {}, [key.name for key in KEYS])
     warnings = [f"{path} is not used: {wrong}"] if wrong else []
     values: dict[str, str | bool | float] = {}
     sources: dict[str, Source] = {}
@@ -191,10 +193,10 @@ def read(environ: Mapping[str, str], disk: Disk | None = None) -> Config:
         if key.name in said:
             value = _fitting(key, said[key.name])
             if value is None:
-                warnings.append(f"{path}: {key.name!r} is not {key.fits}")
+                warnings.append(f"{path}: {key.name!r} is not {key.fits}{line_of(path, disk, key.name)}")
             else:
                 values[key.name], sources[key.name] = value, Source.FILE
-    warnings += unknown_keys(path, said, [key.name for key in KEYS])
+    warnings += unknown_keys(path, said, [key.name for key in KEYS], lambda name: line_of(path, disk, name))
     return Config(path, values, sources, tuple(warnings), unread=bool(wrong))
 
 
@@ -208,15 +210,50 @@ def _unless_in_file(key: Key, environ: Mapping[str, str]) -> tuple[str | bool | 
 def _fitting(key: Key, value: object) -> str | bool | float | None:
     """Return a value of the file if it fits the key; `true` is no number, whatever Python says."""
     kind = key.kind
-    if kind in {Kind.TEXT, Kind.CHOICE}:
-        return value if isinstance(value, str) and value in (key.words or (value,)) else None
+    if kind is Kind.TEXT:
+        return (_theme(value) if key.name == "theme" else value) if isinstance(value, str) else None
+    if kind is Kind.CHOICE:
+        word = "off" if typed.truth(value) is False else str(value).strip().lower()
+        return word if word in key.words else None
     if kind is Kind.HOURS:
         return value if isinstance(value, str) and (not value or hours_in(value)) else None
     if kind is Kind.SWITCH:
-        return value if isinstance(value, bool) else None
+        return typed.truth(value)
+    if isinstance(value, str) and (found := re.fullmatch(r"([0-9]{1,5}) ?(s?|m|min|h)", value.strip().lower())):
+        value = int(found[1]) * {"m": 60, "min": 60, "h": 3600}.get(found[2], 1)
     if isinstance(value, bool) or not isinstance(value, int | float):
         return None
     return value if 1 <= value <= SECS_LIMIT else None
+
+
+def _theme(text: str) -> str:
+    name = text.strip().lower()
+    return f"sot-{name}" if name in {"dark", "light", "ansi", "mono"} else name
+
+
+def respelled(said: Mapping[str, Any], known: Sequence[str]) -> dict[str, Any]:
+    """Return a table with keys like `Quiet-Hours` spelled as in `known`, unless it has that spelling too."""
+    found: dict[str, Any] = {}
+    for name, value in said.items():
+        plain = name.lower().replace("-", "_")
+        found[plain if plain in known and plain not in said and plain not in found else name] = value
+    return found
+
+
+def line_of(path: str, disk: Disk | None, *keys: str) -> str:
+    """Return ` (line N)` for a key of a TOML file, given after the names of its tables; empty if it is not found."""
+    try:
+        lines = saved.text((disk or Disk()).read_up_to(path, FILE_LIMIT)).lower().replace("-", "_").split("\n")
+    except (OSError, ValueError):
+        return ""
+    wanted, table = ".".join(keys).lower().replace("-", "_"), ""
+    for number, line in enumerate(lines, 1):
+        name = re.sub(r"""[\s"']""", "", line.partition("#")[0].partition("=")[0])
+        if name.startswith("["):
+            table, name = name.strip("[]") + ".", ""
+        if keys and f"{table}{name}.".startswith(f"{wanted}."):
+            return f" (line {number})"
+    return ""
 
 
 def hours_in(text: str) -> tuple[int, int] | None:
@@ -224,7 +261,7 @@ def hours_in(text: str) -> tuple[int, int] | None:
 
     A span that ends where it begins is none: nobody can say whether it is all of the day or nothing of it.
     """
-    begin, dash, end = text.partition("-")
+    begin, dash, end = text.replace("\u2013", "-").partition("-")
     minutes = [_minute(part) for part in (begin, end)]
     if not dash or None in minutes or minutes[0] == minutes[1]:
         return None
@@ -232,7 +269,7 @@ def hours_in(text: str) -> tuple[int, int] | None:
 
 
 def _minute(text: str) -> int | None:
-    hour, colon, minute = text.strip().partition(":")
+    hour, colon, minute = text.strip().replace(".", ":").partition(":")
     digits = hour.isascii() and hour.isdigit() and minute.isascii() and minute.isdigit()
     if not (colon and digits and len(hour) <= _TWO and len(minute) == _TWO):
         return None
@@ -240,10 +277,14 @@ def _minute(text: str) -> int | None:
     return found if int(hour) < _DAY_HOURS and int(minute) < _HOUR_MINUTES else None
 
 
-def unknown_keys(where: str, said: Iterable[str], known: Sequence[str]) -> list[str]:
+def unknown_keys(
+    where: str, said: Iterable[str], known: Sequence[str], line: Callable[[str], str] = lambda _: ""
+) -> list[str]:
     """Return a warning for each key that is not known, for the last ones together where there are many."""
     odd = [name for name in said if name not in known]
-    warnings = [f"{where}: the key {quoted(name)} is not known{_meant(name, known)}" for name in odd[:_TOLD_KEYS]]
+    warnings = [
+        f"{where}: the key {quoted(name)} is not known{_meant(name, known)}{line(name)}" for name in odd[:_TOLD_KEYS]
+    ]
     more = len(odd) - _TOLD_KEYS
     return [*warnings, f"{where}: {more} more of its keys are not known"] if more > 0 else warnings
 
@@ -269,7 +310,7 @@ def read_toml(path: str, disk: Disk) -> tuple[dict[str, Any] | None, str]:
     except (OSError, ValueError) as error:
         return None, getattr(error, "strerror", "") or str(error)
     try:
-        return parse_toml(data.decode("utf-8-sig")), ""
+        return parse_toml(saved.text(data)), ""
     except ValueError as error:  # no TOML, no UTF-8, or a number longer than Python reads
         return None, str(error)
 
@@ -280,21 +321,40 @@ def parse_toml(text: str) -> dict[str, Any]:
     The reader's time grows with the square of a dotted key's parts: a file within its limit could hold it for hours. So
     the parts are counted first, outside texts and comments.
     """
-    import re  # noqa: PLC0415  (most people have no such file)
-    import tomllib  # noqa: PLC0415
+    import tomllib  # noqa: PLC0415  (most people have no such file)
 
+    text = re.sub(r"\r\n?", "\n", text.removeprefix("\ufeff"))
+    text = re.sub(f"{_TOML_WORDS}|(\xa0)", lambda found: " " if found[1] else found[0], text)
     if re.search(rf"(?<![\w-])(?:[\w-]++[ \t]*+\.[ \t]*+){{{PARTS_LIMIT}}}", bare_toml(text)):
         raise ValueError(f"a key of it has more than {PARTS_LIMIT} parts")
+    text = re.sub(f"{_TOML_WORDS}|{_BARE_TRUTH}", _as_toml, text)
     try:
         return tomllib.loads(text)
     except ValueError as error:  # its words quote whole keys
-        raise ValueError(visible(str(error), _REASON_CHARS)) from error
+        raise ValueError(visible(str(error), _REASON_CHARS) + _remedy(text, str(error))) from error
     except RecursionError as error:  # the reader counts on its stack, and says nothing of its own
         raise ValueError("it is nested too deeply") from error
 
 
+def _as_toml(found: re.Match[str]) -> str:
+    truth = typed.truth(found["truth"])
+    return found[0] if truth is None else f"= {str(truth).lower()}"
+
+
+def _remedy(text: str, error: str) -> str:
+    """Return how to write the line that the TOML reader stopped at. Its value is not repeated: it may be a secret."""
+    at = re.search(r"\(at line (\d+), column \d+\)$", error)
+    line = text.split("\n")[int(at[1]) - 1 if at else -1].strip()
+    if line.startswith(("//", ";")):
+        return "; comments start with #"
+    if line.startswith("```"):
+        return "; remove the ``` lines"
+    if "overwrite" in error or "twice" in error:
+        return "; it is set twice, so remove one"
+    key = re.match(r"[\w-]{1,40}(?=\s*[=:])", line)
+    return f'; text goes in straight quotes, like {key[0]} = "..."' if key else ""
+
+
 def bare_toml(text: str) -> str:
     """Return a TOML text line by line without its comments, each text in it as one letter."""
-    import re  # noqa: PLC0415  (as above)
-
     return re.sub(_TOML_WORDS, lambda found: "" if found[0][0] == "#" else "w" + "\n" * found[0].count("\n"), text)

@@ -11,6 +11,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
+from sot_tui.base import typed
 from sot_tui.base.light import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -34,7 +35,7 @@ def settings_file(environ: Mapping[str, str]) -> str:
 
 def topology_file(environ: Mapping[str, str]) -> str:
     """Return the path of the file that lists the boxes: `$SOT_HOSTS`, else `hosts.toml` beside the settings."""
-    return environ.get("SOT_HOSTS") or f"{config_folder(environ)}/hosts.toml"
+    return typed.path(environ.get("SOT_HOSTS", ""), environ) or f"{config_folder(environ)}/hosts.toml"
 
 
 def state_root(environ: Mapping[str, str]) -> str:

@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
 FACTS = ("floor", "dialog", "question", "waiting", "done", "note")
 """The facts of an entry; a fact that is not present is not set."""
+TEXT_LIMIT = 2000
+"""Characters of any text in an entry: every command of every session reads the whole registry."""
 _RETIRED = ("sticky", "sticky_at", "turn_origin")
 """What older clients wrote; left in an entry, it would bring an old `waiting` back for them."""
 
@@ -120,11 +122,16 @@ def apply(entry: dict[str, Any], verb: Verb, text: str | None, origin: str, now:
 
 def restamped(entry: dict[str, Any], now: Stamp) -> dict[str, Any]:
     """Return `entry` with both stamps new and no fact changed, as a heartbeat writes it; it is not changed itself."""
-    after = dict(entry)
+    after = entry | {fact: bounded(text) for fact in FACTS if (text := text_at(entry, fact))}
     _clear(after, *_RETIRED)
     after["state"], after["summary"] = derive(after)
     after["status_at"] = after["last_seen"] = now
     return after
+
+
+def bounded(text: str) -> str:
+    """Return a text as the registry stores it; one that is too long ends in an ellipsis."""
+    return text if len(text) <= TEXT_LIMIT else text[: TEXT_LIMIT - 1] + "…"
 
 
 def _ask(after: dict[str, Any], fact: str, text: str | None) -> None:

@@ -11,7 +11,7 @@ import errno
 import os
 import stat
 
-from sot_tui.base import paths
+from sot_tui.base import paths, typed
 from sot_tui.base.clock import Clock, SystemClock
 from sot_tui.base.disk import FILE_MODE, FOLDER_MODE, Disk
 from sot_tui.base.light import NamedTuple
@@ -102,6 +102,7 @@ class Home(NamedTuple):
 def home_path(environ: dict[str, str] | os._Environ[str]) -> str:
     """Return the comm home's path: `$SOT_COMM_HOME` (a relative one against the working folder), else `~/.sot-comm`."""
     said = environ.get("SOT_COMM_HOME", "")
+    said = said if os.path.isabs(said) else typed.path(said, environ)
     if not said:
         from sot_tui.base.paths import home_folder  # noqa: PLC0415  (a session is told its comm home)
 

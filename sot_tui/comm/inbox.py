@@ -14,7 +14,7 @@ import os
 from contextlib import suppress
 
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
-from sot_tui.comm import cursor, frames, inbox_lock, mounts
+from sot_tui.comm import cursor, frames, inbox_lock, mounts, tallies
 from sot_tui.comm.inbox_lock import Grip, Held
 
 if TYPE_CHECKING:
@@ -257,12 +257,12 @@ def unread(
     Only the places are found under the lock. The lines between them are whole and flushed, so they stand when it is let
     go; no writer waits while they are parsed, and no more of them is held than one (decision 0020).
     """
-    seen = _look(home, handle, manager, wait_s, batch=False)
+    seen = _look(home, handle, manager, wait_s, batch=False, counts_on=most is None)
     if seen is None:
         return Count(0)
     if not isinstance(seen, _Seen):
         return seen
-    counted, oldest, newest = 0, b"", 0
+    counted, oldest, newest = seen.tally.unread, b"", seen.tally.newest
     try:
         lines = _lines_between(home, seen.descriptor, seen.place.start, seen.place.end)
         for place, line in enumerate(lines, seen.place.at.lines + 1):
@@ -275,8 +275,10 @@ def unread(
         return Failed(f"{error.strerror}")
     finally:
         _close(home, seen.descriptor)
-    first = frames.parse_line(oldest) if counted else None
-    return Count(counted, seen.place.at.total, first.ts if first else "", seen.warning, newest)
+    first = frames.parse_line(oldest) if counted and not seen.tally.unread else None
+    since = first.ts if first else seen.tally.oldest
+    tallies.keep(home, handle, tallies.Tally(seen.proof, seen.place.end, seen.place.at.total, counted, since, newest))
+    return Count(counted, seen.place.at.total, since, seen.warning, newest)
 
 
 def read_failed(handle: str, failed: Failed) -> str:
@@ -321,10 +323,14 @@ class _Seen(NamedTuple):
     descriptor: int
     """Otherwise: the inbox, still open."""
     warning: str
+    tally: tallies.Tally
+    """What was counted before `place`."""
+    proof: tuple[object, ...]
+    """For the next tally."""
 
 
 def _look(
-    home: Home, handle: str, manager: str | None, wait_s: float | None, *, batch: bool
+    home: Home, handle: str, manager: str | None, wait_s: float | None, *, batch: bool, counts_on: bool = False
 ) -> _Seen | Busy | Failed | None:
     """Look into the inbox under the shared lock, where there is one; None when there is no inbox."""
     bound = inbox_lock.wait_bound(inbox_lock.READ_WAIT) if wait_s is None else wait_s
@@ -346,14 +352,18 @@ def _look(
         said = cursor_bytes(home, handle)
         descriptor = home.disk.open(path, os.O_RDONLY)  # inside the lock, so that a network home shows it as it is now
         try:
-            place = _place(home, descriptor, said)
+            tally = tallies.last(home, handle, descriptor, said) if counts_on else tallies.Tally()
+            place = _place_after(home, descriptor, tally) if tally.end else _place(home, descriptor, said)
+            # A timestamp, or a count past the end, can mean another line once the inbox has grown.
+            lasts = counts_on and not cursor.is_moment(said) and cursor.count_in(said) <= place.at.total
+            proof = tallies.proof(home, descriptor, said, place.end) if lasts else ()
             lines = list(_lines_between(home, descriptor, place.start, place.end)) if batch else []
         except OSError:
             _close(home, descriptor)
             raise
         if batch:
             _close(home, descriptor)
-        return _Seen(place, lines, descriptor, warning)
+        return _Seen(place, lines, descriptor, warning, tally, proof)
     except FileNotFoundError:
         return None
     except OSError as error:
@@ -363,7 +373,7 @@ def _look(
             inbox_lock.release(home, held)
 
 
-def _place(home: Home, descriptor: int, said: bytes) -> _Place:
+def _place(home: Home, descriptor: int, said: bytes, start: int = 0) -> _Place:
     """Return where the lines past a cursor lie; what was shown is passed over in blocks, but for its last line."""
     size = home.disk.size(descriptor)
     if cursor.is_moment(said):
@@ -372,8 +382,8 @@ def _place(home: Home, descriptor: int, said: bytes) -> _Place:
         return _Place(at, cursor.line_start(whole, at.lines, at.total), whole.rfind(b"\n") + 1)
     count = cursor.count_in(said)
     last = -1 if count else 0  # where line `count`, the last one shown, begins
-    total = position = end = 0
-    for block in _blocks(home, descriptor, 0, size):
+    total, position, end = 0, start, start
+    for block in _blocks(home, descriptor, start, size):
         here = block.count(b"\n")
         if last < 0 and total + here >= count - 1:
             last = position + cursor.line_start(block, count - 1 - total, here)
@@ -386,6 +396,12 @@ def _place(home: Home, descriptor: int, said: bytes) -> _Place:
     if not at.lines:
         return _Place(at, 0, end)
     return _Place(at, last + len(line) + 1 if at.lines == count else last, end)
+
+
+def _place_after(home: Home, descriptor: int, tally: tallies.Tally) -> _Place:
+    """Return where the lines lie that were appended since a tally."""
+    new = _place(home, descriptor, b"", tally.end)
+    return _Place(cursor.Offset(tally.total, tally.total + new.at.total), tally.end, new.end)
 
 
 def _lines_between(home: Home, descriptor: int, start: int, end: int) -> Iterator[bytes]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import machine
+from sot_tui.base import machine, typed
 from sot_tui.base.errors import Misuse, Refused
 from sot_tui.base.light import TYPE_CHECKING
 
@@ -116,7 +116,7 @@ def operator_handle(host: str, wanted: str) -> str:
 
     Raises Refused when what is wanted is no handle.
     """
-    handle = wanted.removeprefix("@") or f"operator-{host_piece(host)}"
+    handle = typed.handle(wanted) or f"operator-{host_piece(host)}"
     if not is_file_safe(handle):
         raise Refused(f"the configured operator is no handle: {wanted!r}")
     return handle

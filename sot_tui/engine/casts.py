@@ -7,27 +7,32 @@ stands beside the verbs because it loads the terminal model, which no verb of a 
 from __future__ import annotations
 
 import json
+import math
+import os
 import sys
 from typing import TYPE_CHECKING
 
+from sot_tui.base import options, typed
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.base.text import visible
-from sot_tui.wake import prompt, replay
+from sot_tui.wake import asciicast, prompt, replay
 
 if TYPE_CHECKING:
     from sot_tui.wake.replay import Event, Moment
 
 USAGE = """\
 Examples:
-  sot-tui screen FILE.cast               what the screen shows at the end, and what the wake does there
-  sot-tui screen FILE.cast --at 4.2      the same 4.2 seconds into the recording
-  sot-tui screen FILE.cast --json        the same for a program (docs/json.md)
-  sot-tui screen FILE.cast --every       one JSON line for each event, and one for the end
+  sot-tui screen FILE.cast             show the last screen, its status, and whether the agent would be woken
+  sot-tui screen FILE.cast --at 4.2    the same, 4.2 seconds into the recording
+  sot-tui screen FILE.cast --json      the same as JSON (docs/json.md)
+  sot-tui screen FILE.cast --every     one line of JSON for each event, and one for the end
 
 Usage: sot-tui screen FILE.cast [--json] [--at SECONDS | --every]
+
+It reads recordings made by sot-tui record or by asciinema (formats 1, 2 and 3).
 """
 
-_SIZES = range(1, 1001)
+_FILE_LIMIT = 256 << 20
 
 
 class NoCast(SotError):
@@ -36,24 +41,19 @@ class NoCast(SotError):
 
 def main(argv: list[str]) -> int:
     """Replay a recording; the exit code is 0, 1 (no readable recording) or 2 (usage)."""
-    if {"-h", "--help"} & set(argv):
-        sys.stdout.write(USAGE)
-        return Exit.OK
-    words = [word for word in argv if word not in {"--json", "--every"}]
-    as_json, every = "--json" in argv, "--every" in argv
-    at: float | None = None
+    given = options.read(argv, USAGE)
+    if given.wrong or len(given.words) != 1:
+        return _misused(given.wrong or "one recording is needed")
+    as_json, every = given.has("--json"), given.has("--every")
     try:
-        if "--at" in words:
-            place = words.index("--at")
-            at = float(words[place + 1])
-            del words[place : place + 2]
-    except (IndexError, ValueError):
-        return _misused("--at wants a number of seconds")
-    if len(words) != 1 or words[0].startswith("-"):
-        return _misused("one recording is needed" if len(words) != 1 else f"unknown option {words[0]}")
+        at = float(given.values["--at"].removesuffix("s")) if given.has("--at") else None
+    except ValueError:
+        at = math.nan
+    if not math.isfinite(at or 0):
+        return _misused("--at wants a number of seconds, like 4.2")
     if every and at is not None:
         return _misused("--at and --every exclude each other")
-    columns, lines, events = read(words[0])
+    columns, lines, events = read(typed.path(given.words[0], os.environ))
     if every:
         last = None
         for last in replay.moments(columns, lines, events):
@@ -72,17 +72,15 @@ def main(argv: list[str]) -> int:
 def read(path: str) -> tuple[int, int, list[Event]]:
     """Return the size and the events of a recording; raise NoCast for what is none."""
     try:
-        with open(path, encoding="utf-8") as file:
-            head = json.loads(file.readline())
-            events = [_event(json.loads(line)) for line in file if line.strip()]
-        columns, lines = int(head["width"]), int(head["height"])
+        with open(path, "rb") as file:
+            data = file.read(_FILE_LIMIT + 1)
+        if len(data) > _FILE_LIMIT:
+            raise NoCast(f"{path} is larger than {_FILE_LIMIT >> 20} MiB, too large to replay")
+        return asciicast.parse(data)
     except OSError as error:
         raise NoCast(f"{path}: {error.strerror}") from error
-    except (ValueError, LookupError, TypeError) as error:
+    except ValueError as error:
         raise NoCast(f"{path} is no recording: {error}") from error
-    if columns not in _SIZES or lines not in _SIZES:
-        raise NoCast(f"{path} is no recording: a size of {columns}x{lines}")
-    return columns, lines, events
 
 
 def moment_at(columns: int, lines: int, events: list[Event], at: float | None) -> Moment:
@@ -95,12 +93,6 @@ def moment_at(columns: int, lines: int, events: list[Event], at: float | None) -
         told.take(event)
         end = event[0]
     return told.look(end if at is None else at)
-
-
-def _event(said: object) -> Event:
-    if not isinstance(said, list) or len(said) < 3:
-        raise ValueError("an event is no list of seconds, kind and data")
-    return float(said[0]), str(said[1]), str(said[2])
 
 
 def _misused(why: str) -> int:

@@ -17,7 +17,7 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from sot_tui.base import paths
+from sot_tui.base import options, paths, typed
 from sot_tui.base.disk import FILE_MODE
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.comm import names, registry
@@ -25,6 +25,7 @@ from sot_tui.comm.home import home_here
 from sot_tui.comm.registry_text import Registry
 from sot_tui.engine import casts
 from sot_tui.engine.rows import voyage
+from sot_tui.session import spelling
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -71,23 +72,18 @@ def main(argv: list[str]) -> int:
     if "--" in words:
         place = words.index("--")
         words, program = words[:place], words[place + 1 :]
-    if {"-h", "--help"} & set(words):
-        sys.stdout.write(USAGE)
-        return Exit.OK
-    more = []
-    while "--scrub" in words[:-1]:
-        place = words.index("--scrub")
-        more.append(words[place + 1])
-        del words[place : place + 2]
-    of_a_row = not program and len(words) == 2 and words[0].startswith("@")
-    if (not of_a_row and not (program and len(words) == 1)) or any(word.startswith("-") for word in words):
-        sys.stderr.write(f"sot-tui record: a handle and a file, or a file and a program, are needed\n{USAGE}")
+    given, words, wrong = options.read(words, USAGE)
+    more = [value for _, value in given]
+    of_a_row = not program
+    if wrong or len(words) != (2 if of_a_row else 1) or (of_a_row and words[0].endswith(".cast")):
+        wrong = wrong or "a handle and a file, or a file and a program, are needed"
+        sys.stderr.write(f"sot-tui record: {wrong}\n{USAGE}")
         return Exit.USAGE
     home = home_here()
-    file = words[-1]
+    file = typed.path(words[-1], os.environ)
     if os.path.lexists(file):
         raise NotRecorded(f"{file} is there already; nothing was recorded")
-    cast = _of_row(home, words[0][1:]) if of_a_row else _of_program(program)
+    cast = _of_row(home, words[0]) if of_a_row else _of_program(program)
     write(file, cast.columns, cast.lines, scrubbed(cast.events, [*_own_names(home, os.environ), *more]))
     sys.stderr.write(f"{file}: {len(cast.events)} events. Read it before you share it.\n")
     return Exit.OK
@@ -136,6 +132,7 @@ def _own_names(home: Home, environ: Mapping[str, str]) -> list[str]:
 def _of_row(home: Home, handle: str) -> _Cast:
     """Return what a row's capsule has recorded of its run."""
     book = registry.read(home)
+    handle = spelling.listed(home, book, handle)
     entry = book.entry(handle) if isinstance(book, Registry) else None
     row = entry.get("workspace_id") if entry else None
     if not isinstance(row, str) or not names.is_file_safe(row):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from sot_tui.base import typed
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.state import Shown, called, derive, line_of
 
@@ -26,12 +27,12 @@ def terms(text: str, fields: frozenset[str] = _FILTER_FIELDS) -> tuple[Term, ...
     """Return the words of a filter: `state:blocked`, `host:box`, a plain text, and any of them behind a `!`."""
     found = []
     for word in text.casefold().split():
-        bare = word.removeprefix("!")
+        bare = typed.handle(word.removeprefix("!"))
         field, sign, value = bare.partition(":")
         known = bool(sign) and field in fields
         # A word that is still being typed (`!`, `state:`) hides nobody.
         if value if known else bare:
-            found.append(Term(field if known else "", value if known else bare, word != bare))
+            found.append(Term(field if known else "", value if known else bare, word.startswith("!")))
     return tuple(found)
 
 

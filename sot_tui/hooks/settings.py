@@ -1,6 +1,7 @@
 """An agent's settings file: read strictly, kept as it was beside it, and replaced whole or not at all.
 
-The file is the person's. What is not one strict JSON object is never touched; the mode stays; a link stays, and what it
+The file is the person's. An empty one holds no settings; a byte-order mark and Windows line ends are kept.
+Anything else that is not one strict JSON object is never touched; the mode stays; a link stays, and what it
 leads to is replaced; a file that changed while the new one was made is read anew. Before the first byte is written, the
 old text lies beside it under a name of its own.
 """
@@ -10,10 +11,11 @@ from __future__ import annotations
 import json
 import os
 import stat
+from codecs import BOM_UTF8
 from contextlib import suppress
 
 from sot_tui.agents.catalog import HOOKED
-from sot_tui.base import paths
+from sot_tui.base import paths, saved
 from sot_tui.base.clock import stamp
 from sot_tui.base.errors import Refused, Unreadable
 from sot_tui.base.jsonline import NotStrict, decode_object
@@ -71,10 +73,34 @@ def read(home: Home, path: str) -> Read:
         return Read({}, None)
     except OSError as error:
         raise Unreadable(f"{path} could not be read: {error.strerror}") from error
+    body = data.removeprefix(BOM_UTF8)
     try:
-        return Read(decode_object(data, unique_keys=True), data)
+        return Read(decode_object(body, unique_keys=True) if body.strip() else {}, data)
     except NotStrict as error:
-        raise Refused(f"{path} is left alone: {error.sentence}") from error
+        raise Refused(f"{path} is left alone: {_cause(body) or error.sentence}") from error
+
+
+def _cause(data: bytes) -> str:
+    """Return the line and the remedy for the mistakes that people make in JSON; empty for any other."""
+    if (encoding := saved.encoding(data)) != "UTF-8":
+        return f"it is saved as {encoding}; save it as UTF-8"
+    try:
+        json.loads(saved.text(data), parse_int=str)
+    except json.JSONDecodeError as error:
+        before, rest = error.doc[: error.pos].rstrip(), error.doc[error.pos :]
+        if rest.startswith(("//", "/*", "#")):
+            return f"not JSON: line {error.lineno} has a comment; remove it"
+        if rest.startswith("```"):
+            return f"not JSON: line {error.lineno} has ```; remove it"
+        if "trailing comma" in error.msg or (before.endswith(",") and rest.startswith(("}", "]"))):
+            line = before.count("\n") + 1
+            return f"not JSON: line {line} has a comma after the last item; remove it"
+        return f"not JSON: {error.msg} (line {error.lineno}, column {error.colno})"
+    except ValueError as error:
+        return str(error)
+    except RecursionError:
+        pass
+    return ""
 
 
 def change(
@@ -109,7 +135,9 @@ def text_of(settings: dict[str, Any], like: bytes | None) -> bytes:
     first = indented[0] if indented else b"  "
     indent = first[: len(first) - len(first.lstrip(b" \t"))].decode("ascii") or "  "
     end = "" if like and not like.endswith(b"\n") else "\n"
-    return (json.dumps(settings, ensure_ascii=False, indent=indent) + end).encode()
+    data = (json.dumps(settings, ensure_ascii=False, indent=indent) + end).encode()
+    mark = BOM_UTF8 if like and like.startswith(BOM_UTF8) else b""
+    return mark + (data.replace(b"\n", b"\r\n") if like and b"\r\n" in like else data)
 
 
 def _replace(home: Home, path: str, was: bytes | None, data: bytes) -> str | None:

@@ -72,7 +72,7 @@ def standing(home: Home, environ: Mapping[str, str], config: Config) -> Standing
     limited = rate_limit.PauseFile(home, base, target).read().sentence(home.clock.now()) if target else ""
     return Standing(
         target is not None,
-        environ.get("STEWARD_NTFY_DISABLED") == "true",
+        settings.is_disabled(environ),
         path,
         server.holder(home, path),
         quiet.said(hours) if hours else "",

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import paths
+from sot_tui.base import paths, saved, typed
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -35,9 +35,14 @@ class Target(NamedTuple):
 def target(home: Home, environ: Mapping[str, str]) -> Target | None:
     """Return who gets the pushes, or None when nobody is configured or pushes are switched off."""
     url = _secret(home, environ, "STEWARD_NTFY_URL")
-    if not url or environ.get("STEWARD_NTFY_DISABLED") == "true":
+    if not url or is_disabled(environ):
         return None
     return Target(url, _secret(home, environ, "STEWARD_NTFY_TOKEN"))
+
+
+def is_disabled(environ: Mapping[str, str]) -> bool:
+    """Tell whether pushes are turned off. A value that is neither true nor false turns them off too."""
+    return typed.is_on(environ.get("STEWARD_NTFY_DISABLED", ""))
 
 
 def doubts(home: Home, environ: Mapping[str, str]) -> tuple[str, ...]:
@@ -51,6 +56,10 @@ def doubts(home: Home, environ: Mapping[str, str]) -> tuple[str, ...]:
     scheme, _, rest = url.partition("://")
     if url and (scheme.lower() not in {"http", "https"} or not rest.strip("/")):
         found.append("STEWARD_NTFY_URL is no http or https address, so nothing can be sent")
+    elif len(url.split()) > 1:
+        found.append("STEWARD_NTFY_URL contains a space or a second line; give only the address")
+    if is_disabled(environ) and typed.truth(environ["STEWARD_NTFY_DISABLED"]) is None:
+        found.append("STEWARD_NTFY_DISABLED should be true or false; pushes stay off until it is")
     return tuple(found)
 
 
@@ -90,12 +99,12 @@ def workspace(environ: Mapping[str, str]) -> str:
 
 
 def _secret(home: Home, environ: Mapping[str, str], name: str) -> str:
-    if direct := environ.get(name, ""):
+    if direct := typed.bare(environ.get(name, "")):
         return direct
     path = environ.get(f"{name}_FILE", "")
     if not path or "\0" in path:
         return ""
     try:
-        return home.disk.read_up_to(path, SECRET_BYTES).decode().strip()
+        return typed.bare(saved.text(home.disk.read_up_to(typed.path(path, environ), SECRET_BYTES)))
     except (OSError, ValueError):
         return ""

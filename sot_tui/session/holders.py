@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base import config, paths
+from sot_tui.base import config, paths, saved
 from sot_tui.base.disk import read_head
 from sot_tui.base.jsonline import text_at
 from sot_tui.base.light import TYPE_CHECKING
@@ -76,7 +76,7 @@ def _of_rows(home: Home, environ: Mapping[str, str]) -> Iterator[tuple[str, str]
     folder = f"{paths.config_folder(environ)}/workspaces-{names.declared_host(environ, home.procs)}"
     for _, data in _files(home, folder, ".toml"):
         with suppress(ValueError):
-            said = config.parse_toml(data.decode())
+            said = config.parse_toml(saved.text(data))
             root = os.path.realpath(text_at(said, "project_root") or "/")
             yield from ((text_at(said, key), root) for key in ("agent_name", "agent_handle"))
 

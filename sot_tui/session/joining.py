@@ -19,7 +19,7 @@ from sot_tui.comm.facts import Verb
 from sot_tui.comm.home import PROTOCOL_VERSION
 from sot_tui.comm.registry import NotWritten, Registry
 from sot_tui.comm.registry_lock import Wait
-from sot_tui.session import identity, operators, row_claims, scratch, slots, turns
+from sot_tui.session import identity, operators, row_claims, scratch, slots, spelling, turns
 from sot_tui.session.holders import UNKNOWN, Holders
 from sot_tui.session.identity import Binding, Context
 from sot_tui.session.row_claims import NOT_ASKED, Clearance
@@ -48,7 +48,7 @@ class Wish(NamedTuple):
 
 def expertise_in(text: str) -> list[str]:
     """Return what a session says it knows, from a list with commas."""
-    return [said for item in text.split(",") if (said := item.strip())]
+    return [said for item in facts.bounded(text).split(",") if (said := item.strip())]
 
 
 class Joined(NamedTuple):
@@ -96,6 +96,8 @@ def join(home: Home, environ: Mapping[str, str], cwd: str, wish: Wish, pin: Pin 
     Raises what `identity.who_am_i` raises.
     """
     here = identity.who_am_i(home, environ, cwd, pin)
+    name, warnings = (wish.name, ()) if pin else spelling.to_join(home, here, wish.name)
+    wish, here = wish._replace(name=name), here._replace(notes=(*warnings, *here.notes))
     if why := here.refusal or (not pin and operators.refusal(home, wish.name or here.name, home.procs.pid())):
         return NotJoined((f"comm-join.sh: REFUSING to bind: {why}",), Exit.FAILED)
     if here.row.endswith(SIDE_SHELL):

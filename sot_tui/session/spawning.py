@@ -10,6 +10,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import catalog
+from sot_tui.base import typed
 from sot_tui.base.clock import seconds_said, stamp
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
@@ -280,12 +281,13 @@ def _not_spawned(why: NotDone, notes: tuple[str, ...] = ()) -> Failed:
 
 def _named(present: list[Row], target: str) -> Row | NotDone:
     """Return the one row that a word names: a handle, else an id, else a slug or label."""
-    handle = target.removeprefix("@")
+    handle = typed.handle(target)
     found = [row for row in present if row.handle == handle]
     if not target.startswith("@") and not found:
         found = [row for row in present if row.id == target] or [
             row for row in present if target in {row.slug, row.label}
         ]
+    found = found or [row for row in present if row.handle and row.handle.lower() == handle.lower()]
     if len(found) == 1:
         return found[0]
     if found:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base import options, typed
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.verbs.shared.console import answer, misused
@@ -11,19 +12,21 @@ from sot_tui.wire.own_engine import OwnEngine
 
 USAGE = """\
 Examples:
-  sot-tui away        also answer from the list those that can ask in only one place
-  sot-tui away off    you are back: their dialogs appear in their terminals again
+  sot-tui away        send every request to the dashboard
+  sot-tui away off    let agents ask in their own terminals again
 
 Usage: sot-tui away [on|off]
 
-Copilot CLI, Codex without a server, and Claude Code's sub-agents in the background show no dialog while their request
-waits in the list, so it waits there only while you are away. The key A in the dashboard does the same.
+Copilot CLI, Codex without a server, and Claude Code's background sub-agents can ask in their terminal or in the
+dashboard, but not both. They use the dashboard only while you are away. Pressing A in the dashboard does the same.
 """
 
 
 def main(argv: list[str]) -> int:
     """Say it; the exit code is 0, 1 (failed) or 2 (usage)."""
-    if argv not in ([], ["on"], ["off"]):
-        return misused(USAGE, "sot-tui away: say on or off")
-    answer(OwnEngine(home_here(), os.environ).do("set_away", away=argv != ["off"])["sentence"])
+    given = options.read(argv, USAGE)
+    away = typed.truth(" ".join(given.words)) if given.words else True
+    if given.wrong or away is None:
+        return misused(USAGE, f"sot-tui away: {given.wrong or 'say on or off'}")
+    answer(OwnEngine(home_here(), os.environ).do("set_away", away=away)["sentence"])
     return Exit.OK

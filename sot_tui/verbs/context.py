@@ -4,28 +4,29 @@ from __future__ import annotations
 
 import shlex
 
+from sot_tui.base import options
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.verbs.shared.console import failed, misused, say, say_json, who_am_i
 
 USAGE = """\
 Examples:
-  sot-tui context               which handle, project and files this process acts by
-  sot-tui context --json        the same for a program (docs/json.md)
+  sot-tui context           show this session's name, project and files
+  sot-tui context --json    the same as JSON (docs/json.md)
 
 Usage: sot-tui context [--rebind] [--json]
 
-  --rebind    inside a row, name its handle also when another row has it: a join of this row takes it back
+  --rebind    in an agent that sot-tui started, show its name even if another agent has taken it (join takes it back)
 """
 
 
 def main(argv: list[str]) -> int:
     """Print the identity; the exit code is 0, or 1 for a process that has none and may not have one."""
-    unknown = [word for word in argv if word not in {"--json", "--rebind"}]
-    if unknown:
-        return misused(USAGE, f"comm-context.sh: unknown argument {unknown[0]}")
+    given = options.read(argv, USAGE)
+    if given.stray:
+        return misused(USAGE, f"comm-context.sh: {given.stray}")
     home = home_here()
-    here = who_am_i(home, rebind="--rebind" in argv)
+    here = who_am_i(home, rebind=given.has("--rebind"))
     if here.refusal:
         return failed(f"comm-context: {here.refusal}")
     lines = {
@@ -43,7 +44,7 @@ def main(argv: list[str]) -> int:
         "INBOX_DIR": home.inboxes,
         "READ_DIR": home.cursors,
     }
-    if "--json" in argv:
+    if given.has("--json"):
         say_json({key.lower(): value or None for key, value in lines.items()})
         return Exit.OK
     only_when_set = {"ROW_ID", "NAME_HELD_BY"}

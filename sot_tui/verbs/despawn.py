@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base import options
 from sot_tui.comm.home import home_here
 from sot_tui.session import spawning
-from sot_tui.verbs.shared.console import misused, named, who_am_i
+from sot_tui.verbs.shared.console import misused, who_am_i
 from sot_tui.verbs.spawn import told
 
 USAGE = """\
@@ -23,7 +24,8 @@ Its messages and the project's files are kept. To remove an agent that sot-tui d
 
 def main(argv: list[str]) -> int:
     """Despawn; the exit code is 0, 1 (failed) or 2 (usage)."""
-    values, words, wrong = named(argv, ("--endpoint",))
+    given = options.read(argv, USAGE)
+    values, words, wrong = given.values, given.words, given.wrong
     if wrong or len(words) != 1 or words[0] in {"", "@"}:
         return misused(USAGE, f"comm-despawn.sh: {wrong or 'one handle or row'}")
     home = home_here()

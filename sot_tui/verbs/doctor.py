@@ -11,7 +11,7 @@ import sys
 from contextlib import suppress
 
 from sot_tui.agents.catalog import IN_CONTRACT, SHIPPED
-from sot_tui.base import about, config, machine, paths, program
+from sot_tui.base import about, config, machine, options, paths, program
 from sot_tui.base.clock import is_stamp_shape, seconds_of
 from sot_tui.base.disk import FOLDER_MODE
 from sot_tui.base.errors import Exit, SotError
@@ -67,12 +67,12 @@ _TMUX_SECS = 2.0
 
 def main(argv: list[str]) -> int:
     """Print every finding; the exit code is 0, 1 (something is a fault) or 2 (usage)."""
-    unknown = [word for word in argv if word not in {"--json", "--try"}]
-    if unknown:
-        return misused(USAGE, f"sot-tui doctor: unknown argument {unknown[0]}")
-    findings = _findings(home_here()) + (_tried(home_here()) if "--try" in argv else [])
+    given = options.read(argv, USAGE)
+    if given.stray:
+        return misused(USAGE, f"sot-tui doctor: {given.stray}")
+    findings = _findings(home_here()) + (_tried(home_here()) if given.has("--try") else [])
     findings = [one._replace(step=program.as_typed(one.step, os.environ)) for one in findings]
-    if "--json" in argv:
+    if given.has("--json"):
         say_json(
             {
                 "ok": not _count(findings, Level.FAULT),

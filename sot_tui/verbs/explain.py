@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from sot_tui.base import options, typed
 from sot_tui.base.clock import age_text
 from sot_tui.base.errors import Exit
 from sot_tui.base.light import TYPE_CHECKING
@@ -16,9 +17,9 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui explain @Docs-box          why it is shown as it is: which fact, from where, since when
-  sot-tui explain @Docs-box --json   the same for a program (docs/json.md)
-  sot-tui explain shop-4f            a row or a session without a handle, by its name in the list or its id
+  sot-tui explain @Docs-box           show the evidence for an agent's status
+  sot-tui explain @Docs-box --json    the same as JSON (docs/json.md)
+  sot-tui explain shop-4f             for an agent that has not joined, use its listed name or its ID
 
 Usage: sot-tui explain @HANDLE [--json]
 """
@@ -26,20 +27,19 @@ Usage: sot-tui explain @HANDLE [--json]
 
 def main(argv: list[str]) -> int:
     """Print the reasons; the exit code is 0, 1 (no such handle, or an unreadable registry) or 2 (usage)."""
-    words = [word for word in argv if word != "--json"]
-    wrong = next((word for word in words if word.startswith("-")), "")
-    if wrong or len(words) != 1:
-        return misused(USAGE, f"sot-tui explain: {f'unknown option {wrong}' if wrong else 'one handle is needed'}")
+    given = options.read(argv, USAGE)
+    if given.wrong or len(given.words) != 1:
+        return misused(USAGE, f"sot-tui explain: {given.wrong or 'one handle is needed'}")
     home = home_here()
     fleet = fleet_look.read(home)
     if fleet is None:
         return Exit.FAILED
-    handle = words[0].removeprefix("@")
+    handle = typed.handle(given.words[0], [*fleet.agents, *map(rules.called, rules.lines(fleet))])
     one = fleet.agents.get(handle) or _unjoined(fleet, handle)
     if one is None:
         return failed(f"FAILED: the registry lists no @{handle}{_meant(fleet, handle)}; nothing was explained")
     now = home.clock.now()
-    if words != argv:
+    if given.has("--json"):
         say_json({**as_json.agent_object(fleet, one, now), "reasons": _reasons(fleet, one, now)})
     else:
         say(_told(fleet, one, now))

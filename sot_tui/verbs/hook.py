@@ -12,7 +12,7 @@ import os
 
 from sot_tui.agents import catalog, codex
 from sot_tui.agents.claude import ASK_TOOL
-from sot_tui.base import paths
+from sot_tui.base import options, paths, typed
 from sot_tui.base.errors import Exit, SotError, Unheard
 from sot_tui.base.jsonline import compact
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
@@ -20,7 +20,7 @@ from sot_tui.comm.home import home_here
 from sot_tui.hooks import hook_input
 from sot_tui.hooks.hook_input import Unfit
 from sot_tui.session import scratch
-from sot_tui.verbs.shared.console import failed, named, say, tell
+from sot_tui.verbs.shared.console import failed, say, tell
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -32,18 +32,25 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  echo '{"prompt":"go"}' | sot-tui hook prompt    as Claude Code runs it when a prompt comes in
-  sot-tui hooks install                           let the agents run them
+  echo '{"prompt":"go"}' | sot-tui hook prompt    what Claude Code runs when you submit a prompt
+  sot-tui hooks install                           set up your agents to run these hooks
 
 Usage: sot-tui hook EVENT [--agent claude|codex|gemini|copilot] < INPUT
-       sot-tui hook stop --notify < INPUT        and tell a person who is away, if the turn may end (sot-tui notify)
+       sot-tui hook stop --notify < INPUT
 
-Events: session-start, prompt, blocked (a question is asked), subagent (a command of one), permission (one is asked
-for), heartbeat (a tool ran), stop (the turn is about to end), stop-gently (the same; new mail is told as a note and not
-as a problem), interrupt (the person stopped the turn), failure (an error ended it).
-Through the agents' doors: ask (as permission, and wait for an answer from the list), after-tool and tool-failed (as
-heartbeat, and tell of new mail), mail (only tell of it), watch (name the session's bell), bell (it rang: exit 2 for
-new mail). SOT_COMM_HOOKS=off makes every hook stand down.
+Events:
+  session-start, prompt      a session or a turn starts
+  blocked, permission        the agent asks a question, or asks for permission
+  ask                        like permission, but waits for an answer from the dashboard
+  subagent                   a sub-agent runs a command
+  heartbeat                  a tool has run
+  after-tool, tool-failed    like heartbeat, and announces new messages
+  mail                       only announces new messages
+  watch, bell                names the file that signals new messages; that file changed (exit code 2 if there are any)
+  stop, stop-gently          the turn is about to end; stop-gently reports new messages as a note, not as an error
+  interrupt, failure         you stopped the turn, or an error ended it
+
+--notify also sends a push when the turn ends (see sot-tui notify). SOT_COMM_HOOKS=off disables the hooks.
 """
 
 _TOLD_AS = {
@@ -85,16 +92,21 @@ class _Call(NamedTuple):
 
 def main(argv: list[str]) -> int:
     """Act on an event; the exit code is 0, or 1 for words that name no event (2 would hold the agent up)."""
-    if os.environ.get("SOT_COMM_HOOKS") == "off" and _NOTIFY not in argv:
+    if _is_off() and _NOTIFY not in argv:
         return Exit.OK
-    values, words, wrong = named([word for word in argv if word != _NOTIFY], ("--agent",))
+    given = options.read(argv, USAGE)
+    values, words, wrong = given.values, given.words, given.wrong
     agent = values.get("--agent", catalog.DEFAULT.key)
     if wrong or len(words) != 1 or words[0] not in _TOLD_AS or agent not in catalog.HOOKED:
         return failed(f"sot-tui hook: {wrong or 'no such event'}; sot-tui hook --help lists them")
-    if _NOTIFY in argv and not (words[0] in _STOPS and catalog.HOOKED[agent].push_hooks):
+    if given.has(_NOTIFY) and not (words[0] in _STOPS and catalog.HOOKED[agent].push_hooks):
         return failed("sot-tui hook: only Claude Code's stop is notified of; sot-tui hook --help says more")
-    goes_on = _guarded(words[0], lambda: _act(words[0], agent, notify=_NOTIFY in argv))
+    goes_on = _guarded(words[0], lambda: _act(words[0], agent, notify=given.has(_NOTIFY)))
     return _WAKE if goes_on and words[0] == "bell" else Exit.OK
+
+
+def _is_off() -> bool:
+    return typed.truth(os.environ.get("SOT_COMM_HOOKS")) is False
 
 
 def _guarded(event: str, act: Callable[[], bool]) -> bool:
@@ -113,7 +125,7 @@ def _guarded(event: str, act: Callable[[], bool]) -> bool:
 def _act(event: str, agent: str, *, notify: bool) -> bool:
     home = home_here()
     data = hook_input.receive(0, home.clock)
-    held = os.environ.get("SOT_COMM_HOOKS") != "off" and _guarded(event, lambda: _does_hold(home, event, agent, data))
+    held = not _is_off() and _guarded(event, lambda: _does_hold(home, event, agent, data))
     # A turn that goes on for new mail is not over: what is pushed is its end, once.
     if notify and not held and isinstance(data, bytes):
         from sot_tui.verbs.notify import push  # noqa: PLC0415  (each hook loads what it needs)

@@ -12,6 +12,7 @@ from functools import partial
 from sot_tui.agents.catalog import HOOKED
 from sot_tui.agents.codex import SANDBOX_STEP
 from sot_tui.agents.table import HOOK
+from sot_tui.base import options
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.base.program import as_typed, own_command, refuse_cache
@@ -20,7 +21,7 @@ from sot_tui.hooks import hook_entries, settings as hook_settings, skills, switc
 from sot_tui.hooks.settings import Changed
 from sot_tui.hooks.skills import Skill
 from sot_tui.notify import settings
-from sot_tui.verbs.shared.console import answer, failed, misused, named, say, say_json
+from sot_tui.verbs.shared.console import answer, failed, misused, say, say_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -55,18 +56,17 @@ unless it would only update a complete install of an earlier release.
 
 def main(argv: list[str]) -> int:
     """Do one of the four; the exit code is 0, 1 (something failed, or is missing) or 2 (usage)."""
-    as_json, notify = "--json" in argv, "--notify" in argv
-    values, words, wrong = named(
-        [word for word in argv if word not in {"--json", "--notify", "--sandbox"}], ("--agent",)
-    )
+    given = options.read(argv, USAGE)
+    values, words, wrong = given.values, given.words, given.wrong
+    as_json, notify = given.has("--json"), given.has("--notify")
     agents = [values["--agent"]] if "--agent" in values else list(HOOKED)
     if wrong or len(words) != 1 or words[0] not in _DO or agents[0] not in HOOKED:
         return misused(USAGE, f"sot-tui hooks: {wrong or 'say install, uninstall, status or diff'}")
     if as_json and words[0] != "status":
         return misused(USAGE, "sot-tui hooks: --json is for status")
-    if "--sandbox" in argv and words[0] != "install":
+    if given.has("--sandbox") and words[0] != "install":
         return misused(USAGE, "sot-tui hooks: --sandbox is for install")
-    do = partial(_install, consents=True) if "--sandbox" in argv else _DO[words[0]]
+    do = partial(_install, consents=True) if given.has("--sandbox") else _DO[words[0]]
     home = home_here()
     if words[0] == "install":
         refuse_cache(os.environ)

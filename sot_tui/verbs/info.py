@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import sys
 
-from sot_tui.base import about, config, paths
+from sot_tui.base import about, config, options, paths
 from sot_tui.base.clock import age_text, seconds_said
 from sot_tui.base.config import Source
 from sot_tui.base.errors import Exit
@@ -43,14 +43,14 @@ It looks and changes nothing; `sot-tui doctor` says whether what it finds is wel
 
 def main(argv: list[str]) -> int:
     """Print it all; the exit code is 0, or 2 (usage)."""
-    unknown = [word for word in argv if word != "--json"]
-    if unknown:
-        return misused(USAGE, f"sot-tui info: unknown argument {unknown[0]}")
+    given = options.read(argv, USAGE)
+    if given.stray:
+        return misused(USAGE, f"sot-tui info: {given.stray}")
     home = home_here()
     settings = config.read(os.environ, home.disk)
     tell(*(f"note: {warning}" for warning in settings.warnings))
     facts = _facts(home, settings)
-    if argv:
+    if given.has("--json"):
         say_json(facts)
     else:
         say("".join(visible(line) + "\n" for line in _lines(facts)))

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import program
+from sot_tui.base import options, program
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.comm.home import home_here
 from sot_tui.setup import scripts
@@ -27,23 +27,21 @@ runs the sot-tui on PATH, or $SOT_TUI_BIN if that is set. Another client's files
 you pass --no-steward, and never replaces another program of that name.
 """
 
-_OPTIONS = ("--force", "--steward", "--no-steward")
-
 
 def main(argv: list[str]) -> int:
     """Install, and say what was written; the exit code is 0, 1 (another install stands there, or a fault) or 2."""
-    unknown = [word for word in argv if word not in _OPTIONS]
-    if unknown:
-        return misused(USAGE, f"sot-tui install: unknown argument {unknown[0]}")
-    if {"--steward", "--no-steward"} <= set(argv):
+    given = options.read(argv, USAGE)
+    if given.stray:
+        return misused(USAGE, f"sot-tui install: {given.stray}")
+    if {"--steward", "--no-steward"} <= given.values.keys():
         return misused(USAGE, "sot-tui install: --steward and --no-steward are one too many")
-    steward = "--steward" in argv or (False if "--no-steward" in argv else None)
+    steward = given.has("--steward") or (False if given.has("--no-steward") else None)
     home = home_here()
     if steward and (other := _other_steward(f"{home.path}/bin")):
         tell(f"sot-tui install: {other} is another program of that name, and nothing was written; it stays the one")
         return Exit.FAILED
     try:
-        done = scripts.install(home, setup_look.release(), force="--force" in argv, steward=steward)
+        done = scripts.install(home, setup_look.release(), force=given.has("--force"), steward=steward)
     except SotError as error:
         return failed(f"sot-tui install: {error.sentence}")
     if done.written:

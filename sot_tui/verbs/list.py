@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import config
+from sot_tui.base import config, options
 from sot_tui.base.clock import age_text, seconds_of
 from sot_tui.base.errors import Exit
 from sot_tui.base.jsonline import text_at
@@ -27,8 +27,8 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui list                  who is there, live or stale, and what they do
-  sot-tui list --json           the same as the dashboard shows it, for a program (docs/json.md)
+  sot-tui list           list the agents and what they are doing
+  sot-tui list --json    everything the dashboard shows, as JSON (docs/json.md)
 
 Usage: sot-tui list [--json]
 """
@@ -36,16 +36,16 @@ Usage: sot-tui list [--json]
 
 def main(argv: list[str]) -> int:
     """Print the address book; the exit code is 0, or 1 when the registry could not be read."""
-    unknown = [word for word in argv if word != "--json"]
-    if unknown:
-        return misused(USAGE, f"comm-list.sh: unknown argument {unknown[0]}")
+    given = options.read(argv, USAGE)
+    if given.stray:
+        return misused(USAGE, f"comm-list.sh: {given.stray}")
     home = home_here()
     # The address book is everybody's; without an identity only the mark on the own entry is missing.
     here = identity.who_am_i(home, os.environ, identity.working_folder())
     book = registry.read(home) if isinstance(here.book, Unread) else here.book
     if isinstance(book, Unread):
         return failed("FAILED: the registry could not be read; nothing was listed")
-    if argv:
+    if given.has("--json"):
         return _as_json(home, here.name)
     say(_listing(home, book, here.name))
     return Exit.OK

@@ -5,6 +5,7 @@ It takes the reclaim path, never a bare removal, and never clears a holder that 
 
 from __future__ import annotations
 
+from sot_tui.base import options
 from sot_tui.base.errors import Exit
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import home_here
@@ -12,7 +13,7 @@ from sot_tui.verbs.shared.console import answer, failed, misused
 
 USAGE = """\
 Examples:
-  sot-tui lock-clear            clear the lock if its holder is proved dead, else say what a person can do
+  sot-tui lock-clear    remove the registry lock if its owner has died; otherwise say what you can do
 
 Usage: sot-tui lock-clear
 """
@@ -20,8 +21,9 @@ Usage: sot-tui lock-clear
 
 def main(argv: list[str]) -> int:
     """Clear the lock; the exit code is 0 (cleared, or free already) or 1."""
-    if argv:
-        return misused(USAGE, f"comm-registry-lock-clear.sh: unknown argument {argv[0]}")
+    given = options.read(argv, USAGE)
+    if given.stray:
+        return misused(USAGE, f"comm-registry-lock-clear.sh: {given.stray}")
     outcome = registry_lock.clear(home_here())
     if isinstance(outcome, registry_lock.NotCleared):
         return failed(outcome.sentence)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base import options
 from sot_tui.base.errors import Exit
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.base.text import visible
@@ -19,19 +20,20 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui needs           what waits for you; what can be answered comes first
-  sot-tui needs --json    the same for a program (docs/json.md)
+  sot-tui needs           list what is waiting for you, answerable requests first
+  sot-tui needs --json    the same as JSON (docs/json.md)
 
 Usage: sot-tui needs [--json]
 
-Each need has an id; sot-tui answer ID NUMBER answers it. What cannot be answered from here says where to go.
+Answer a request with sot-tui answer ID NUMBER. If it cannot be answered from here, the list says where to go.
 """
 
 
 def main(argv: list[str]) -> int:
     """List them; the exit code is 0, 1 (they are not known) or 2 (usage)."""
-    if unknown := [word for word in argv if word != "--json"]:
-        return misused(USAGE, f"sot-tui needs: unknown argument {unknown[0]}")
+    given = options.read(argv, USAGE)
+    if given.stray:
+        return misused(USAGE, f"sot-tui needs: {given.stray}")
     home = home_here()
     engine = OwnEngine(home, os.environ)
     if engine.endpoint:
@@ -43,7 +45,7 @@ def main(argv: list[str]) -> int:
         if fleet is None:
             return Exit.FAILED
         found = {"away": None, "needs": needs.listed(fleet, {}, home.clock.now())}
-    if argv:
+    if given.has("--json"):
         say_json(found)
     else:
         told = ("".join(f"{visible(line, len(line))}\n" for line in _lines(need)) for need in found["needs"])

@@ -10,6 +10,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
+from sot_tui.base import options as command_line, typed
 from sot_tui.base.errors import Exit
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm.home import Home, home_here
@@ -22,16 +23,16 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui notify --harness claude-code < hook.json    tell a person what the hook says
-  sot-tui notify --harness pi --dry-run < hook.json   only print what would be sent
-  sot-tui notify test                                 send one push, and say what the server answered
-  sot-tui hooks install --notify                      let Claude Code run it at the end of a turn and for a need
+  sot-tui notify --harness claude-code < hook.json     send a push for a hook event
+  sot-tui notify --harness pi --dry-run < hook.json    print the push instead of sending it
+  sot-tui notify test                                  send a test push and show the server's reply
+  sot-tui hooks install --notify                       get a push when Claude Code finishes or needs you
 
 Usage: sot-tui notify [--harness claude-code|pi] [--dry-run] [--state-base FOLDER]
        sot-tui notify test
 
-The push goes to the ntfy topic that $STEWARD_NTFY_URL names, or the file $STEWARD_NTFY_URL_FILE; a token comes from
-$STEWARD_NTFY_TOKEN or $STEWARD_NTFY_TOKEN_FILE. STEWARD_NTFY_DISABLED=true switches pushes off.
+Set $STEWARD_NTFY_URL to your ntfy topic, or $STEWARD_NTFY_URL_FILE to a file that contains it. If it needs a token, set
+$STEWARD_NTFY_TOKEN or $STEWARD_NTFY_TOKEN_FILE. STEWARD_NTFY_DISABLED=true turns pushes off.
 """
 
 TOTAL_SECS = 80
@@ -58,7 +59,7 @@ def main(argv: list[str]) -> int:
     """Deliver what stdin says; the exit code is 0, or 2 for words that were not understood."""
     if argv == ["test"]:
         return _test(home_here())
-    options = options_of(argv)
+    options = options_of(argv, USAGE)
     if isinstance(options, str):
         return misused(USAGE, f"sot-tui notify: {options}")
     _notify(options)
@@ -82,30 +83,24 @@ def _notify(options: Options, data: bytes | None = None) -> None:
         _run(home, options, target, data)
 
 
-def options_of(argv: list[str], *, takes_harness: bool = True) -> Options | str:
+def options_of(argv: list[str], usage: str) -> Options | str:
     """Return the options, or the sentence that says what was not understood; one dash is as good as two."""
-    options = Options()
-    words = list(argv)
-    while words:
-        word = words.pop(0)
-        if not word.startswith("-") or word == "-":
-            options.others = [word, *words]
-            break
-        if word == "--":
-            options.others = words
-            break
-        name, has_value, value = word.lstrip("-").partition("=")
-        if name == "dry-run":
-            if has_value and value not in {"true", "false"}:
-                return "--dry-run is true or false"
-            options.dry_run = value != "false"
-        elif name == "state-base" or (name == "harness" and takes_harness):
-            if not has_value and not words:
-                return f"--{name} needs a value"
-            value = value if has_value else words.pop(0)
-            options.base, options.harness = (value, options.harness) if name == "state-base" else (options.base, value)
+    known = command_line.declared(usage)
+    words: list[str] = []
+    for word in argv:
+        name, equals, value = (f"-{word}" if f"-{word}".partition("=")[0] in known else word).partition("=")
+        if name != "--dry-run" or not equals:
+            words.append(name + equals + value)
+        elif (dry_run := typed.truth(value)) is None:
+            return "--dry-run is true or false"
         else:
-            return f"unknown argument {word}"
+            words = [*words, name] if dry_run else [other for other in words if other != name]
+    given = command_line.read(words, usage)
+    if given.wrong:
+        return given.wrong
+    options = Options(given.values.get("--harness", ""))
+    options.base = typed.path(given.values.get("--state-base", ""), os.environ)
+    options.dry_run, options.others = given.has("--dry-run"), given.words
     return options
 
 
@@ -141,7 +136,7 @@ def _run(home: Home, options: Options, target: Target | None, data: bytes | None
 
 def _is_served_row() -> bool:
     """Tell whether a daemon may push for this row: a row is not given the topic, which is a secret."""
-    is_off = os.environ.get("STEWARD_NTFY_DISABLED") == "true"
+    is_off = settings.is_disabled(os.environ)
     return "SOT_WORKSPACE_ID" in os.environ and not is_off and os.path.exists(settings.socket_path(os.environ))
 
 
@@ -186,6 +181,10 @@ def _deliver_here(home: Home, options: Options, target: Target | None, frame: Fr
 def _test(home: Home) -> int:
     """Send one push that a person asked for, and say what came of it."""
     target = settings.target(home, os.environ)
+    tell(*(f"sot-tui notify: {doubt}" for doubt in settings.doubts(home, os.environ)))
+    if settings.is_disabled(os.environ):
+        tell("sot-tui notify: pushes are turned off; unset STEWARD_NTFY_DISABLED to turn them on")
+        return Exit.FAILED
     if target is None:
         tell("sot-tui notify: no ntfy URL configured: set STEWARD_NTFY_URL, or STEWARD_NTFY_URL_FILE to a file with it")
         return Exit.FAILED
@@ -193,8 +192,6 @@ def _test(home: Home) -> int:
     from sot_tui.notify.decide import INFO, Notice  # noqa: PLC0415
     from sot_tui.notify.sender import Sender  # noqa: PLC0415
 
-    for doubt in settings.doubts(home, os.environ):
-        tell(f"sot-tui notify: {doubt}")
     host = settings.host(home)
     notice = Notice(f"sot-tui · {host}", "A push for a test.", INFO)
     sender = Sender.sharing(home, settings.state_base(os.environ), target, host)

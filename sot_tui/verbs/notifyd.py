@@ -25,20 +25,19 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui notifyd              serve the hooks of this box until told to stop
-  sot-tui notifyd --dry-run    only print what would be sent
+  sot-tui notifyd              send pushes for this machine's hooks until stopped
+  sot-tui notifyd --dry-run    print the pushes instead of sending them
 
 Usage: sot-tui notifyd [--dry-run] [--state-base FOLDER]
 
-The topic is configured as for `sot-tui notify`. The socket is $XDG_RUNTIME_DIR/steward/notifyd.sock, or one that a
-service manager passes on. $STEWARD_HELPER_BIN names a program that puts a finished turn into one sentence, if there is
-one (docs/notify.md).
+Set the topic as for `sot-tui notify`. It listens on $XDG_RUNTIME_DIR/steward/notifyd.sock, or on a socket passed in by
+the service manager. $STEWARD_HELPER_BIN can name a program that summarises each finished turn (docs/notify.md).
 """
 
 
 def main(argv: list[str]) -> int:
     """Serve; the exit code is 0 when told to stop, 1 for what could not be served, 2 for words not understood."""
-    options = options_of(argv, takes_harness=False)
+    options = options_of(argv, USAGE)
     if isinstance(options, str) or options.others:
         return misused(USAGE, f"sot-tui notifyd: {options if isinstance(options, str) else 'unknown argument'}")
     home = home_here()

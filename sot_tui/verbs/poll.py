@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import paths
+from sot_tui.base import options, paths
 from sot_tui.base.errors import Exit
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.base.text import printable_entry
@@ -23,16 +23,19 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui poll                  show what is new; 75 means the inbox is being written, so poll again
+  sot-tui poll    show new messages and mark them as read
 
 Usage: sot-tui poll
+
+Exit code 75 means that a message is being delivered right now; run it again.
 """
 
 
 def main(argv: list[str]) -> int:
     """Show new mail; the exit code is 0, 1 (nothing was read) or 75 (the inbox is being written, try again)."""
-    if argv:
-        return misused(USAGE, f"comm-poll: unknown argument {argv[0]}")
+    given = options.read(argv, USAGE)
+    if given.stray:
+        return misused(USAGE, f"comm-poll: {given.stray}")
     home = home_here()
     here = who_am_i(home)
     if here.refusal:

@@ -4,27 +4,29 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base import options
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.session import probing
-from sot_tui.verbs.shared.console import misused, named, tell, who_am_i
+from sot_tui.verbs.shared.console import misused, tell, who_am_i
 from sot_tui.verbs.spawn import told
 
 USAGE = """\
 Examples:
-  sot-tui probe net                      a row with a shell, in a folder of its own
-  sot-tui probe net 'ping -c 1 atlas'    and a line typed into it
+  sot-tui probe net                      start a shell in a scratch folder
+  sot-tui probe net 'ping -c 1 atlas'    and run a command in it
 
 Usage: sot-tui probe NAME [--endpoint ENDPOINT] [LINE...]
 
-The same NAME is the same row again, and Enter on its line in the dashboard shows it. `sot-tui despawn
-@probe-NAME-<host>` ends it; its folder stays.
+Using the same NAME again reuses the shell. To see it, select it in the dashboard and press Enter.
+`sot-tui despawn @probe-NAME-<host>` stops it and keeps its folder.
 """
 
 
 def main(argv: list[str]) -> int:
     """Probe, and say which row it is; the exit code is 0, 1 (failed) or 2 (usage)."""
-    values, words, wrong = named(argv, ("--endpoint",))
+    given = options.read(argv, USAGE)
+    values, words, wrong = given.values, given.words, given.wrong
     if wrong or not words or not words[0]:
         return misused(USAGE, f"comm-probe.sh: {wrong or 'a probe has a name'}")
     home = home_here()

@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base import options
 from sot_tui.base.errors import Exit
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm import names
 from sot_tui.comm.home import home_here
 from sot_tui.session import routes
-from sot_tui.verbs.send import deliver
-from sot_tui.verbs.shared.console import answer, failed, tell, who_am_i
+from sot_tui.verbs.send import deliver, recipient
+from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
 from sot_tui.wire import client as wire, endpoints
 
 if TYPE_CHECKING:
@@ -22,24 +23,34 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui relay send @Docs-laptop 'the schema is on main'
-  sot-tui relay send --all 'the build is green'    a notice on every screen; nobody's mail
+  sot-tui relay send @Docs-laptop 'the schema is on main'    send a message through the hub
+  sot-tui relay send --all 'the build is green'              show a notice in every dashboard; it is not stored
 
 Usage: sot-tui relay send @HANDLE|--all MESSAGE...
+
+Put -- before a message that starts with a dash. To send a file, use sot-tui send --file.
 """
 _SHORT = 'usage: comm-relay.sh send @to "msg" | --all "msg"'
 
 
 def main(argv: list[str]) -> int:
-    """Send by way of the hub; the exit code is 0 or 1."""
-    target, words = (argv[1] if len(argv) > 1 else ""), argv[2:]
-    if argv[:1] != ["send"] or target == "--all":
-        return _with_daemon(argv[:1] == ["send"], " ".join(words))
-    if not target.startswith("@"):
+    """Send by way of the hub; the exit code is 0, 1 (failed) or 2 (usage)."""
+    given = options.read(argv, USAGE, text_after(argv))
+    if given.wrong or (given.has("--all") and text_after(argv) > 1):
+        return misused(USAGE, f"comm-relay.sh: {given.wrong or 'give one recipient, or --all'}")
+    if given.words[:1] != ["send"] or given.has("--all"):
+        return _with_daemon(given.words[:1] == ["send"], " ".join(given.words[1:]))
+    target, words = recipient(given.words[1:]), given.words[2:]
+    if not target:
         return failed(f"{_SHORT}  (no recipient)")
     if not any(words):
         return failed(f"{_SHORT}  (empty message)")
     return deliver(target, " ".join(words))
+
+
+def text_after(argv: list[str]) -> int:
+    """Return how many words come before the message: `send`, and the recipient unless it goes to all."""
+    return 1 if "--all" in argv[:2] else 2
 
 
 def _with_daemon(known: bool, text: str) -> Exit:

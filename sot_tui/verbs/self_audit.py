@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from sot_tui.base import options
 from sot_tui.base.errors import Exit
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm.home import home_here
@@ -13,11 +14,11 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui self-audit            the slots that name another project than their row's
-  sot-tui self-audit -v         every slot that is keyed by a row
-  sot-tui self-audit --json     every slot, for a program (docs/json.md)
+  sot-tui self-audit           list agents whose identity file names the wrong project
+  sot-tui self-audit -v        list the correct ones too
+  sot-tui self-audit --json    every identity file, as JSON (docs/json.md)
 
-Usage: sot-tui self-audit [-v] [--json]
+Usage: sot-tui self-audit [-v | --verbose] [--json]
 """
 _HINT = (
     "A slot that names a different project sends that row's mail to the wrong reader. It self-heals the next time its "
@@ -28,13 +29,14 @@ _HINT = (
 
 def main(argv: list[str]) -> int:
     """Print what differs and the counts; the exit code is 0, 1 (a slot differs) or 2 (usage)."""
-    unknown = [word for word in argv if word not in {"-v", "--verbose", "--json"}]
-    if unknown:
-        tell(f"comm-self-audit.sh: unknown argument '{unknown[0]}' (see --help)")
+    given = options.read(argv, USAGE)
+    if given.stray:
+        wrong = given.wrong or f"unknown argument '{given.words[0]}'"
+        tell(f"comm-self-audit.sh: {wrong} (see --help)")
         return Exit.USAGE
     slots = audit(home_here())
     count = {finding: sum(slot.finding is finding for slot in slots) for finding in Finding}
-    if "--json" in argv:
+    if given.has("--json"):
         say_json(
             {
                 "counts": {finding.value: number for finding, number in count.items()},
@@ -50,7 +52,7 @@ def main(argv: list[str]) -> int:
             }
         )
         return Exit.FAILED if count[Finding.DIFFERS] else Exit.OK
-    shown = [line for slot in slots if (line := _line(slot)) and (argv or slot.finding is Finding.DIFFERS)]
+    shown = [line for slot in slots if (line := _line(slot)) and (given.options or slot.finding is Finding.DIFFERS)]
     benign = count[Finding.SUFFIXED] + count[Finding.BY_PATH]
     shown.append(
         f"comm-self-audit: {count[Finding.AGREES]} agree, {benign} benign, {count[Finding.DIFFERS]} differ, "

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import os
+
+from sot_tui.base import options, paths, saved, typed
 from sot_tui.base.errors import Exit
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import home_here
 from sot_tui.comm.registry import Registry, Unread
-from sot_tui.session import identity, routes
+from sot_tui.session import identity, routes, spelling
 from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
 
 if TYPE_CHECKING:
@@ -16,13 +19,14 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui send @Docs-box 'the schema is on main'    to one handle
-  sot-tui send @Docs-box --file notes.md            the bytes of a file (- is stdin)
-  sot-tui send --broadcast 'the build is green'     to every other handle
+  sot-tui send @Docs-box 'the schema is on main'    send a message to one agent
+  sot-tui send @Docs-box --file notes.md            send the text of a file (- reads stdin)
+  sot-tui send --broadcast 'the build is green'     send to every other agent
 
 Usage: sot-tui send @HANDLE MESSAGE... | @HANDLE --file PATH | --broadcast MESSAGE...
 
-Only the first word can be the recipient, so a message may begin with @. `--` ends the options.
+Options go before the message. Put -- before a message that starts with a dash.
+Only the first word is the recipient, so a message can start with @.
 """
 
 ALL = "--broadcast"
@@ -33,16 +37,35 @@ BODY_LIMIT = 64 << 20
 
 def main(argv: list[str]) -> int:
     """Send, and say `filed -> @h` or `FAILED -> @h: <reason>`; the exit code is 0, 1 (failed) or 2 (usage)."""
-    if not argv or (argv[0] != ALL and not argv[0].startswith("@")):
-        return failed("no target; use @name or --broadcast")
-    target, words = argv[0], argv[1:]
-    if words[:1] == [ALL] or (target == ALL and words[:1] == ["--file"]):
+    given = options.read(argv, USAGE, text_after(argv))
+    if given.wrong:
+        return misused(USAGE, f"comm-send: {given.wrong}")
+    if given.has(ALL) and (text_after(argv) or given.has("--file")):
         return misused(USAGE, "comm-send: one target, and a file for a handle only")
-    if words[:1] == ["--file"]:
-        if len(words) != 2:
-            return misused(USAGE, "comm-send: --file takes one path, and no further words")
-        return _send_file(target, words[1])
-    return deliver(target, " ".join(words[1:] if words[:1] == ["--"] else words))
+    if given.has(ALL):
+        return deliver(ALL, " ".join(given.words))
+    target, words = recipient(given.words), given.words[1:]
+    if not target:
+        return failed("no target; use @name or --broadcast")
+    if not given.has("--file"):
+        return deliver(target, " ".join(words))
+    if words or len(given.options) > 1:
+        return misused(USAGE, "comm-send: --file takes one path, and no further words")
+    return _send_file(target, typed.path(given.values["--file"], os.environ))
+
+
+def text_after(argv: list[str]) -> int:
+    """Return how many words come before the message: the recipient, unless it goes to all."""
+    return 0 if argv[:1] == [ALL] else 1
+
+
+def recipient(words: list[str]) -> str:
+    """Return the first word as `@handle`, or nothing. Without its `@` it has to be a listed one: it may be text."""
+    first = words[0].strip() if words else ""
+    if not first or first.startswith("@"):
+        return first
+    book = registry.read(home_here())
+    return f"@{first}" if isinstance(book, Registry) and typed.handle(first, book.agents) in book.agents else ""
 
 
 def deliver(target: str, body: str) -> int:
@@ -54,10 +77,23 @@ def deliver(target: str, body: str) -> int:
         return failed(f"FAILED -> {target}: {fault}")
     if not body:
         return failed(f"FAILED -> {target}: the message is empty")
-    sent = _broadcast(home, here, here.book, body) if target == ALL else _file(home, here, target[1:], body)
+    if not body.isascii() and body.encode("utf-8", "replace").decode() != body:
+        tell("note: the message has bytes that are not UTF-8; each is sent as U+FFFD")
+    sent = _broadcast(home, here, here.book, body) if target == ALL else _directed(home, here, target, body)
     if sent or target == ALL:
         registry.touch(home, here.name)
     return Exit.OK if sent else Exit.FAILED
+
+
+def _directed(home: Home, here: Context, target: str, body: str) -> bool:
+    exact, listed = typed.handle(target), spelling.listed(home, here.book, target)
+    is_local = listed.lower().endswith(f"-{names.host_piece(here.handle_host).lower()}")
+    if exact == listed or is_local or not os.path.lexists(paths.topology_file(os.environ)):
+        return _file(home, here, listed, body)
+    sent = _file(home, here, exact, body)  # another machine may have exactly this spelling
+    if not sent:
+        tell(f"note: did you mean @{listed}?")
+    return sent
 
 
 def _broadcast(home: Home, here: Context, book: Registry, body: str) -> bool:
@@ -83,8 +119,6 @@ def _file(home: Home, here: Context, handle: str, body: str, *, broadcast: bool 
 
 
 def _send_file(target: str, path: str) -> int:
-    import os  # noqa: PLC0415  (a body in words needs no file)
-
     try:
         descriptor = 0 if path == "-" else os.open(path, os.O_RDONLY)
         with open(descriptor, "rb", closefd=path != "-") as file:
@@ -93,4 +127,8 @@ def _send_file(target: str, path: str) -> int:
         return failed(f"FAILED -> {target}: {path} could not be read: {error.strerror}; nothing was sent")
     if len(body) > BODY_LIMIT:
         return failed(f"FAILED -> {target}: {path} holds more than {BODY_LIMIT >> 20} MiB; nothing was sent")
-    return deliver(target, body.decode("utf-8", "surrogateescape"))
+    try:
+        text = saved.text(body)
+    except ValueError as error:
+        return failed(f"FAILED -> {target}: {'stdin' if path == '-' else path}: {error}; nothing was sent")
+    return deliver(target, text)

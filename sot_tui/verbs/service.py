@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base import options
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.base.program import refuse_cache
@@ -39,8 +40,10 @@ Agents keep running when the daemon stops. On Linux both end at your last logout
 
 def main(argv: list[str]) -> int:
     """Do one of the three; the exit code is 0, 1 (refused, a fault, or not installed) or 2 (usage)."""
-    words = [word for word in argv if word != "--force"]
-    force = len(words) < len(argv)
+    given = options.read(argv, USAGE)
+    if given.wrong:
+        return misused(USAGE, f"sot-tui service: {given.wrong}")
+    words, force = given.words, given.has("--force")
     if len(words) != 1 or words[0] not in {"install", "uninstall", "status"} or (force and words[0] != "install"):
         return misused(USAGE, "sot-tui service: say install, uninstall or status")
     home, command = home_here(), services.daemon_command()

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base import options, typed
 from sot_tui.base.errors import Exit
 from sot_tui.base.jsonline import compact
 from sot_tui.comm.home import home_here
@@ -16,16 +17,15 @@ from sot_tui.verbs.shared.console import say
 
 USAGE = """\
 Examples:
-  sot-tui session-metadata --harness claude-code --session-id 6f1c   the name that a session was given, as JSON
+  sot-tui session-metadata --harness claude-code --session-id 6f1c    print the title used in a session's pushes
 
 Usage: sot-tui session-metadata --harness claude-code|pi --session-id ID [--state-base FOLDER]
 
-One line with the keys version, status (known, missing or unavailable), harness, session_id, label, completion_id,
-source_generation and label_generation. A request that is none gets {"version":1,"status":"invalid_request"} and exit 2.
+Prints one line of JSON: version, status (known, missing or unavailable), harness, session_id, label, completion_id,
+source_generation and label_generation. A bad request prints {"version":1,"status":"invalid_request"} and exits with 2.
 """
 
 _VERSION = 1
-_OPTIONS = ("--harness", "--session-id", "--state-base")
 
 
 def main(argv: list[str]) -> int:
@@ -58,17 +58,14 @@ def main(argv: list[str]) -> int:
 
 def _asked(argv: list[str]) -> tuple[str, str, str] | None:
     """Return harness, session and state folder, each named once; None for anything else."""
-    values: dict[str, str] = {}
-    left = list(argv)
-    while left:
-        option, sign, value = left.pop(0).partition("=")
-        if option not in _OPTIONS or option in values or not (sign or left):
-            return None
-        values[option] = value if sign else left.pop(0)
+    given = options.read(argv, USAGE)
+    values = given.values
+    if given.stray or len(values) < len(given.options):
+        return None
     harness, session = values.get("--harness", ""), values.get("--session-id", "")
     if harness not in hook.HARNESSES or not events.is_identifier(session) or "\0" in values.get("--state-base", ""):
         return None
-    return harness, session, values.get("--state-base", "")
+    return harness, session, typed.path(values.get("--state-base", ""), os.environ)
 
 
 def _print(fields: dict[str, object]) -> None:

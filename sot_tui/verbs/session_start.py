@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base import options
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.session import identity, joining, start as session_start
@@ -11,19 +12,19 @@ from sot_tui.verbs.shared.console import answer, tell
 
 USAGE = """\
 Examples:
-  sot-tui session-start                        join, and say in one line whether that went well
-  SOT_COMM_NAME=Docs-box sot-tui session-start under a handle of your own choice
+  sot-tui session-start                           join, and report the result in one line
+  SOT_COMM_NAME=Docs-box sot-tui session-start    join under a name you choose
 
 Usage: sot-tui session-start
 
-The last line is BOOTSTRAP-ARM handle=H identity=ok|MISMATCH|FAIL. MISMATCH: another live handle may be this session's
-own, and a line above says how to take it back. FAIL: nothing was joined, and a line says why.
+The last line is BOOTSTRAP-ARM handle=H identity=ok|MISMATCH|FAIL. MISMATCH means that this session may already have
+another name; an earlier line says how to get it back. FAIL means that it did not join; an earlier line says why.
 """
 
 
 def main(argv: list[str]) -> int:
     """Start; the exit code is 0 whatever came of it, as nothing must keep a session from starting, or 2 (usage)."""
-    if argv:
+    if options.read(argv, USAGE).stray:
         tell("usage: comm-session-start.sh")
         return Exit.USAGE
     expertise = joining.expertise_in(os.environ.get("SOT_COMM_EXPERTISE", ""))

@@ -5,11 +5,12 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import catalog
+from sot_tui.base import options, typed
 from sot_tui.base.errors import Exit
 from sot_tui.comm import names
 from sot_tui.comm.home import home_here
 from sot_tui.session import spawning
-from sot_tui.verbs.shared.console import answer, failed, misused, named, tell, who_am_i
+from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
 
 USAGE = """\
 Examples:
@@ -25,22 +26,22 @@ The agent works in FOLDER, which may be a package in a monorepo, and gets this t
 It is named after its project. To run a second agent in the same project, use `sot-tui worktree-new`.
 The command waits up to 90 seconds for the agent to start; set $SOT_COMM_SPAWN_CAPSULE_WAIT to change that.
 """
-_OPTIONS = ("--agent", "--task", "--label", "--name", "--account", "--endpoint")
 
 
 def main(argv: list[str]) -> int:
     """Spawn, and say which row came of it; the exit code is 0, 1 (failed) or 2 (usage)."""
-    values, words, wrong = named(argv, _OPTIONS)
+    given = options.read(argv, USAGE)
+    values, words, wrong = given.values, given.words, given.wrong
     said = {option.removeprefix("--"): value for option, value in values.items()}
     if wrong or len(words) > 1:
         return misused(USAGE, f"comm-spawn.sh: {wrong or 'one folder only'}")
     if not catalog.is_known(said.get("agent", catalog.DEFAULT.key), os.environ):
         return misused(USAGE, f"comm-spawn.sh: no such agent: {said['agent']}")
-    if "name" in said and not names.is_file_safe(said["name"].removeprefix("@")):
+    if "name" in said and not names.is_file_safe(typed.handle(said["name"])):
         return misused(USAGE, f"comm-spawn.sh: {names.not_a_handle(said['name'])}")
-    said["name"] = said.get("name", "").removeprefix("@")
+    said["name"] = typed.handle(said.get("name", ""))
     home = home_here()
-    wish = spawning.Wish(words[0] if words else "", **said)
+    wish = spawning.Wish(typed.path(words[0], os.environ) if words else "", **said)
     return told(spawning.spawn(home, os.environ, who_am_i(home), wish))
 
 

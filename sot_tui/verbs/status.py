@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents.sessions import links
+from sot_tui.base import options
 from sot_tui.base.errors import Exit
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm import facts, names
@@ -26,18 +27,18 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui status working 'rebuilding the index'   what this session is at
-  sot-tui status blocked 'which branch?'          a question to the user is open
-  sot-tui status waiting 'for CI'                 nothing to do until something else happens
-  sot-tui status done                             finished, to be looked at
+  sot-tui status working 'rebuilding the index'    say what this session is working on
+  sot-tui status blocked 'which branch?'           it needs an answer from the user
+  sot-tui status waiting 'for CI'                  it is waiting for something else
+  sot-tui status done                              it has finished and is ready for review
 
 Usage: sot-tui status VERB [TEXT]
 
-Declarations: working, idle, blocked, waiting, done.
-`working` says at what: the state is shown while a turn runs, which the hooks tell (sot-tui hooks install), else idle
-with that text. `blocked` and `waiting` without a text keep what was said last.
-Events, sent by hooks: prompt, stop, dialog, resumed, join. $COMM_STATUS_ORIGIN says who started a prompt's turn: user,
-or anything else for a machine.
+VERB is working, idle, blocked, waiting or done. Put -- before text that starts with a dash.
+An agent shows as working only during a turn, which the hooks report (sot-tui hooks install); otherwise it shows as idle
+with the same text. Without TEXT, blocked and waiting keep the previous text.
+Hooks also send the events prompt, stop, dialog, resumed and join. $COMM_STATUS_ORIGIN says who started the turn: user,
+or anything else for a program.
 """
 ASKED_BY = "SOT_COMM_ASKQ_ID"
 """The variable by which the scripts' hook says which tool call asked the question that `blocked` tells of."""
@@ -46,18 +47,29 @@ _VERBS = "|".join(verb.value for verb in Verb)
 
 def main(argv: list[str]) -> int:
     """Write the facts of a verb; the exit code is 0, 1 (stamp discarded) or 2 (usage)."""
-    if not argv:
+    _, words, wrong = options.read(argv, USAGE, text_after(argv))
+    if wrong:
+        tell(f"comm-status.sh: {wrong}")
+        return Exit.USAGE
+    if not words:
         tell(f'usage: comm-status.sh <{_VERBS}> ["text"]')
         return Exit.USAGE
     try:
-        verb = Verb(argv[0])
+        verb = Verb(words[0])
     except ValueError:
-        tell(f"comm-status.sh: invalid verb '{argv[0]}' (want {_VERBS})")
+        tell(f"comm-status.sh: invalid verb '{words[0]}' (want {_VERBS})")
         return Exit.USAGE
-    text = " ".join(argv[1:]) if argv[1:] else None
+    text = " ".join(words[1:]) if words[1:] else None
+    if text and len(text) > facts.TEXT_LIMIT and verb not in EVENTS:
+        tell(f"note: a status holds {facts.TEXT_LIMIT} characters; the rest was cut")
     home = home_here()
     row_handle = os.environ.get("SOT_COMM_ROW_HANDLE", "")
     return _for_row(home, row_handle, verb, text) if row_handle else _for_session(home, verb, text)
+
+
+def text_after(_argv: list[str]) -> int:
+    """Return how many words come before the text: the verb."""
+    return 1
 
 
 def _for_session(home: Home, verb: Verb, text: str | None) -> Exit:

@@ -11,14 +11,14 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.base import paths
-from sot_tui.base.config import quoted, read_toml, unknown_keys
+from sot_tui.base import paths, typed
+from sot_tui.base.config import line_of, quoted, read_toml, respelled, unknown_keys
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import Refused
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
     from typing import Any
 
 PLAIN_NAME = re.compile(r"[a-z0-9][a-z0-9._-]{0,252}", re.ASCII)
@@ -57,7 +57,7 @@ def read(environ: Mapping[str, str], disk: Disk | None = None) -> Topology | Unl
     said, wrong = read_toml(path, disk or Disk())
     if said is None:
         return Unlisted(f"{path}: {wrong}") if wrong else None
-    found = _checked(said)
+    found = _checked(respelled(said, ("hub", *_SECTIONS)), lambda *keys: line_of(path, disk, *keys))
     return Unlisted(f"{path}: {found}") if isinstance(found, str) else found
 
 
@@ -70,7 +70,8 @@ def names_hub(environ: Mapping[str, str], host: str, disk: Disk | None = None) -
 def way_to_hub(found: Topology, host: str, base: str) -> str | Unlisted:
     """Return the relay endpoint of the box `host`, "" when it is the hub itself; `base` is its runtime folder."""
     if host not in found.boxes:
-        return Unlisted(f"`{host}` is not a listed host")
+        hint = f"; write it in lower case, `{host.lower()}`" if host.lower() in found.boxes else ""
+        return Unlisted(f"`{host}` is not a listed host{hint}")
     if host == found.hub:
         return ""
     return f"ssh:{found.hub}" if found.boxes[host].frontend else f"unix:{base}/sot-relay.sock"
@@ -117,33 +118,44 @@ def runtime_base() -> str:
     return f"/run/user/{os.geteuid()}"
 
 
-def _checked(said: dict[str, Any]) -> Topology | str:
-    """Return the topology a file describes, or the first rule it breaks."""
+def _checked(said: dict[str, Any], line: Callable[..., str]) -> Topology | str:
+    """Return the topology a file describes, or the first rule it breaks; `line` says where a key is."""
     for key, value in said.items():
         if key not in {"hub", *_SECTIONS} or (key in _SECTIONS) is not isinstance(value, dict):
-            return f"{quoted(key)} is not known there"
-    hub, hosts = said.get("hub"), said.get("host", {})
+            return f'{quoted(key)} is not known there{line(key)}; use hub = "NAME" and [host.NAME]'
+    hub = said.get("hub")
     if not isinstance(hub, str) or not hub:
-        return "it names no hub"
+        return 'it names no hub; start it with hub = "NAME", or delete it if you use only one machine'
+    hub = hub.strip().lower()
     boxes: dict[str, Box] = {}
     warnings: list[str] = []
-    for name, section in hosts.items():
-        if not PLAIN_NAME.fullmatch(name) or not isinstance(section, dict):
-            return f"{quoted(name)} is not a plain host name"
-        odd = next((key for key, value in section.items() if not _is_plain(key, value)), None)
-        if odd is not None:
-            return f"[host.{name}]: {quoted(odd)} has a value that is not allowed"
-        boxes[name] = Box(*(section.get(switch, False) for switch in _SWITCHES))
+    for written, table in said.get("host", {}).items():
+        name = written.lower()
+        if not PLAIN_NAME.fullmatch(name) or not isinstance(table, dict):
+            return f"{quoted(written)} is not a plain host name{line('host', written)}; use letters, digits and dashes"
+        section = respelled(table, _SWITCHES)
+        if why := f"is listed twice{line('host', name)}" if name in boxes else _unfit(name, section, line):
+            return f"[host.{name}]: {why}"
+        boxes[name] = Box(*(bool(typed.truth(section.get(switch))) for switch in _SWITCHES))
         warnings += unknown_keys(f"[host.{name}]", section, _SWITCHES)
-    if any(not _is_plain("", value) for value in said.get("monitor", {}).values()):
-        return "[monitor] has a value that is not allowed"
+    if any(not isinstance(value, str | int) for value in said.get("monitor", {}).values()):
+        return f"[monitor] has a value that is not allowed{line('monitor')}; use text in quotes"
     if hub not in boxes:
-        return f"the hub {quoted(hub)} is not listed"
+        return f"the hub {quoted(hub)} is not listed{line('hub')}; it needs a [host.NAME] section of the same name"
     if not boxes[hub].daemon:
-        return f"the hub {quoted(hub)} has no daemon = true"
+        return f"the hub {quoted(hub)} has no daemon = true{line('host', hub)}"
     return Topology(hub, boxes, tuple(warnings))
 
 
-def _is_plain(key: str, value: object) -> bool:
-    """Tell whether a value is of the accepted subset; a switch is true or false."""
-    return isinstance(value, bool) if key in _SWITCHES else isinstance(value, str | int)
+def _unfit(name: str, section: dict[str, Any], line: Callable[..., str]) -> str:
+    """Return what is wrong in the section of one box."""
+    for key, value in section.items():
+        if isinstance(value, dict) and key not in _SWITCHES:
+            return (
+                f"a dot in a name starts a sub-table{line('host', name, key)}; use the machine's short name, "
+                f"[host.{name}], and put its full address in ~/.ssh/config"
+            )
+        if typed.truth(value) is None if key in _SWITCHES else not isinstance(value, str | int):
+            form = "true or false" if key in _SWITCHES else "text in quotes"
+            return f"{quoted(key)} has a value that is not allowed{line('host', name, key)}; use {form}"
+    return ""

@@ -221,10 +221,10 @@ def test_target_when_a_file_holds_the_address_then_it_is_trimmed_and_disabled_wi
     files = {"STEWARD_NTFY_URL_FILE": f"{tmp_path}/url", "STEWARD_NTFY_TOKEN_FILE": f"{tmp_path}/token"}
     home = home_here()
     assert settings.target(home, files) == Target("https://h/t", "tk")
-    assert settings.target(home, {**files, "STEWARD_NTFY_URL": " direct "}) == Target(" direct ", "tk")
+    assert settings.target(home, {**files, "STEWARD_NTFY_URL": " direct "}) == Target("direct", "tk")
     assert settings.target(home, {"STEWARD_NTFY_URL_FILE": f"{tmp_path}/absent"}) is None
     assert settings.target(home, {**files, "STEWARD_NTFY_DISABLED": "true"}) is None
-    assert settings.target(home, {**files, "STEWARD_NTFY_DISABLED": "1"}) is not None
+    assert settings.target(home, {**files, "STEWARD_NTFY_DISABLED": "0"}) is not None
     assert settings.target(home, {"CC_TOOLS_NTFY_URL": "x", "STEWARD_NTFY_URL": ""}) is None
 
 

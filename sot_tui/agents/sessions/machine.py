@@ -15,7 +15,7 @@ from sot_tui.agents.report import BLOCKED, IDLE
 from sot_tui.agents.sessions import claude_files, codex_files, copilot_files
 from sot_tui.agents.sessions.session import BY_BELL, Files
 from sot_tui.agents.table import expanded
-from sot_tui.base import paths, processes
+from sot_tui.base import paths, processes, typed
 from sot_tui.base.light import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ class Machine:
 
     def __init__(self, home: Home, environ: Mapping[str, str], more_folders: str = "") -> None:
         self._home, self._environ = home, environ
-        self._more = [expanded(folder.strip(), environ) for folder in more_folders.split(":")]
+        self._more = [typed.path(folder, environ) for folder in more_folders.split(":")]
         self._files = Files(home.disk)
         self._running: dict[int, tuple[str, str] | None] = {}
         """For each process that was looked at: the agent that it is, and that agent's folder."""

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog, conversations, own_files
 from sot_tui.agents.doors import own_server
 from sot_tui.agents.table import Table, expanded
-from sot_tui.base import paths
+from sot_tui.base import paths, typed
 from sot_tui.base.program import folder as commands_folder
 from sot_tui.comm import names
 from sot_tui.engine.rows import other_projects
@@ -267,12 +267,12 @@ def _is_inherited(name: str) -> bool:
 
 def _found(program: str, environ: Mapping[str, str], *more: str) -> str:
     if "/" in program:
-        path = os.path.expanduser(program)
+        path = typed.path(program, environ)
         if not _is_program(path):
             raise NotFound(f"{program} is no program")
         return path
     folders = [folder for folder in environ.get("PATH", os.defpath).split(":") if folder.startswith("/")]
-    folders += [expanded(folder, environ) for folder in more]
+    folders += [typed.path(folder, environ) for folder in more]
     for folder in folders:
         if _is_program(f"{folder}/{program}"):
             return f"{folder}/{program}"

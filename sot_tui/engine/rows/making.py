@@ -8,6 +8,7 @@ so it is given no handle and announced to nobody. It reads the disk and the regi
 from __future__ import annotations
 
 import os
+import time
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -27,8 +28,6 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
     from sot_tui.fleet.values import Fleet
 
-SCANNED = 5000
-"""Names of a folder that are looked at for a completion."""
 RECENT = 12
 """Recent projects that are brought."""
 LIST_SECS = 2.0
@@ -91,10 +90,11 @@ def folders(environ: Mapping[str, str], fleet: Fleet, prefix: str) -> Folders:
 
 def _below(parent: str, begun: str) -> Iterable[str]:
     """Yield the folders of a folder that begin with a word; hidden ones only when the word says so."""
+    deadline = time.monotonic() + LIST_SECS
     with os.scandir(parent) as entries:
-        for number, entry in enumerate(entries):
-            if number >= SCANNED:
-                return
+        for entry in entries:
+            if time.monotonic() > deadline:
+                raise TimeoutError(0, "too many files to list; type the whole name")
             name = entry.name
             fits = name.lower().startswith(begun.lower()) and (begun.startswith(".") or not name.startswith("."))
             if fits and name.isprintable() and entry.is_dir():

@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents import catalog
-from sot_tui.base import config, paths, stored
+from sot_tui.base import config, paths, saved, stored
 from sot_tui.comm import names
 from sot_tui.engine.rows.row import Row
 
@@ -51,7 +51,7 @@ class Store:
             if slug == name or name.startswith("."):
                 continue
             try:
-                text = self._home.disk.read_up_to(f"{self._folder}/{name}", FILE_LIMIT).decode()
+                text = saved.text(self._home.disk.read_up_to(f"{self._folder}/{name}", FILE_LIMIT))
                 row = parse(text, slug)
             except (OSError, ValueError) as error:
                 faults.append(f"{self._folder}/{name} is not used: {_why(error)}")

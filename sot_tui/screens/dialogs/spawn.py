@@ -9,7 +9,7 @@ first task is mail like any other: a draft that is sent once a session has joine
 from __future__ import annotations
 
 import asyncio
-import shlex
+import os
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -19,6 +19,7 @@ from textual.content import Content
 from textual.widgets import Button, Input, TextArea
 
 from sot_tui.agents import catalog
+from sot_tui.base.typed import command as command_words, path
 from sot_tui.engine.client import CreateRow, Folders, ListFolders, Outcome
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
@@ -65,6 +66,15 @@ _WAYS_OUT = {"label_in_use": _TAKEN, "duplicate_root": _TAKEN}
 _NO_TASK = "a shell reads no mail: leave the first task empty, or choose an agent"
 
 
+def _folder(text: str) -> str:
+    """Return the full path of a typed folder. The daemon has another working folder, so it cannot do this."""
+    try:
+        found = path(text, os.environ, os.getcwd())
+    except OSError:  # the working folder is gone
+        found = path(text, os.environ)
+    return os.path.normpath(found) if text.strip() in {".", ".."} else found.replace("/./", "/")
+
+
 class Missing(NamedTuple):
     """Why nobody can be asked for a row yet."""
 
@@ -91,7 +101,7 @@ class Form:
             return Missing("folder", "not started: say first in which folder")
         if self.agent == "command":
             try:
-                command = tuple(shlex.split(self.command))
+                command = tuple(command_words(self.command, os.environ))
             except ValueError as error:
                 return Missing("command", f"not started: the command cannot be taken apart: {error}")
             if not command:
@@ -100,7 +110,7 @@ class Form:
             return Missing("task", f"not started: {_NO_TASK}")
         return CreateRow(
             self.label.strip(),
-            self.folder.strip().rstrip("/") or "/",
+            _folder(self.folder).rstrip("/") or "/",
             "none" if self.agent == "command" else self.agent,
             task=self.task,
             account=self.account.strip() if catalog.table_of(self.agent).accounts else "",
@@ -190,7 +200,7 @@ class SpawnScreen(Dialog[str]):
 
     @work(group="folders", exclusive=True, exit_on_error=False)
     async def _list(self, typed: str) -> None:
-        self._folders = await self.desk.client.do(ListFolders(typed))
+        self._folders = await self.desk.client.do(ListFolders(_folder(typed)))
         self._listed = typed
         if self.is_open:
             self.piece("spawn-agent", Pick).add(Option(*agent) for agent in self._folders.agents)

@@ -9,12 +9,13 @@ from __future__ import annotations
 
 import asyncio
 import os
-import shlex
 import signal
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
 from textual.app import SuspendNotSupported
+
+from sot_tui.base import typed
 
 if TYPE_CHECKING:
     from asyncio.subprocess import Process
@@ -28,8 +29,11 @@ WAKE_SECS = 0.2
 
 def words_of(command: str) -> list[str] | str:
     """Return the words of an editor's command, or why it is none."""
+    whole = typed.path(command, os.environ)
+    if os.path.isabs(whole) and os.path.isfile(whole):  # its path may have blanks
+        return [whole]
     try:
-        words = shlex.split(command)
+        words = typed.command(command, os.environ)
     except ValueError as error:
         return f"the editor's command cannot be split into words ({error}): {command}"
     return words or "no editor is named: set VISUAL or EDITOR, or the key `editor` of the settings"

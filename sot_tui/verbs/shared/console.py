@@ -9,14 +9,13 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base import options
 from sot_tui.base.errors import Exit, Unheard
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.base.text import printable, printable_error
 from sot_tui.session import identity, operators
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from sot_tui.comm.home import Home
     from sot_tui.session.identity import Context
 
@@ -62,9 +61,10 @@ def tell(*lines: str) -> None:
         return
 
 
-def ask(argv: list[str], usage: str) -> bool:
+def ask(argv: list[str], usage: str, text_after: int | None = None) -> bool:
     """Print `usage` when the words ask for it."""
-    if argv[:1] in (["-h"], ["--help"]):
+    given = options.read(argv, usage, text_after)
+    if given.has("-h", "--help") and not (given.wrong and text_after is not None):  # exit 0 could pass for "sent"
         say(usage)
         return True
     return False
@@ -88,25 +88,6 @@ def who_am_i(home: Home, *, rebind: bool = False) -> Context:
     tell(*here.notes)
     refusal = operators.refusal(home, here.name, home.procs.pid())
     return here._replace(name="", refusal=refusal) if refusal else here
-
-
-def named(argv: list[str], options: Iterable[str]) -> tuple[dict[str, str], list[str], str]:
-    """Return the values of `--option value` and `--option=value`, the words that are no option, and what is wrong."""
-    values: dict[str, str] = {}
-    words: list[str] = []
-    left = list(argv)
-    while left:
-        word = left.pop(0)
-        option, sign, value = word.partition("=")
-        if option in options:
-            if not sign and not left:
-                return values, words, f"{option} needs a value"
-            values[option] = value if sign else left.pop(0)
-        elif word.startswith("-") and word != "-":
-            return values, words, f"unknown option {option}"
-        else:
-            words.append(word)
-    return values, words, ""
 
 
 def _write(descriptor: int, text: str) -> None:

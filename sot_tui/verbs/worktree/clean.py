@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base import options
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm import registry
@@ -35,12 +36,14 @@ Usage: sot-tui worktree-clean [--dry-run] [--ignored] [SHORTNAME...]
 Only worktrees created by worktree-new are removed, along with their branches. Uncommitted or unmerged work is kept.
 """
 _SAYS = "comm-worktree-clean.sh:"
-_OPTIONS = ("--dry-run", "--ignored")
 
 
 def main(argv: list[str]) -> int:
     """Remove them, and say why others stay; the exit code is 0, 1 (one that was named stays, or a fault) or 2."""
-    wanted = [word for word in argv if word not in _OPTIONS]
+    given = options.read(argv, USAGE)
+    if given.wrong:
+        return misused(USAGE, f"{_SAYS} {given.wrong}")
+    wanted = given.words
     odd = next((word for word in wanted if not worktrees.is_shortname(word)), "")
     if odd:
         return misused(USAGE, f"{_SAYS} {odd} is neither an option nor a short name")
@@ -65,9 +68,9 @@ def main(argv: list[str]) -> int:
     for state in worktrees.bases_last(states):
         if wanted and state.shortname not in wanted:
             continue
-        why = worktrees.why_kept(state, cwd, named=bool(wanted), ignored="--ignored" in argv)
+        why = worktrees.why_kept(state, cwd, named=bool(wanted), ignored=given.has("--ignored"))
         why = why or worktrees.based_on(state, there.values()) or _unseen(state)
-        why = why or _removed(repo, state, dry="--dry-run" in argv)
+        why = why or _removed(repo, state, dry=given.has("--dry-run"))
         if why:
             answer(f"stays: {state.tree.path}: {why}")
             code = Exit.FAILED if wanted else code

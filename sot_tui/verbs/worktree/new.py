@@ -9,13 +9,14 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import catalog
+from sot_tui.base import options
 from sot_tui.base.errors import Exit, Refused, SotError
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import home_here
 from sot_tui.session import identity, rows, spawning
 from sot_tui.session.holders import Holders
-from sot_tui.verbs.shared.console import answer, failed, misused, named, tell, who_am_i
+from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
 from sot_tui.verbs.spawn import told
 from sot_tui.wire import endpoints
 from sot_tui.work import git, worktrees
@@ -43,7 +44,8 @@ _NO_ROW = "--no-row"
 
 def main(argv: list[str]) -> int:
     """Make the worktree, and say where it lies; the exit code is 0, 1 (nothing was made) or 2 (usage)."""
-    values, words, wrong = named([word for word in argv if word != _NO_ROW], ("--base", "--agent", "--task"))
+    given = options.read(argv, USAGE)
+    values, words, wrong = given.values, given.words, given.wrong
     if wrong or len(words) != 1:
         return misused(USAGE, f"{_SAYS} {wrong or 'say one short name'}")
     if not worktrees.is_shortname(words[0]):
@@ -59,7 +61,7 @@ def main(argv: list[str]) -> int:
     except SotError as error:
         return failed(f"{_SAYS} {error.sentence}")
     may_start = here.name or here.row.endswith(rows.SIDE_SHELL)
-    if _NO_ROW not in argv and may_start and endpoints.of_this_box(home, os.environ).endpoint:
+    if not given.has(_NO_ROW) and may_start and endpoints.of_this_box(home, os.environ).endpoint:
         return _row(home, here, path, values)
     book, project = registry.read(home), identity.make_project(os.path.realpath(path))
     free = "" if isinstance(book, registry.Unread) else Holders(home, os.environ, project).free(book, here.handle_host)

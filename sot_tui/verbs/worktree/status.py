@@ -5,6 +5,7 @@ It only looks: nothing is locked, stamped, fetched or written, so it needs no id
 
 from __future__ import annotations
 
+from sot_tui.base import options
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm import registry
@@ -31,9 +32,9 @@ _SAYS = "comm-worktree-status.sh:"
 
 def main(argv: list[str]) -> int:
     """Print the worktrees; the exit code is 0, or 1 when there is no repository or something could not be read."""
-    unknown = [word for word in argv if word != "--json"]
-    if unknown:
-        return misused(USAGE, f"{_SAYS} unknown argument {unknown[0]}")
+    given = options.read(argv, USAGE)
+    if given.stray:
+        return misused(USAGE, f"{_SAYS} {given.stray}")
     cwd = identity.working_folder()
     try:
         repo = git.repository(cwd)
@@ -43,7 +44,7 @@ def main(argv: list[str]) -> int:
     book = registry.read(home)
     known = None if isinstance(book, Unread) else book
     states = [git.state_of(repo, tree, known, home.clock.now()) for tree in repo.linked]
-    if argv:
+    if given.has("--json"):
         shown = [_as_json(state, cwd) for state in states]
         say_json({"main": repo.main.path, "base": repo.main.branch or repo.main.head, "worktrees": shown})
     else:

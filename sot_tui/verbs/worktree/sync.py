@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base import options
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm import registry
@@ -38,14 +39,15 @@ _UNREAD = "FAILED: the registry could not be read; nobody was reminded"
 
 def main(argv: list[str]) -> int:
     """Remind, or merge; the exit code is 0, 1 (not all of it was done) or 2 (usage)."""
-    if argv not in ([], ["--merge"]):
-        return misused(USAGE, f"{_SAYS} unknown argument {argv[0] if argv[0] != '--merge' else argv[1]}")
+    given = options.read(argv, USAGE)
+    if given.stray:
+        return misused(USAGE, f"{_SAYS} {given.stray}")
     home = home_here()
     here = who_am_i(home)
     if here.refusal:
         return failed(f"{_SAYS} {here.refusal}")
     try:
-        return _merge(home, here) if argv else _remind(home, here)
+        return _merge(home, here) if given.has("--merge") else _remind(home, here)
     except SotError as error:
         return failed(f"{_SAYS} {error.sentence}")
 

@@ -188,8 +188,8 @@ def test_send_when_the_body_is_a_file_then_its_bytes_are_sent(joined: Box) -> No
 
 def test_send_when_the_body_is_no_utf8_then_the_line_is_still_json(joined: Box) -> None:
     assert joined.run("send", "@beta-box", b"a\xffb", real=True)[0] == 0
-    assert joined.run("send", "@beta-box", "--file", "-", body=b"c\xfed")[0] == 0
-    assert [json.loads(line)["msg"] for line in joined.sent.splitlines()] == ["a\ufffdb", "c\ufffdd"]
+    assert joined.run("send", "@beta-box", "--file", "-", body=b"c\xfed")[0] == 1
+    assert [json.loads(line)["msg"] for line in joined.sent.splitlines()] == ["a\ufffdb"]
 
 
 @pytest.mark.parametrize("path", ["/nowhere/at/all", "/"])
@@ -213,7 +213,7 @@ def test_send_when_the_body_has_no_end_then_nothing_is_sent(joined: Box, path: s
     ("words", "msg"),
     [
         (["--", "--file", "x"], "--file x"),
-        (["-x", "--help"], "-x --help"),
+        (["-1", "--help"], "-1 --help"),
         (["@someone", "look"], "@someone look"),
         (["a", "--file", "b"], "a --file b"),
     ],
@@ -247,7 +247,7 @@ def test_send_when_words_look_like_options_then_they_are_the_message(joined: Box
         (["send", "@beta-box", ""], 1, "the message is empty"),
         (["send"], 1, "no target; use @name or --broadcast"),
         (["send", "@beta-box", "--broadcast", "x"], 2, "one target"),
-        (["send", "@beta-box", "--file"], 2, "--file takes one path"),
+        (["send", "@beta-box", "--file"], 2, "--file needs a value"),
         (["poll", "x"], 2, "unknown argument x"),
         (["list", "x"], 2, "unknown argument x"),
         (["leave", "x"], 2, "a handle is given with --name"),

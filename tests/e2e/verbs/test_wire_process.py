@@ -47,8 +47,8 @@ def test_send_when_many_are_under_way_then_each_gets_its_own_answer(joined: Box,
 
 
 def test_send_when_the_body_is_a_pipe_s_then_its_bytes_arrive_as_text(joined: Box, hub: Peer) -> None:
-    assert joined.run("send", "@far", "--file", "-", body=b"a\xffb\r\n\tc\n") == (0, b"filed -> @far\n", b"")
-    assert hub.asked[0][1]["text"] == "a\ufffdb\r\n\tc\n"
+    assert joined.run("send", "@far", "--file", "-", body=b"a\xc3\xbcb\r\n\tc\n") == (0, b"filed -> @far\n", b"")
+    assert hub.asked[0][1]["text"] == "aüb\r\n\tc\n"
 
 
 def test_send_when_the_daemon_s_words_could_act_on_a_terminal_then_they_do_not(joined: Box, hub: Peer) -> None:

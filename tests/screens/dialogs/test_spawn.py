@@ -355,7 +355,7 @@ async def test_account_when_there_is_only_one_then_none_is_asked_for() -> None:
     [
         (Form("/a/", task="t"), CreateRow("", "/a", "claude", task="t")),
         (Form("/", "codex", " api ", "work"), CreateRow("api", "/", "codex")),
-        (Form("~/a", "claude", account="work"), CreateRow("", "~/a", "claude", account="work")),
+        (Form("/a", "claude", account="work"), CreateRow("", "/a", "claude", account="work")),
         (Form("/a", "none", command="vi"), CreateRow("", "/a", "none")),
         (Form("/a", "command", command="vi 'a b'"), CreateRow("", "/a", "none", command=("vi", "a b"))),
     ],

@@ -70,12 +70,12 @@ def test_editor_when_the_file_names_none_then_the_environment_does(
 @pytest.mark.parametrize(
     ("line", "warning"),
     [
-        ("operator = 5", "'operator' is not a text"),
-        ("theme = ['a']", "'theme' is not a text"),
-        ("mouse = 1", "'mouse' is not true or false"),
-        ("ascii = 'yes'", "'ascii' is not true or false"),
+        ("operator = 5", "'operator' is not text in quotes"),
+        ("theme = ['a']", "'theme' is not text in quotes"),
+        ("mouse = 2", "'mouse' is not true or false"),
+        ("ascii = 'maybe'", "'ascii' is not true or false"),
         ("doubt_secs = true", "'doubt_secs' is not a number of seconds from 1 to 86400"),
-        ("doubt_secs = '5'", "'doubt_secs' is not a number of seconds from 1 to 86400"),
+        ("doubt_secs = 'five'", "'doubt_secs' is not a number of seconds from 1 to 86400"),
         ("doubt_secs = 0", "'doubt_secs' is not a number of seconds from 1 to 86400"),
         ("doubt_secs = 86401", "'doubt_secs' is not a number of seconds from 1 to 86400"),
         ("doubt_secs = nan", "'doubt_secs' is not a number of seconds from 1 to 86400"),
@@ -88,19 +88,19 @@ def test_editor_when_the_file_names_none_then_the_environment_does(
 )
 def test_settings_when_a_line_makes_no_sense_then_one_warning_and_the_default(line: str, warning: str) -> None:
     found = said(f"{line}\n")
-    assert found.warnings == (f"{path()}: {warning}",)
+    assert found.warnings == (f"{path()}: {warning} (line 1)",)
     assert found.values == config.read({"HOME": "/nowhere"}).values
 
 
 def test_settings_when_one_key_is_wrong_then_the_others_still_count() -> None:
-    found = said("mouse = 1\ntheme = 'nord'\nwrong = 1\n")
+    found = said("mouse = 2\ntheme = 'nord'\nwrong = 1\n")
     assert found.of("theme") == "nord"
     assert len(found.warnings) == 2
 
 
 @pytest.mark.parametrize(
     "data",
-    [b"theme = ", b"\xff\xfe", b"theme = 'a'\ntheme = 'b'", b"a = " + b"[" * 100_000, b"doubt_secs = " + b"9" * 5001],
+    [b"theme = ", b"\xff", b"theme = 'a'\ntheme = 'b'", b"a = " + b"[" * 100_000, b"doubt_secs = " + b"9" * 5001],
     ids=["cut", "no-utf8", "twice", "deep", "long-number"],
 )
 def test_settings_when_the_file_is_no_toml_then_one_warning_and_the_defaults(data: bytes) -> None:
@@ -150,7 +150,7 @@ def test_keys_when_listed_then_every_default_is_of_its_kind_and_every_help_one_s
 def test_quiet_hours_when_they_are_no_span_then_a_warning_and_none(said_hours: str | int) -> None:
     found = said(f"quiet_hours = {said_hours!r}\n")
     assert found.hours("quiet_hours") is None
-    assert found.warnings == (f"{path()}: 'quiet_hours' is not a span of hours like 22:00-07:00, or an empty text",)
+    assert found.warnings == (f"{path()}: 'quiet_hours' is not a span of hours like 22:00-07:00, or empty (line 1)",)
 
 
 def test_quiet_hours_when_the_text_is_empty_then_none_and_no_warning() -> None:

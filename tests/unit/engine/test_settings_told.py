@@ -25,7 +25,7 @@ def settings(text: str) -> None:
 
 
 async def test_settings_when_several_keys_are_wrong_then_each_is_told_once(comm_home: Path) -> None:
-    settings('colour = 1\nsound = true\nmouse = "yes"\n')
+    settings('colour = 1\nsound = true\nmouse = "maybe"\n')
     async with Engine(Home(str(comm_home)), os.environ) as engine:
         told = [line.text for line in (await engine.do(ReadEvents(0))).lines if line.what is What.DUTY]
         stand = [fault.sentence for fault in engine.fleet.faults]
@@ -43,4 +43,4 @@ async def test_settings_when_one_key_is_wrong_then_it_alone_is_said(comm_home: P
         said = Desk(engine, "vi").standing()
         assert said is not None
         assert said.sentence.startswith("settings: ")
-        assert said.sentence.endswith("the key 'colour' is not known")
+        assert said.sentence.endswith("the key 'colour' is not known (line 1)")

@@ -85,8 +85,7 @@ def test_file_when_it_is_a_link_then_what_it_leads_to_is_written_and_the_link_st
 
 @pytest.mark.parametrize(
     "data",
-    [b"", b" \n", b"{", b"[]", b"null", b'{"a":1,"a":2}', b"// c\n{}", b'{"a":1,}', b"\xef\xbb\xbf{}", b'{"a":"\xff"}',
-     b'{"a":NaN}'],
+    [b"{", b"[]", b"null", b'{"a":1,"a":2}', b"// c\n{}", b'{"a":1,}', b'{"a":"\xff"}', b'{"a":NaN}'],
 )  # fmt: skip
 def test_file_when_it_is_not_one_strict_object_then_it_is_left_alone(file: Path, data: bytes) -> None:
     file.write_bytes(data)

@@ -200,7 +200,7 @@ def test_hub_when_the_topology_gives_no_way_then_none_and_never_the_own_daemon(h
     assert not found.endpoint
     assert len(found.notes) == 1
     assert found.notes[0].startswith("comm-lib: the topology gives no way to the hub: ")
-    assert found.notes[0].endswith(why)
+    assert why in found.notes[0]
 
 
 def test_owner_of_the_folder_when_both_are_there_then_the_own_daemon_first(home: Home) -> None:

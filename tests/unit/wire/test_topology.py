@@ -76,11 +76,11 @@ def test_topology_when_sot_hosts_names_it_then_that_file_counts(tmp_path: Path) 
         ('hub = "b"\n' + HUB, "the hub 'b' is not listed"),
         ('hub = "a"\n[host.a]\n', "the hub 'a' has no daemon = true"),
         ('hub = "a"\n[host.a]\ndaemon = false\n', "the hub 'a' has no daemon = true"),
-        ('hub = "a"\n[host.a]\ndaemon = 1\n', "'daemon' has a value that is not allowed"),
+        ('hub = "a"\n[host.a]\ndaemon = 2\n', "'daemon' has a value that is not allowed"),
         ('hub = "a"\n' + HUB + "x = 1.5\n", "'x' has a value that is not allowed"),
         ('hub = "a"\n' + HUB + "x = []\n", "'x' has a value that is not allowed"),
         ('hub = "a"\n' + HUB + "[monitor]\ng = []\n", "[monitor] has a value that is not allowed"),
-        (b"\xff", "codec can't decode"),
+        (b"\xff", "line 1 is not UTF-8"),
     ],
 )
 def test_topology_when_one_rule_is_broken_then_the_whole_file_says_nothing(text: str | bytes, why: str) -> None:

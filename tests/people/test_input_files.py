@@ -1,0 +1,135 @@
+"""Settings, secrets and recordings as people save them."""
+
+from pathlib import Path
+
+import pytest
+
+from sot_tui import cli
+from sot_tui.base import config
+from sot_tui.base.errors import Refused
+from sot_tui.comm.home import home_here
+from sot_tui.engine import casts
+from sot_tui.fleet import filters
+from sot_tui.hooks import settings
+from sot_tui.notify import settings as pushes
+from sot_tui.screens.messages import editor
+from sot_tui.wire import topology
+
+FILES = Path(__file__).parents[1] / "data" / "input"
+URL = "https://ntfy.example/topic"
+
+
+def configured(folder, text, encoding="utf-8"):
+    (folder / "sot").mkdir(exist_ok=True)
+    (folder / "sot" / "tui.toml").write_bytes(text.encode(encoding))
+    return config.read({"XDG_CONFIG_HOME": str(folder)})
+
+
+@pytest.mark.parametrize(
+    ("line", "key", "value"),
+    [
+        *((f"bell = {word}", "bell", True) for word in ('"true"', "True", "yes # loud", "1", '"ON"')),
+        ('On-Leave = "Never"', "on_leave", "never"),
+        ("mouse = true\rbell =\xa0yes", "bell", True),
+        ("osc = 9", "osc", "9"),
+        ('doubt_secs = "2m"', "doubt_secs", 120),
+        ('editor = "ed a=Yes #"', "editor", "ed a=Yes #"),
+    ],
+)
+def test_setting_when_it_has_one_meaning_then_it_is_taken(tmp_path, line, key, value):
+    for encoding in ("utf-8-sig", "utf-16"):
+        found = configured(tmp_path, f"{line}\r\n", encoding)
+        assert (found.values[key], found.warnings) == (value, ())
+
+
+@pytest.mark.parametrize(
+    ("line", "form"),
+    [('bell = "loud"', "true or false"), ("theme = light", 'theme = "..."'), ("// x", "#"), ("bel = 1", "'bell'")],
+)
+def test_setting_when_it_is_wrong_then_the_line_and_the_form_are_named(tmp_path, line, form):
+    (warning,) = configured(tmp_path, f"# bell\n{line}\n").warnings
+    assert "line 2" in warning
+    assert form in warning
+
+
+def test_editor_when_named_from_home_then_it_is_found(tmp_path, monkeypatch):
+    monkeypatch.setenv("HOME", "/my home")
+    found = configured(tmp_path, (FILES / "tui-home-path.toml").read_text())
+    assert (editor.words_of(found.of("editor")), found.of("theme")) == (["/my home/bin/ed"], "sot-light")
+    assert editor.words_of("$HOME/ed '$HOME'") == ["/my home/ed", "$HOME"]
+
+
+def test_hosts_when_spelled_another_way_then_they_are_read_or_the_cause_is_named():
+    for name in ("capital", "quoted-true"):
+        assert topology.read({"SOT_HOSTS": f"{FILES}/hosts-{name}.toml"}) == ("atlas", {"atlas": (True, False)}, ())
+    assert (
+        "a dot in a name starts a sub-table (line 2)" in topology.read({"SOT_HOSTS": f"{FILES}/hosts-dotted.toml"}).why
+    )
+
+
+def test_row_file_when_it_has_a_mark_then_it_says_the_same():
+    assert config.parse_toml((FILES / "row-bom.toml").read_text()) == config.parse_toml(
+        (FILES / "row.toml").read_text()
+    )
+
+
+def test_agent_settings_when_marked_or_empty_then_they_are_read_and_keep_their_form():
+    assert settings.read(home_here(), f"{FILES}/settings-bom.json").settings == {"model": "opus"}
+    assert settings.read(home_here(), f"{FILES}/settings-empty.json").settings == {}
+    windows = b'\xef\xbb\xbf{\r\n  "a": 1\r\n}\r\n'
+    assert settings.text_of({"a": 1}, windows) == windows
+
+
+@pytest.mark.parametrize(
+    ("data", "cause"),
+    [
+        ((FILES / "settings-comment.json").read_bytes(), "line 2 has a comment"),
+        (b'{\n"a": 1,\n}', "line 2 has a comma"),
+        (b'{\n"\xfc": 1}', "line 2 is not UTF-8"),
+        ("{}".encode("utf-16"), "saved as UTF-16"),
+    ],
+)
+def test_agent_settings_when_not_json_then_the_cause_is_named(tmp_path, data, cause):
+    (tmp_path / "s").write_bytes(data)
+    with pytest.raises(Refused, match=cause):
+        settings.read(home_here(), f"{tmp_path}/s")
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [("", f"{URL} "), ("", f'"{URL}"'), ("_FILE", "~/ntfy-url-bom.txt"), ("_FILE", "$HOME/ntfy-url-bom.txt")],
+)
+def test_topic_when_pasted_or_saved_untidily_then_it_is_the_address(name, value):
+    assert pushes.target(home_here(), {"HOME": str(FILES), f"STEWARD_NTFY_URL{name}": value}).url == URL
+
+
+def test_pushes_when_disabled_by_any_word_but_a_no_then_they_are_off():
+    for word in ("1", "yes", "TRUE ", "ture", "0", "No", ""):
+        environ = {"STEWARD_NTFY_URL": URL, "STEWARD_NTFY_DISABLED": word}
+        assert bool(pushes.target(home_here(), environ)) == (word in {"0", "No", ""})
+        assert len(pushes.doubts(home_here(), environ)) == (word == "ture")
+
+
+def test_filter_when_a_name_has_its_at_sign_then_it_is_the_same_filter():
+    assert filters.terms("@Docs !@api @") == filters.terms("docs !api")
+
+
+@pytest.mark.parametrize(
+    ("name", "at", "shown"),
+    [
+        ("asciinema-v1", 0.5, "hello"),
+        ("asciinema-v3", 1.6, "two"),
+        ("half-last-line", 0.5, "hello"),
+        ("split-surrogate", 0.6, "😀"),
+    ],
+)
+def test_recording_when_asciinema_made_it_then_it_is_replayed(capfd, name, at, shown):
+    assert cli.main(["screen", f"{FILES}/{name}.cast"]) == 0
+    out = capfd.readouterr().out
+    assert f"{at} s" in out
+    assert f"│{shown}" in out
+
+
+def test_recording_when_a_size_is_impossible_then_its_line_is_named():
+    with pytest.raises(casts.NoCast, match="line 2 has a size of 99999x99999"):
+        casts.read(f"{FILES}/huge-resize.cast")

@@ -1,0 +1,25 @@
+"""Folders as people type them into the form for a new agent."""
+
+import pytest
+
+from sot_tui.engine.rows import making
+from sot_tui.screens.dialogs.spawn import Form
+
+
+@pytest.mark.parametrize(
+    "text", ["My Project", r"My\ Project", "./My Project/", "'{}/My Project' ", "$HOME/My Project"]
+)
+def test_folder_when_typed_as_in_a_shell_then_the_form_finds_it(tmp_path, monkeypatch, text):
+    here = tmp_path.resolve()
+    (here / "My Project").mkdir()
+    monkeypatch.chdir(here)
+    monkeypatch.setenv("HOME", str(here))
+    assert Form(text.format(here)).wish().root == f"{here}/My Project"
+    assert Form(".").wish().root == str(here)
+
+
+def test_completion_when_a_folder_has_thousands_of_names_then_none_is_left_out(tmp_path, monkeypatch):
+    monkeypatch.setattr(making, "LIST_SECS", 3600)
+    for number in range(5010):
+        (tmp_path / f"p{number}").symlink_to(".")
+    assert len(list(making._below(str(tmp_path), "P"))) == 5010
