@@ -8,6 +8,7 @@ said in one line. Nothing here ends a row, and a dashboard that cannot start a d
 from __future__ import annotations
 
 import asyncio
+import os
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -15,7 +16,7 @@ from sot_tui.base import paths
 from sot_tui.engine.rows.row import Phase
 from sot_tui.engine.upkeep import restart
 from sot_tui.setup import services
-from sot_tui.wire import daemon_lock
+from sot_tui.wire import daemon_lock, endpoints
 
 if TYPE_CHECKING:
     import subprocess
@@ -98,4 +99,6 @@ class Leaving:
             daemon.returncode = 0  # it goes on without us: nobody here waits for its end
 
     def _holds(self, pid: int) -> bool:
-        return daemon_lock.last_holder(self._home, self._environ).pid == str(pid)
+        """Tell whether the daemon has the lock and listens: the person's next command may need it."""
+        listens = os.path.exists(endpoints.own_socket(self._home, self._environ))
+        return listens and daemon_lock.last_holder(self._home, self._environ).pid == str(pid)

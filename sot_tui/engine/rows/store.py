@@ -130,8 +130,8 @@ def parse(text: str, slug: str) -> Row:
         task=_text(said, "task"),
         account=_text(said, "account"),
         command=tuple(command),
-        folder=_text(own, "folder") if isinstance(own, dict) else "",
-        beside=_text(own, "beside") if isinstance(own, dict) else "",
+        folder=_text(own, "folder"),
+        beside=_text(own, "beside"),
     )
 
 
