@@ -94,6 +94,14 @@ KEYS = (
     ),
     Key("mouse", Kind.SWITCH, True, "Use the mouse to click and scroll. If false, your terminal handles the mouse."),
     Key("doubt_secs", Kind.SECONDS, 300, "Seconds without a sign of life before `working` becomes `working?`."),
+    Key("leave_key", Kind.TEXT, "f12", "The key that leaves a terminal, like `f12` or `ctrl+g`. Empty: none."),
+    Key("second_leave_key", Kind.TEXT, "ctrl+]", "Another key that leaves a terminal. Empty: none."),
+    Key(
+        "next_need_key",
+        Kind.TEXT,
+        "f9",
+        "The key that goes to the next agent who needs you, from anywhere. Empty: none.",
+    ),
     Key(
         "agent_folders",
         Kind.TEXT,

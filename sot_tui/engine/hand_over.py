@@ -39,7 +39,13 @@ def running_rows(fleet: Fleet) -> int:
 
 
 def _run_on(rows: int) -> str:
-    return f"{rows} rows run on" if rows > 1 else "1 row runs on" if rows else "no row runs"
+    return (
+        f"Your {rows} agents keep running"
+        if rows > 1
+        else "Your agent keeps running"
+        if rows
+        else "No agents are running"
+    )
 
 
 class Leaving:
@@ -58,7 +64,7 @@ class Leaving:
         self._rows = _run_on(running)
         if on_leave == "never" or (on_leave == "rows" and not running):
             if running:
-                self.sentence = f"{self._rows} with no engine: nothing wakes them or files for them until one runs"
+                self.sentence = f"{self._rows}, but new messages go unnoticed until you open sot-tui again"
             return
         await self._blocking(partial(self._start, () if on_leave == "always" else ("--while-rows",)))
 
@@ -67,17 +73,21 @@ class Leaving:
         running = running_rows(fleet)
         holder = await self._blocking(lambda: daemon_lock.last_holder(self._home, self._environ))
         if running and holder.what == "daemon":
-            self.sentence = f"{_run_on(running)}; sotd, pid {holder.pid}, does the duties (`sotd stop` ends it)"
+            self.sentence = f"{_run_on(running)}. Run sot-tui to come back"
 
     def _start(self, words: tuple[str, ...]) -> None:
         command = services.daemon_command()
         if not command:
-            self.sentence = f"{self._rows} with no engine: there is no `sotd` beside this program or on the search path"
+            self.sentence = (
+                f"{self._rows}, but without the daemon: there is no `sotd` beside this program or on the search path"
+            )
             return
         try:
             self._daemon = restart.start(self._home, self._environ, command, words)
         except OSError as error:
-            self.sentence = f"{self._rows} with no engine: sotd run could not be started: {error.strerror or error}"
+            self.sentence = (
+                f"{self._rows}, but without the daemon: sotd run could not be started: {error.strerror or error}"
+            )
 
     async def settle(self) -> None:
         """See whether the daemon has come, once the lock is let go."""
@@ -90,11 +100,11 @@ class Leaving:
                 break
             await asyncio.sleep(POLL_SECS)
         if came:
-            self.sentence = f"{self._rows}; sotd, pid {daemon.pid}, does the duties now (`sotd stop` ends it)"
+            self.sentence = f"{self._rows}. Run sot-tui to come back"
         elif daemon.returncode is not None:
-            self.sentence = f"{self._rows} with no engine: sotd run ended with {daemon.returncode}; why: {log}"
+            self.sentence = f"{self._rows}, but without the daemon: sotd run ended with {daemon.returncode}; why: {log}"
         else:
-            self.sentence = f"{self._rows}; sotd, pid {daemon.pid}, has not taken the duties over yet (its log: {log})"
+            self.sentence = f"{self._rows}. The daemon is still starting (its log: {log})"
         if daemon.returncode is None:
             daemon.returncode = 0  # it goes on without us: nobody here waits for its end
 

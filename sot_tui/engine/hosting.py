@@ -77,11 +77,11 @@ def why_only_look(home: Home, *, asked: bool) -> str:
         return READ_ONLY
     judged = ancestry.judge(ancestry.lineage(home, home.procs.pid()), "")
     if judged.agents:
-        return f"this dashboard was started below {judged.agents[0]}, an agent, so it only looks"
+        return f"this dashboard was started by {judged.agents[0]}, an agent, so it is read-only"
     if judged.verdict is ancestry.Verdict.UNREAD:
-        return "this process's ancestors cannot be read in full, so this dashboard only looks"
+        return "it is not clear who started this dashboard, so it is read-only"
     why = ancestry.not_a_person(home, home.procs.pid())
-    return f"this dashboard only looks: {why}" if why else ""
+    return f"this dashboard is read-only: {why}" if why else ""
 
 
 class Hosting:
@@ -98,7 +98,7 @@ class Hosting:
         self.path = socket or endpoints.session_socket(home, environ, label(environ))
         """Where the engine that hosts is asked."""
         self._what = what
-        self._then = "; stop it first" if what == "daemon" else "; this one only looks until it ends"
+        self._then = "; stop it first" if what == "daemon" else "; this one is read-only until it ends"
         self._foreign = ""
         self.unserved = ""
         """Why the engine that hosts lets no window of this process in; empty where that was not asked."""
@@ -115,7 +115,7 @@ class Hosting:
         if self._held is None:
             got = daemon_lock.take(self._home, self._environ, self._what)
             if isinstance(got, daemon_lock.NotHere):
-                only = "" if self._what == "daemon" else "this dashboard only looks: "
+                only = "" if self._what == "daemon" else "this dashboard is read-only: "
                 return StanceIs(Stance.READ_ONLY, f"{only}{got.why}")
             if isinstance(got, daemon_lock.HeldBy):
                 return StanceIs(Stance.VIEWER, self._viewer_words(got))
@@ -229,4 +229,4 @@ def row_refusal(command: object, why: str) -> Outcome | RowDone | Line | RowDial
         case ReadDialog() | ReadWholeDialog():
             return RowDialog(fault=why)
         case _:
-            return Outcome(good=False, sentence=f"{why}; the row was left as it is")
+            return Outcome(good=False, sentence=f"{why}; nothing was changed")

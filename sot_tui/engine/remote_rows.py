@@ -51,7 +51,9 @@ class Elsewhere:
             return FarScreen(fault=answer)
         lines = answer.payload.get("lines")
         if not isinstance(lines, list) or not all(isinstance(line, str) for line in lines):
-            return FarScreen(fault=f"{_box(one)} answered what is no screen: {visible(wire.shown(answer.payload))}")
+            return FarScreen(
+                fault=f"{_box(one)} sent something other than a screen: {visible(wire.shown(answer.payload))}"
+            )
         if viewed and one.done and fleet.stance is Stance.HOST:
             await self.clear_done(fleet, handle)  # what becomes of it, the registry shows
         return FarScreen(tuple(line[:LINE_CHARS] for line in lines[:LINES_LIMIT]))
@@ -75,7 +77,7 @@ def _ask(
 ) -> wire.Answer | str:
     """Ask the daemon of the box that `one` runs on about its row; return its answer, or in words why there is none."""
     if not one.workspace_id:
-        return f"it runs outside any row, so {_box(one)} has nothing to show of it"
+        return f"it was not started from a dashboard, so {_box(one)} has nothing to show of it"
     way = endpoints.way_to_box(home, environ, host, one.host)
     if isinstance(way, Unlisted):
         return f"{_box(one)} cannot be reached: {visible(way.why)}"
@@ -88,4 +90,4 @@ def _ask(
 
 
 def _box(one: Agent) -> str:
-    return visible(one.host) or "a box that it does not name"
+    return visible(one.host) or "an unnamed machine"

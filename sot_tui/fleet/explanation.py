@@ -109,10 +109,10 @@ def _why(fleet: Fleet, one: Agent, now: float) -> str:
     if one.malformed:
         return "the registry holds something under this handle that is no object"
     if one.handle == fleet.operator:
-        return "this is you: a handle without a session"
+        return "this is your own address"
     found = verdict(fleet, one, now)
     if found.source == NONE:
-        return "nothing has said what it does: no report to its terminal, no session file, no hook"
+        return "no status has come from its terminal, its session file or a hook"
     said, at = _spoke(one, found), found.since
     if state_of(fleet, one, now) is State.STALE:
         return f"it was not seen for ten minutes or more; before that: {said}"

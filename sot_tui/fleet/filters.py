@@ -4,21 +4,22 @@ from __future__ import annotations
 
 from sot_tui.base import typed
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.state import Shown, called, derive, line_of
+from sot_tui.fleet.glance import WORDS, Line
+from sot_tui.fleet.state import Shown, called, derive
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.values import Fleet
 
-_FILTER_FIELDS = frozenset({"state", "host"})
+_FILTER_FIELDS = frozenset({"state", "host", "is"})
 
 
 class Term(NamedTuple):
     """One word of a filter."""
 
     field: str
-    """`state`, `host`, or empty for a text that may stand anywhere."""
+    """`state`, `host`, `is`, or empty for a text that may stand anywhere."""
     text: str
     negated: bool = False
 
@@ -44,27 +45,27 @@ def no_fields(text: str, fields: frozenset[str] = _FILTER_FIELDS) -> str:
     named = [word.removeprefix("!").partition(":") for word in text.casefold().split()]
     wrong = [f"{field}:" for field, sign, _ in named if sign and field.isalpha() and field not in fields]
     known = ", ".join(f"{field}:" for field in sorted(fields, reverse=True))
-    return f"{wrong[0]} is no field; there is {known}" if wrong else ""
+    return f"Unknown filter {wrong[0]}; try {known}" if wrong else ""
 
 
-def filtered(fleet: Fleet, keys: Iterable[str], text: str, now: float) -> tuple[str, ...]:
+def filtered(fleet: Fleet, lines: Iterable[Line], text: str, now: float) -> list[Line]:
     """Return those lines that every word of a filter lets through, in the order given."""
     wanted = terms(text)
-    return tuple(
-        key
-        for key in keys
-        if (one := line_of(fleet, key)) is not None
-        and (not wanted or _lets_through(wanted, one, derive(fleet, one, now)))
-    )
+    return [line for line in lines if not wanted or _lets_through(wanted, line, derive(fleet, line.one, now))]
 
 
-def _lets_through(wanted: tuple[Term, ...], one: Agent, shown: Shown) -> bool:
-    return all(_fits(term, one, shown) is not term.negated for term in wanted)
+def _lets_through(wanted: tuple[Term, ...], line: Line, shown: Shown) -> bool:
+    return all(_fits(term, line, shown) is not term.negated for term in wanted)
 
 
-def _fits(term: Term, one: Agent, shown: Shown) -> bool:
+def _fits(term: Term, line: Line, shown: Shown) -> bool:
+    one = line.one
     if term.field == "host":
         return one.host.casefold().startswith(term.text)
+    if term.field == "is":
+        return line.place[0].name.lower().startswith(term.text)
+    states = (line.state.value, shown.word, WORDS[line.state].lower())
     if term.field == "state":
-        return any(word.startswith(term.text) for word in (shown.state.value, shown.word))
-    return any(term.text in text.casefold() for text in (called(one), shown.word, shown.summary, one.host, one.repo))
+        return any(word.startswith(term.text) for word in states)
+    texts = (line.name, f"@{called(one)}", *states, shown.summary, one.host, one.repo, line.mark.note)
+    return any(term.text in text.casefold() for text in texts)

@@ -18,7 +18,7 @@ from sot_tui.base.clock import age_text, seconds_of
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import is_live_stamp
 from sot_tui.fleet.evidence import NO_LINK, NONE, REGISTRY, Evidence, Verdict, weigh
-from sot_tui.fleet.values import Agent, Aside, Fleet, LockPhase, Reading, Request, RowSeen, State
+from sot_tui.fleet.values import Agent, Aside, Fleet, LockPhase, Request, RowSeen, State
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -44,10 +44,6 @@ _OVER = {"stopped": "it is not running", "ended_no_respawn": "its run has ended"
 """The phases of a row that does not run, and the words for them."""
 _ROW_KEY, _SESSION_KEY = "row:", "session:"
 """What the key of a line begins with that is no handle's: no handle holds a colon."""
-
-
-_TITLED = (State.WORKING, State.DONE, State.STALE)
-"""What the title of a window counts beside the needs."""
 
 
 class Shown(NamedTuple):
@@ -337,7 +333,7 @@ def _stale(fleet: Fleet, one: Agent, now: float) -> Shown:
     words = [f"last seen {age_text(now - seen)} ago" if seen is not None else "never seen"]
     unread = fleet.mail_of(one.handle).unread
     if unread:
-        words.insert(0, f"{unread} unread, x removes it")
+        words.insert(0, f"{unread} unread")
     if one.state is not None and one.state is not State.IDLE:
         words.append(f"was {one.state.value}{': ' + one.summary if one.summary else ''}")
     return Shown(State.STALE, State.STALE.value, " · ".join(words), seen, doubtful=True)
@@ -415,20 +411,3 @@ def counts(fleet: Fleet, now: float) -> Counts:
         doubted += state is State.WORKING and is_doubted(fleet, found, now)
     mail = fleet.mail_of(fleet.operator).for_person
     return Counts(len(needs_you(fleet, now)), MappingProxyType(by_state), mail, doubted)
-
-
-def title(fleet: Fleet, now: float) -> str:
-    """Return the counts for the title of a window: what a person sees of it among others."""
-    name = f"sot {fleet.host}".rstrip()
-    if fleet.registry.reading is Reading.NOT_YET:
-        return name
-    if fleet.registry.reading is Reading.UNREADABLE:
-        return f"{name}: the registry cannot be read"
-    found = counts(fleet, now)
-    told = [f"{found.needs} need{'s' if found.needs == 1 else ''} you"] if found.needs else []
-    for state in _TITLED:
-        doubted = found.doubted if state is State.WORKING else 0
-        sure = found.by_state[state] - doubted
-        told += [f"{sure} {state.value}"] if sure else []
-        told += [f"{doubted} {state.value}?"] if doubted else []
-    return f"{name}: {', '.join(told) or 'nobody needs you'}"

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base import config
+from sot_tui.base import config, typed
 from sot_tui.base.errors import SotError
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import shell_word
@@ -44,7 +44,7 @@ def off(home: Home, environ: Mapping[str, str], table: Table) -> list[Off]:
         for path in dict.fromkeys(paths)
         for key in _set_in(home, path, (*table.hooks_off, *more))
     ]
-    if environ.get(_VARIABLE) == "off":
+    if typed.truth(environ.get(_VARIABLE, "")) is False:
         found.append(Off(f"{_VARIABLE}=off switches hooks off", f"unset {_VARIABLE}"))
     return found
 

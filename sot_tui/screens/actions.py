@@ -18,23 +18,27 @@ class Where(Enum):
 
     EVERYWHERE = "everywhere"
     LINES = "in a list"
-    NAV = "in the nav"
-    ROW = "at a row's terminal"
-    MAIL = "in the mail"
-    COMPOSE = "while writing"
-    UNSENT = "in what is not sent"
-    CONFIRM = "in a question"
-    SPAWN = "in the form of a new row"
-    RECOVER = "in the recover dialog"
-    LOCKS = "among the locks"
+    NAV = "in the list of agents"
+    ROW = "while you look at a terminal"
+    WALL = "on the wall"
+    MAIL = "in messages"
+    COMPOSE = "while you write a message"
+    UNSENT = "in drafts"
+    CONFIRM = "when you are asked to confirm"
+    SPAWN = "when you start an agent"
+    RECOVER = "when you clear a lock"
+    LOCKS = "in the list of locks"
     EVENTS = "in the event log"
-    FAR = "at a row of another box"
-    WHOLE = "at a long dialog"
-    OWN_WORDS = "while an answer is written"
+    FAR = "at a terminal on another machine"
+    WHOLE = "at a long question"
+    OWN_WORDS = "while you write an answer"
+    DETAILS = "in the details"
+    NAME = "while you edit a name or note"
+    THEME = "while you choose a theme"
     HELP = "in the help"
-    FILTER = "while a filter is typed"
-    HITS = "while a row's terminal is searched"
-    WORDS = "while the words of a search are typed"
+    FILTER = "while you type a filter"
+    HITS = "while you search a terminal"
+    WORDS = "while you search messages"
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,217 +54,202 @@ class Action:
     """One sentence for the help and the palette."""
     writes: bool = False
     """Whether it can change something on the disk, so that a dashboard that only looks refuses it."""
-    types: bool = False
-    """Whether words follow it, so that it is answered before any key that comes after it is handed out."""
     each: bool = False
     """Whether each of its keys is a thing of its own, which the action is told; a range on the screen."""
 
 
 _KEYS = "Show the keys that work here."
-_RECOVER = "Look at the registry lock, to recover it from a dead holder."
+_RECOVER = "Clear a lock that a dead process has left on the address book."
 
 TABLE = (
-    Action(
-        Where.NAV,
-        "open",
-        ("enter",),
-        "type",
-        "Open the terminal of the selected row and type there; without one, open its mail and say where it runs.",
-    ),
-    Action(Where.NAV, "open_mail", ("m",), "mail", "Read the mail of the selected handle."),
-    Action(Where.NAV, "reply", ("r",), "write", "Write to the selected handle.", writes=True, types=True),
-    Action(
-        Where.NAV,
-        "run_again",
-        ("a",),
-        "run again",
-        "Run a row again whose run is over, after a look at the command.",
-        writes=True,
-    ),
-    Action(
-        Where.NAV,
-        "end",
-        ("x",),
-        "end",
-        "End the selected row, or remove it once it has ended; remove a stale handle; each after a question.",
-        writes=True,
-    ),
-    Action(
-        Where.NAV,
-        "look",
-        ("v",),
-        "look",
-        "Look at the terminal of the selected row without typing: scroll back, search, copy.",
-    ),
-    Action(Where.NAV, "new", ("n",), "new", "Start a row: a folder, an agent, a first task.", writes=True, types=True),
-    Action(Where.NAV, "compose", ("c",), "compose", "Write to anybody.", writes=True, types=True),
-    Action(Where.NAV, "next_need", ("space",), "next", "Go to the next handle that needs you."),
-    Action(
-        Where.NAV,
-        "clear_done",
-        ("d",),
-        "clear done",
-        "Clear the done of the selected handle, as a click on it does.",
-        writes=True,
-    ),
-    Action(
-        Where.NAV,
-        "filter",
-        ("slash",),
-        "filter",
-        "Show some handles only: state:blocked host:box !text; all must fit.",
-        types=True,
-    ),
-    Action(Where.NAV, "locks", ("l",), "locks", "Look at who holds the registry lock and the inbox locks."),
-    Action(Where.NAV, "events", ("e",), "events", "Read what the engine did and decided."),
-    Action(
-        Where.NAV,
-        "aside",
-        ("z",),
-        "aside",
-        "Set the need of the selected handle aside until something about it changes, or take that back.",
-        writes=True,
-    ),
-    Action(Where.NAV, "broadcast", ("b",), "to all", "Write to every handle at once.", writes=True, types=True),
-    Action(Where.NAV, "unsent", ("u",), "not sent", "What is not sent: refused messages and drafts."),
     Action(
         Where.NAV,
         "answer",
         tuple("123456789"),
         "",
-        "Give that answer to the dialog of the selected line; if a part of it is out of sight, show all of it first.",
+        "Answer the question. If part of it is hidden, show it all first.",
         writes=True,
         each=True,
     ),
+    Action(Where.NAV, "open", ("enter",), "type", "Type in the agent's terminal. Without one, open its messages."),
+    Action(Where.NAV, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
+    Action(Where.NAV, "clear_done", ("d",), "mark seen", "Mark finished work as seen, as a click does.", writes=True),
+    Action(Where.NAV, "unclear", ("backspace",), "undo", 'Undo the last "mark seen".', writes=True),
+    Action(Where.NAV, "next_need", ("space",), "next need", "Go to the next agent who needs you."),
+    Action(Where.NAV, "new", ("n",), "new agent", "Start an agent.", writes=True),
+    Action(Where.NAV, "reply", ("r",), "write", "Write a message to this agent, or to all marked ones.", writes=True),
+    Action(Where.NAV, "open_mail", ("m",), "messages", 'Read this agent\'s messages; on the line "You", your own.'),
+    Action(Where.NAV, "wall", ("w",), "wall", "Watch up to nine terminals side by side."),
     Action(
-        Where.NAV,
-        "away",
-        ("A",),
-        "",
-        "Say that you are away, or back: while you are away, agents that can ask in only one place ask here.",
-        writes=True,
+        Where.NAV, "filter", ("slash",), "filter", "Filter the list: any text, is:needs, state:idle, host:name, !not."
     ),
-    Action(Where.NAV, "copy", ("y",), "copy", "Copy the selected handle to the terminal's clipboard (OSC 52)."),
+    Action(Where.NAV, "end", ("x",), "end", "End the agent, or remove an ended one. Asks first.", writes=True),
+    Action(
+        Where.NAV, "aside", ("z",), "snooze", "Snooze this need until something changes, or undo that.", writes=True
+    ),
+    Action(Where.NAV, "look", ("v",), "scroll back", "Scroll, search and copy in its terminal, without typing."),
+    Action(Where.NAV, "to_terminal", ("right",), "", "The same as v."),
+    Action(Where.NAV, "zoom", ("Z",), "full screen", "Type in its terminal on the full screen."),
+    Action(Where.NAV, "shell", ("exclamation_mark",), "shell", "Open a shell in this agent's folder.", writes=True),
+    Action(Where.NAV, "details", ("I",), "details", "Show details: why it has this status, and since when."),
+    Action(Where.NAV, "mark", ("plus",), "mark", "Mark or unmark it, for the wall or for one message to several."),
+    Action(Where.NAV, "rename", ("N",), "rename", "Give it a name and a note that only you see.", writes=True),
+    Action(Where.NAV, "pin", ("p",), "pin", "Pin it to the top of its section, or unpin it.", writes=True),
+    Action(Where.NAV, "compose", ("c",), "", "Write a new message to anybody.", writes=True),
+    Action(Where.NAV, "broadcast", ("b",), "", "Write to all agents at once.", writes=True),
+    Action(Where.NAV, "unsent", ("u",), "", "Show drafts, and messages that could not be sent."),
+    Action(
+        Where.NAV, "away", ("A",), "", "Go away or come back. While you are away, more agents ask here.", writes=True
+    ),
+    Action(Where.NAV, "copy", ("y",), "", "Copy the agent's address."),
+    Action(Where.NAV, "events", ("e",), "", "Show the event log."),
+    Action(Where.NAV, "locks", ("l",), "", "Show who holds the locks of the address book and the inboxes."),
     Action(Where.NAV, "recover", ("ctrl+r",), "", _RECOVER),
-    Action(Where.NAV, "back", ("escape",), "", "Show every handle again."),
-    Action(Where.ROW, "type", ("enter", "i"), "type", "Type to the agent: every key but ^] goes to it.", writes=True),
-    Action(Where.ROW, "run_again", ("a",), "again", "Run it again, after a look at the command.", writes=True),
-    Action(Where.ROW, "end", ("x",), "end", "End it, or remove it once it has ended; after a question.", writes=True),
-    Action(Where.ROW, "search", ("slash",), "search", "Search in what it shows and what was scrolled off.", types=True),
+    Action(Where.NAV, "back", ("escape",), "", "Clear the filter; then the marks."),
+    Action(Where.ROW, "type", ("enter", "i"), "type", "Type in this terminal.", writes=True),
+    Action(Where.ROW, "search", ("slash",), "search", "Search the terminal and its history."),
+    Action(Where.ROW, "copy_text", ("y",), "copy", "Copy the selected text, or all that is shown."),
+    Action(Where.ROW, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
+    Action(Where.ROW, "end", ("x",), "end", "End the agent, or remove an ended one. Asks first.", writes=True),
+    Action(Where.ROW, "open_mail", ("m",), "messages", "Read this agent's messages."),
+    Action(Where.ROW, "zoom", ("Z",), "full screen", "Give the terminal the full screen, or show the list again."),
+    Action(Where.ROW, "to_list", ("left",), "", "Go to the list."),
+    Action(Where.ROW, "to_terminal", ("right",), "", "Go from the list to the terminal."),
     Action(
-        Where.ROW, "copy", ("y",), "copy", "Copy what is marked, else all that is shown, to the terminal's clipboard."
+        Where.ROW,
+        "back",
+        ("escape", "ctrl+right_square_bracket"),
+        "back",
+        "Scroll to the end; then go back to the list.",
     ),
-    Action(Where.ROW, "open_mail", ("m",), "mail", "Read the mail of this handle."),
-    Action(Where.ROW, "pane_left", ("left",), "panes", "To the handles beside the terminal."),
-    Action(Where.ROW, "pane_right", ("right",), "", "From the handles to the terminal."),
-    Action(
-        Where.ROW, "back", ("escape", "ctrl+right_square_bracket"), "back", "To the end of what it shows; then go back."
-    ),
-    Action(Where.LOCKS, "recover", ("ctrl+r", "enter"), "recover", "Recover the registry lock from a dead holder."),
-    Action(Where.LOCKS, "reload", ("R",), "look again", "Look at every lock again."),
+    Action(Where.WALL, "open", ("enter",), "type", "Type in the selected terminal; leaving it brings you back here."),
+    Action(Where.WALL, "left", ("left", "shift+tab"), "select", "Select the previous terminal."),
+    Action(Where.WALL, "right", ("right", "tab"), "", "Select the next terminal."),
+    Action(Where.WALL, "up", ("up", "k"), "", "Select the terminal above."),
+    Action(Where.WALL, "down", ("down", "j"), "", "Select the terminal below."),
+    Action(Where.WALL, "next_need", ("space",), "next need", "Go to the next agent who needs you."),
+    Action(Where.WALL, "recover", ("ctrl+r",), "", _RECOVER),
+    Action(Where.WALL, "back", ("escape", "w"), "back", "Go back to the list."),
+    Action(Where.LOCKS, "recover", ("ctrl+r", "enter"), "clear lock", _RECOVER),
+    Action(Where.LOCKS, "reload", ("R",), "refresh", "Check all locks again."),
     Action(Where.LOCKS, "back", ("escape",), "back", "Go back."),
     Action(
         Where.WHOLE,
         "answer",
         tuple("123456789"),
         "",
-        "Show the next page; once all was shown, give that answer.",
+        "Show the next page; once you have seen it all, give that answer.",
         writes=True,
         each=True,
     ),
     Action(Where.WHOLE, "page_down", ("pagedown",), "next page", "Show the next page."),
-    Action(Where.WHOLE, "page_up", ("pageup",), "previous page", "Show the page before."),
+    Action(Where.WHOLE, "page_up", ("pageup",), "previous page", "Show the previous page."),
     Action(Where.WHOLE, "down", ("down", "j"), "", "One line down."),
     Action(Where.WHOLE, "up", ("up", "k"), "", "One line up."),
-    Action(Where.WHOLE, "back", ("escape",), "back", "Go back without an answer."),
+    Action(Where.WHOLE, "back", ("escape",), "back", "Go back without answering."),
     Action(Where.OWN_WORDS, "send", ("enter",), "send", "Send the answer.", writes=True),
-    Action(Where.OWN_WORDS, "back", ("escape",), "back", "Go back without an answer; the words are kept."),
-    Action(Where.FAR, "open_mail", ("m",), "mail", "Read the mail of this handle."),
+    Action(Where.OWN_WORDS, "back", ("escape",), "back", "Go back without answering; your text is kept."),
+    Action(Where.DETAILS, "back", ("escape", "I", "enter"), "close", "Close the details."),
+    Action(Where.NAME, "keep", ("enter",), "save", "Save the name and the note."),
+    Action(Where.NAME, "next", ("tab", "down", "up"), "next field", "Go to the other field."),
+    Action(Where.NAME, "back", ("escape",), "cancel", "Close without saving."),
+    Action(Where.THEME, "keep", ("enter",), "keep", "Keep this theme, also for next time."),
+    Action(Where.THEME, "back", ("escape",), "cancel", "Go back to the theme you had."),
+    Action(Where.FAR, "open_mail", ("m",), "messages", "Read this agent's messages."),
     Action(Where.FAR, "back", ("escape",), "back", "Go back."),
-    Action(
-        Where.EVENTS, "filter", ("slash",), "filter", "Show some lines only: kind:mail !text; all must fit.", types=True
-    ),
-    Action(Where.EVENTS, "copy", ("y",), "copy", "Copy the selected line to the terminal's clipboard (OSC 52)."),
+    Action(Where.EVENTS, "filter", ("slash",), "filter", "Filter the log: any text, kind:mail, !not."),
+    Action(Where.EVENTS, "copy", ("y",), "copy", "Copy the selected line."),
     Action(Where.EVENTS, "recover", ("ctrl+r",), "", _RECOVER),
-    Action(Where.EVENTS, "back", ("escape",), "back", "Show every line again; then go back."),
-    Action(Where.MAIL, "reply", ("r",), "reply", "Reply to the selected message.", writes=True, types=True),
-    Action(Where.MAIL, "open_letter", ("enter",), "open", "Open the selected message; in a search, where it lies."),
-    Action(Where.MAIL, "next_need", ("space",), "next new", "Go to the next message to you that you have not opened."),
-    Action(Where.MAIL, "compose", ("c",), "compose", "Write to anybody.", writes=True, types=True),
-    Action(Where.MAIL, "search", ("slash",), "search", "Search in all inboxes.", types=True),
-    Action(Where.MAIL, "pane_left", ("left",), "panes", "To the left: from the message to the list, to the handles."),
-    Action(Where.MAIL, "pane_right", ("right",), "", "To the right: from the handles to the list, into the message."),
-    Action(Where.MAIL, "threads", ("t",), "threads", "What was said with each peer, both ways."),
-    Action(Where.MAIL, "sent", ("s",), "sent", "What was sent from here, and whether it was read."),
-    Action(Where.MAIL, "broadcast", ("b",), "to all", "Write to every handle at once.", writes=True, types=True),
-    Action(Where.MAIL, "copy", ("y",), "copy", "Copy the message to the terminal's clipboard (OSC 52)."),
+    Action(Where.EVENTS, "back", ("escape",), "back", "Clear the filter; then go back."),
+    Action(Where.MAIL, "reply", ("r",), "reply", "Reply to the selected message.", writes=True),
+    Action(Where.MAIL, "open_letter", ("enter",), "open", "Open the selected message; from a search, in its inbox."),
+    Action(Where.MAIL, "next_need", ("space",), "next unread", "Go to your next unread message."),
+    Action(Where.MAIL, "compose", ("c",), "new message", "Write a new message to anybody.", writes=True),
+    Action(Where.MAIL, "search", ("slash",), "search", "Search all inboxes."),
+    Action(Where.MAIL, "pane_left", ("left",), "panes", "Go from the message to the index, and on to the agents."),
+    Action(Where.MAIL, "pane_right", ("right",), "", "Go from the index to the message."),
+    Action(Where.MAIL, "threads", ("t",), "threads", "Show the conversation with each agent."),
+    Action(Where.MAIL, "sent", ("s",), "sent", "Show sent messages, and whether they were read."),
+    Action(Where.MAIL, "broadcast", ("b",), "to all", "Write to all agents at once.", writes=True),
+    Action(Where.MAIL, "copy", ("y",), "copy", "Copy the message."),
     Action(Where.MAIL, "open_outside", ("o",), "editor", "Open the whole message in your editor.", writes=True),
-    Action(Where.MAIL, "unsent", ("u",), "not sent", "What is not sent: refused messages and drafts."),
-    Action(Where.MAIL, "reload", ("R",), "read again", "Read again what is listed."),
+    Action(Where.MAIL, "unsent", ("u",), "drafts", "Show drafts, and messages that could not be sent."),
+    Action(Where.MAIL, "reload", ("R",), "refresh", "Load the messages again."),
     Action(Where.MAIL, "recover", ("ctrl+r",), "", _RECOVER),
     Action(Where.MAIL, "back", ("escape",), "back", "Go back."),
     Action(Where.COMPOSE, "send", ("ctrl+s",), "send", "Send the message.", writes=True),
-    Action(Where.COMPOSE, "complete", ("tab",), "complete", "Take the marked handle; else go to the next field."),
-    Action(Where.COMPOSE, "known_up", ("up",), "", "Mark the handle above, while the receiver is typed."),
-    Action(Where.COMPOSE, "known_down", ("down",), "", "Mark the handle below."),
-    Action(Where.COMPOSE, "open_outside", ("ctrl+o",), "editor", "Write it in your editor; what you leave comes back."),
-    Action(Where.COMPOSE, "back", ("escape",), "keep draft", "Close; the draft is kept until it is filed."),
+    Action(Where.COMPOSE, "complete", ("tab",), "complete", "Take the suggested address, or go to the next field."),
+    Action(Where.COMPOSE, "known_up", ("up",), "", "Select the suggestion above."),
+    Action(Where.COMPOSE, "known_down", ("down",), "", "Select the suggestion below."),
+    Action(Where.COMPOSE, "open_outside", ("ctrl+o",), "editor", "Continue writing in your editor."),
+    Action(Where.COMPOSE, "back", ("escape",), "keep draft", "Close, and keep the draft."),
     Action(Where.COMPOSE, "keys", ("f1",), "help", _KEYS),
-    Action(Where.UNSENT, "open_draft", ("enter",), "open", "Take the selected draft up again."),
-    Action(Where.UNSENT, "send", ("ctrl+s",), "send again", "Send the selected one as it is.", writes=True),
-    Action(
-        Where.UNSENT, "delete", ("delete", "D"), "delete", "Delete the selected one, after a question.", writes=True
-    ),
+    Action(Where.UNSENT, "open_draft", ("enter",), "open", "Continue writing the selected draft."),
+    Action(Where.UNSENT, "send", ("ctrl+s",), "send again", "Send it as it is.", writes=True),
+    Action(Where.UNSENT, "delete", ("delete", "D"), "delete", "Delete it. Asks first.", writes=True),
     Action(Where.UNSENT, "recover", ("ctrl+r",), "", _RECOVER),
     Action(Where.UNSENT, "back", ("escape",), "back", "Go back."),
-    Action(Where.CONFIRM, "back", ("escape",), "cancel", "Answer no; nothing is changed."),
-    Action(Where.CONFIRM, "other", ("left",), "other button", "To the button on the left; enter takes it."),
-    Action(Where.CONFIRM, "other_next", ("right",), "", "To the button on the right; enter takes it."),
-    Action(Where.SPAWN, "start", ("ctrl+s",), "start", "Start the row.", writes=True),
+    Action(Where.CONFIRM, "back", ("escape",), "cancel", "Cancel; nothing changes."),
+    Action(Where.CONFIRM, "other", ("left",), "choose", "Go to the button on the left; enter presses it."),
+    Action(Where.CONFIRM, "other_next", ("right",), "", "Go to the button on the right; enter presses it."),
+    Action(Where.SPAWN, "start", ("ctrl+s",), "start", "Start the agent.", writes=True),
     Action(
-        Where.SPAWN, "complete", ("tab",), "complete", "Take the marked folder or account; else go to the next field."
+        Where.SPAWN, "complete", ("tab",), "complete", "Take the suggested folder or account, or go to the next field."
     ),
-    Action(Where.SPAWN, "known_up", ("up",), "", "Mark the folder or account above, while one is typed."),
-    Action(Where.SPAWN, "known_down", ("down",), "", "Mark the one below."),
-    Action(Where.SPAWN, "back", ("escape",), "close", "Close; the form is kept until its row is started."),
+    Action(Where.SPAWN, "known_up", ("up",), "", "Select the suggestion above."),
+    Action(Where.SPAWN, "known_down", ("down",), "", "Select the suggestion below."),
+    Action(Where.SPAWN, "back", ("escape",), "close", "Close; what you filled in is kept."),
     Action(Where.SPAWN, "keys", ("f1",), "help", _KEYS),
-    Action(Where.RECOVER, "back", ("escape",), "close", "Close; nothing is changed."),
+    Action(Where.RECOVER, "back", ("escape",), "close", "Close; nothing changes."),
     Action(
         Where.RECOVER,
         "recover",
         ("ctrl+r",),
-        "recover",
-        "Prove the holder dead once more, and clear its lock.",
+        "clear lock",
+        "Check again that its holder is dead, then clear the lock.",
         writes=True,
     ),
     Action(Where.HELP, "back", ("escape", "question_mark", "f1", "enter"), "close", "Close the help."),
-    Action(Where.FILTER, "keep", ("enter",), "keep it", "Keep the filter, and go to the list."),
-    Action(Where.FILTER, "back", ("escape",), "show all", "Forget the filter, and show every line."),
-    Action(Where.HITS, "further_up", ("up",), "up", "To the next place further up."),
-    Action(Where.HITS, "further_down", ("down",), "down", "To the next place further down."),
-    Action(Where.HITS, "back", ("escape",), "close", "End the search, and look at what was found."),
-    Action(Where.WORDS, "keep", ("enter",), "to the list", "Go to what was found."),
+    Action(Where.FILTER, "keep", ("enter",), "keep filter", "Keep the filter, and go to the list."),
+    Action(Where.FILTER, "back", ("escape",), "show all", "Clear the filter."),
+    Action(Where.HITS, "further_up", ("up",), "up", "Go to the previous match."),
+    Action(Where.HITS, "further_down", ("down",), "down", "Go to the next match."),
+    Action(Where.HITS, "back", ("escape",), "close", "End the search, and stay at the match."),
+    Action(Where.WORDS, "keep", ("enter",), "results", "Go to the results."),
     Action(Where.WORDS, "back", ("escape",), "back", "Go back."),
     Action(Where.LINES, "up", ("up", "k"), "", "One line up."),
     Action(Where.LINES, "down", ("down", "j"), "", "One line down."),
     Action(Where.LINES, "page_up", ("pageup",), "", "One page up."),
     Action(Where.LINES, "page_down", ("pagedown",), "", "One page down."),
-    Action(Where.LINES, "first", ("home", "g"), "", "To the first line."),
-    Action(Where.LINES, "last", ("end", "G"), "", "To the last line."),
+    Action(Where.LINES, "first", ("home", "g"), "", "Go to the first line."),
+    Action(Where.LINES, "last", ("end", "G"), "", "Go to the last line."),
     Action(Where.EVERYWHERE, "keys", ("question_mark",), "help", _KEYS),
-    Action(Where.EVERYWHERE, "command_palette", ("ctrl+p",), "palette", "Find any action and any handle."),
-    Action(Where.EVERYWHERE, "change_theme", ("T",), "", "Change the colours, until the dashboard is closed."),
-    Action(Where.EVERYWHERE, "quit", ("q",), "quit", "Close the dashboard."),
+    Action(Where.EVERYWHERE, "command_palette", ("ctrl+p",), "", "Find any action or agent by name."),
+    Action(Where.EVERYWHERE, "change_theme", ("T",), "", "Choose a theme."),
+    Action(Where.EVERYWHERE, "quit", ("q",), "quit", "Close the dashboard. Your agents keep running."),
 )
 """Every action, in the order of the key line: what is wanted most comes first."""
 
-DIALOGS = frozenset({Where.COMPOSE, Where.CONFIRM, Where.SPAWN, Where.RECOVER, Where.HELP, Where.OWN_WORDS})
+DIALOGS = frozenset(
+    {
+        Where.COMPOSE,
+        Where.CONFIRM,
+        Where.SPAWN,
+        Where.RECOVER,
+        Where.HELP,
+        Where.OWN_WORDS,
+        Where.DETAILS,
+        Where.NAME,
+        Where.THEME,
+    }
+)
 """What lies over another place and takes its keys: of those that work everywhere the palette's alone is left there."""
 TYPING = frozenset({Where.FILTER, Where.HITS, Where.WORDS})
 """Where a field has the keys: they are signs, but for those that end the typing."""
 _RUN_AT_ONCE = frozenset({Where.EVERYWHERE, Where.LINES})
 """Where an action belongs to the app or to a list, and is never refused."""
 
+_BY_NAME = {(action.where, action.name): action for action in TABLE}
 _SPOKEN = {
     "enter": "enter",
     "escape": "esc",
@@ -277,6 +266,8 @@ _SPOKEN = {
     "ctrl+s": "^s",
     "ctrl+o": "^o",
     "slash": "/",
+    "plus": "+",
+    "exclamation_mark": "!",
     "tab": "tab",
     "left": "←",
     "right": "→",
@@ -292,8 +283,8 @@ def of(where: Where) -> tuple[Action, ...]:
 
 
 def named(where: Where, name: str) -> Action:
-    """Return the action of a place by its name."""
-    return next(action for action in TABLE if (action.where, action.name) == (where, name))
+    """Return the action of a place by its name; the list and its terminal are one screen."""
+    return _BY_NAME.get((where, name)) or _BY_NAME[Where.ROW if where is Where.NAV else where, name]
 
 
 def call(action: Action) -> str:
@@ -303,10 +294,10 @@ def call(action: Action) -> str:
     return action.name if action.where in _RUN_AT_ONCE else f"act('{action.name}')"
 
 
-def bindings(where: Where) -> list[Binding]:
+def bindings(where: Where, scope: str = "") -> list[Binding]:
     """Return the key bindings of a place."""
     return [
-        Binding(keys, run, action.label or action.help, show=False, priority=action.types)
+        Binding(keys, scope + run, action.label or action.help, show=False)
         for action in of(where)
         for keys, run in _runs(action)
     ]

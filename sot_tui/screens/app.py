@@ -21,7 +21,7 @@ from rich.text import Text
 from textual.app import App
 from textual.command import CommandPalette
 from textual.css.query import NoMatches
-from textual.events import Event, Key
+from textual.events import Event, InputEvent, Key, MouseEvent, Paste
 from textual.message import Message
 from textual.worker import Worker, WorkerFailed, WorkerState
 
@@ -29,8 +29,8 @@ from sot_tui.base import config as settings
 from sot_tui.base.config import Source
 from sot_tui.base.text import speaks_utf8, visible
 from sot_tui.comm.home import home_here
-from sot_tui.engine.client import Outcome
-from sot_tui.fleet import state as rules
+from sot_tui.fleet import glance
+from sot_tui.fleet.own_marks import MarksFile
 from sot_tui.fleet.values import Fleet
 from sot_tui.screens import alerts, places, themes
 from sot_tui.screens.actions import Where, bindings
@@ -39,11 +39,12 @@ from sot_tui.screens.dialogs.palette import Everything
 from sot_tui.screens.early_client import EarlyClient
 from sot_tui.screens.event_reader import EventLog
 from sot_tui.screens.glyphs import AsciiSigns
+from sot_tui.screens.key_queue import KeyQueue
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.place import Place, fault_words
+from sot_tui.screens.terminal import key_values, own_keys
+from sot_tui.screens.terminal.cells import UnderlineKinds
 from sot_tui.screens.terminal_driver import TerminalDriver
-from sot_tui.screens.widgets.cells import UnderlineKinds
-from sot_tui.screens.widgets.field import Field
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -64,6 +65,8 @@ _FIRST_SHEETS = ("app", "list/nav")
 _FURTHER_AFTER_SECS = 0.5
 """Seconds after the engine has come; by then the handles are drawn."""
 _TOAST_SECS = 6.0
+_MARKS_SECS = 5.0
+"""Seconds until what another window has marked is seen here."""
 _KEEP_TITLE, _GIVE_TITLE_BACK = "\x1b[22;2t", "\x1b]2;\x07\x1b[23;2t"
 """Ask the terminal to remember the title of its window, and to put it back; one that cannot shows an empty one."""
 
@@ -105,14 +108,15 @@ class SotApp(App[None]):
             self._filters.append(signs)
         theme = themes.MONO if no_colour else theme
         self._filters.append(UnderlineKinds(lambda: self.console, colours=not no_colour))
-        self.desk = Desk(client, editor, on_said=self._said)
+        self.desk = Desk(client, editor, on_said=self._said, on_marks=self._changed)
+        self._keys = KeyQueue(self, self._give, lambda: self.nav.holds_keys)
         self._loaded_as: Stance | None = None
         """How this dashboard stood when it took up the drafts."""
         for ours in themes.OURS:
             self.register_theme(ours)
         self._begin_in(theme if theme in self.available_themes else themes.DEFAULT)
         if self.theme != theme:
-            self.desk.refuse(f"the theme {theme!r} is not known; {themes.DEFAULT} is used")
+            self.desk.refuse(f"There is no theme {theme!r}, so {themes.DEFAULT} is used. Press T to choose one")
         self._unlisten: Callable[[], None] | None = None
         self._entitled = ""
         self._osc, self._bell = osc, bell
@@ -139,7 +143,8 @@ class SotApp(App[None]):
 
     def get_default_screen(self) -> Screen[None]:
         """Return the nav: the first screen, and the one that is always there."""
-        return NavScreen(self.desk)
+        self.nav = NavScreen(self.desk)
+        return self.nav
 
     def suit_terminal(self) -> None:
         """Take the theme of 16 colours where the terminal has no more, and the person has chosen none."""
@@ -152,6 +157,7 @@ class SotApp(App[None]):
         """Listen to the engine and to the clock."""
         self._unlisten = self.desk.client.listen(self._changed)
         self.set_interval(1.0, self._time_passed)
+        self.set_interval(_MARKS_SECS, self.desk.share_marks)
         self._to_terminal(_KEEP_TITLE)
         self._entitle()
         self._load_drafts()
@@ -181,7 +187,8 @@ class SotApp(App[None]):
         self.shown.set()  # what is kept is kept by the engine, however early the end comes
         if self._unlisten is not None:
             self._unlisten()
-        await self.desk.drafts.settle()
+        self._keys.close()
+        await self.desk.settle()
         self._to_terminal(_GIVE_TITLE_BACK)
 
     def _load_drafts(self) -> None:
@@ -199,13 +206,24 @@ class SotApp(App[None]):
         self.post_message(FleetChanged())
 
     async def on_event(self, event: Event) -> None:
-        """Let a key that may move the focus do so before the next is passed on, so that none overtakes another."""
-        if isinstance(event, Key) and not self.screen_stack:
-            return  # it was typed while the dashboard closed
-        field = self.focused if isinstance(event, Key) and not event.is_forwarded else None
+        """Let no key, paste or click overtake another."""
+        if not isinstance(event, InputEvent | Paste) or event.is_forwarded:
+            await super().on_event(event)
+        elif self.screen_stack:  # else it was typed while the dashboard closed
+            at_once = isinstance(event, MouseEvent) or (self.nav.takes_keys and not self.nav.holds_keys)
+            if at_once and self._keys.is_empty:
+                await self._give(event)
+            else:
+                self._keys.put(event)
+
+    async def _give(self, event: Event) -> None:
+        """Hand out an event whose turn it is: to the terminal that is typed into, else as Textual does."""
+        if isinstance(event, Key | Paste):
+            self.desk.typed_at, self.app_focus = event.time, True
+            what = event.text if isinstance(event, Paste) else key_values.named(event.key, event.character)
+            if self.nav.take(what):
+                return
         await super().on_event(event)
-        if isinstance(field, Field) and isinstance(event, Key) and event.key in field.keys:
-            await field.answered()
 
     def on_fleet_changed(self) -> None:
         """Have every open screen show the newest fleet; what lies below a dialog is seen too."""
@@ -227,7 +245,7 @@ class SotApp(App[None]):
 
     def _entitle(self) -> None:
         """Give the window the counts for a title, when they are others than it has."""
-        words = visible(rules.title(self.desk.fleet, self.desk.now()))
+        words = visible(glance.title(self.desk.fleet, self.desk.glance))
         if words != self._entitled:
             self._entitled = self.title = words
             self._to_terminal(f"\x1b]2;{words}\x07")
@@ -275,27 +293,36 @@ class SotApp(App[None]):
 
     # -- what works everywhere ----------------------------------------------------------------------------------------
 
-    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """Leave every key to the agent that a person types to."""
-        if isinstance(self.screen, Place) and self.screen.takes_keys:
-            return False
-        return super().check_action(action, parameters)
+    def action_next_need(self) -> None:
+        """Go to the next agent who needs the person, from any screen."""
+        self.nav.go_to_next_need()
+
+    def action_show(self, what: str) -> None:
+        """Show what a count of the top bar counts."""
+        self.nav.show_counted(what)
+
+    def action_change_theme(self) -> None:
+        """Choose a theme."""
+        if self.no_color:
+            self.desk.refuse("NO_COLOR is set, so there are no themes to choose from")
+        else:
+            self.push_screen(places.make("theme", self.desk))
 
     def action_command_palette(self) -> None:
         """Open the palette, and say what it finds."""
         if not isinstance(self.screen, CommandPalette):
-            self.push_screen(CommandPalette(placeholder="an action, or a handle …", id="--command-palette"))
+            self.push_screen(CommandPalette(placeholder="Find an action or an agent …", id="--command-palette"))
 
     def action_help_quit(self) -> None:
         """Answer Ctrl+C, which ends other programs: name the key that ends this one."""
-        self.desk.say(Outcome(good=True, sentence="q closes the dashboard (while you type: esc first)"))
+        self.desk.tell("Press q to close the dashboard (esc first, if you are typing)")
 
     def action_keys(self) -> None:
         """Show the keys that work here."""
         screen = self.screen
         if isinstance(screen, Place) and screen.WHERE is not Where.HELP:
             self.push_screen(
-                places.make("help", self.desk, screen.WHERE, screen.signs(), states=screen.shows_handles())
+                places.make("help", self.desk, screen.where, screen.signs(), states=screen.shows_handles())
             )
 
 
@@ -310,18 +337,24 @@ def main(*, readonly: bool = False) -> int:
 async def _dashboard(*, readonly: bool) -> int:
     home, config = home_here(), settings.read(os.environ)
     client = EarlyClient(Fleet(home=home.path), home.clock)
+    marks_file = MarksFile(home, os.environ)
+    marks = marks_file.read()
+    chosen = marks.text("theme") if marks.text("instead_of") == config.of("theme") else ""
     app = SotApp(
         client,
-        theme=config.of("theme"),
+        theme=chosen or config.of("theme"),
         editor=config.of("editor"),
         signs=_signs(config),
         osc=config.of("osc"),
         bell=config.switch("bell"),
     )
+    app.desk.marks, app.desk.marks_file, app.desk.set_theme = marks, marks_file, config.of("theme")
+    app.desk.keys, fault = own_keys.read(config)
+    app.desk.refuse(fault or marks.fault)
     for number in _SIGNALS:
         # Until here nothing was touched that would have to be given back; an app that has not begun begins no more.
         asyncio.get_running_loop().add_signal_handler(number, app.exit)
-    if config.sources["theme"] is Source.DEFAULT:
+    if config.sources["theme"] is Source.DEFAULT and not chosen:
         app.suit_terminal()
     ended = asyncio.Event()
     hosting = asyncio.create_task(_host(home, app, client, ended, readonly=readonly))

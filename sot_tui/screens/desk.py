@@ -6,18 +6,22 @@ was closed is still told.
 
 from __future__ import annotations
 
+import asyncio
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import Outcome
-from sot_tui.fleet import state as rules
-from sot_tui.fleet.values import State
+from sot_tui.fleet import glance, state as rules
+from sot_tui.fleet.own_marks import Marks, MarksFile
+from sot_tui.fleet.values import Stance, State
 from sot_tui.screens.messages.drafts import DraftBox
+from sot_tui.screens.terminal.own_keys import OwnKeys
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.client import Client
+    from sot_tui.fleet.glance import Glance, Line
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.dialogs.spawn import Form
 
@@ -25,14 +29,16 @@ SAID_FOR_SECS = 8.0
 """Seconds that an outcome stays on the message line: read twice over, and gone before it is taken for news."""
 
 
+_LISTED_SECS, _LISTED_LOOKS = 3.0, 60
+"""How long a started row is waited for, and how often it is looked for: its daemon may be another process."""
 _STEPS = {
-    "watch": "the list is still true, up to two seconds late",
-    "look": "what is shown may be old; sot-tui doctor says what is wrong with the comm home",
-    "mail": "the numbers of mail may be old; sot-tui doctor says what is wrong",
-    "home": "sot-tui doctor says what is wrong with the comm home",
-    "log": "events are kept here, not in the file; sot-tui info names its path",
-    "operator": "no message can be sent to you or from here until then",
-    "socket": "further windows only look until then",
+    "watch": "the list may be up to two seconds late",
+    "look": "the list may be out of date; run sot-tui doctor",
+    "mail": "message counts may be out of date; run sot-tui doctor",
+    "home": "run sot-tui doctor",
+    "log": "events are shown here but not saved",
+    "operator": "you cannot send or receive messages for now",
+    "socket": "other windows are read-only for now",
 }
 """What a fault of a duty means for the person, and what can be done, by the duty's name."""
 
@@ -54,6 +60,20 @@ class Desk:
     """Words that were written for a request and not sent, by its session."""
     form: Form | None = None
     """The form of a new row as it was left; once its row is started, an empty one for the same agent."""
+    keys: OwnKeys = field(default_factory=OwnKeys)
+    typed_at: float = 0.0
+    """When the key or click that is being answered was made, by the monotonic clock."""
+    set_theme: str = ""
+    """The theme that the settings name."""
+    marks: Marks = field(default_factory=Marks)
+    marks_file: MarksFile | None = None
+    marked: set[str] = field(default_factory=set)
+    """The lines that the person has chosen for the wall or a message, each by its identity."""
+    on_marks: Callable[[], object] = lambda: None
+    on_answered: Callable[[str], object] = lambda _: None
+    _saving: asyncio.Task[None] | None = None
+    _unsaved: list[tuple[str, dict[str, object]]] = field(default_factory=list)
+    _glanced: tuple[Fleet, Marks, int, Glance] | None = None
 
     def __post_init__(self) -> None:
         self.drafts = DraftBox(self.client, self.say, self.have_answered)
@@ -67,11 +87,61 @@ class Desk:
         """Return the moment that ages are taken against."""
         return self.client.now()
 
+    @property
+    def glance(self) -> Glance:
+        """Return the list as it is now; it is worked out once for each change and each second."""
+        fleet, now, last = self.fleet, self.now(), self._glanced
+        if last is None or last[0] is not fleet or last[1] is not self.marks or last[2] != int(now):
+            last = self._glanced = (fleet, self.marks, int(now), glance.at(fleet, self.marks, now))
+        return last[3]
+
+    def line(self, key: str | None) -> Line | None:
+        """Return a line by its key or its identity; None when it is gone."""
+        one = rules.line_of(self.fleet, key) if key else None
+        return one and self.glance.lines.get(one.handle)
+
+    def mark(self, key: str, **values: object) -> None:
+        """Change the person's own marks at once, and save them unless this window is read-only."""
+        self.marks = self.marks.changed(key, values)
+        self._unsaved.append((key, values))
+        self.on_marks()
+        self.share_marks()
+
+    def share_marks(self) -> None:
+        """Save what was marked here, and take up what other windows have marked."""
+        if self.marks_file is not None and (self._saving is None or self._saving.done()):
+            self._saving = asyncio.create_task(self._share(self.marks_file))
+
+    async def _share(self, file: MarksFile) -> None:
+        while True:
+            while self._unsaved:
+                if self.fleet.stance is Stance.READ_ONLY:
+                    return
+                if fault := await asyncio.to_thread(file.change, *self._unsaved[0]):
+                    if fault != self.marks.fault:
+                        self.marks = self.marks._replace(fault=fault)
+                        self.refuse(f"Not saved: {fault}")
+                    return
+                del self._unsaved[0]
+            found = await asyncio.to_thread(file.read)
+            if not self._unsaved:
+                break
+        if not found.fault and found != self.marks:
+            self.marks = found
+            self.on_marks()
+
+    async def settle(self) -> None:
+        """Keep what is not kept yet: the dashboard ends."""
+        await self.drafts.settle()
+        if self._saving is not None:
+            await self._saving
+
     def have_answered(self, handle: str) -> None:
         """Take note that a blocked handle was answered just now; one that is not blocked asked nothing."""
         one = self.fleet.agents.get(handle)
         if one is not None and rules.verdict(self.fleet, one, self.now()).state is State.BLOCKED:
             self.answered[handle] = (rules.verdict(self.fleet, one, self.now()), self.now())
+            self.on_answered(handle)
 
     def answered_at(self, handle: str) -> float | None:
         """Return when the person answered a handle, as long as it says what it said then; else None."""
@@ -88,6 +158,22 @@ class Desk:
             self.said, self.said_at = outcome, self.now()
             if self.on_said is not None:
                 self.on_said()
+
+    def tell(self, words: str) -> None:
+        """Say what an action did."""
+        self.say(Outcome(good=True, sentence=words))
+
+    def report(self, outcome: Outcome, words: str) -> None:
+        """Tell a good outcome in the screen's own words, and any other as it is."""
+        self.say(Outcome(good=True, sentence=words) if outcome.good else outcome)
+
+    async def listed(self, row: str) -> bool:
+        """Wait until a row that was started has a line: the next key is meant for that one, and no other."""
+        for _ in range(_LISTED_LOOKS):
+            if row in self.fleet.rows:
+                return True
+            await asyncio.sleep(_LISTED_SECS / _LISTED_LOOKS)
+        return False
 
     def refuse(self, reason: str) -> None:
         """Say why an action did nothing."""

@@ -98,18 +98,18 @@ class EventsScreen(Place[None]):
             lines.select(shown[-1])
             lines.repaint()
         wrong = filters.no_fields(self._filter.text, _FIELDS)
-        count = Content.styled(f"{len(shown)} of {len(self._all)} · esc: all", "$foreground 70%")
+        count = Content.styled(f"{len(shown)} of {len(self._all)} · esc shows all", "$second")
         self._filter.say(show.words(wrong, "b $state-blocked") if wrong else count)
-        where = f"also in {self._file}" if self._file else "kept in memory only: this dashboard writes nothing"
+        where = f"also in {self._file}" if self._file else "not saved, because this dashboard is read-only"
         told = f"{len(self._all)} line{'' if len(self._all) == 1 else 's'} · {where}"
-        title = show.ours(" [b]events[/]  [$foreground 60%]$told[/]", told=told)
+        title = show.ours(" [b]Events[/]  [$faint]$told[/]", told=told)
         self.put("events-title", title)
         self._show_detail()
 
     @on(Lines.Moved, "#events")
     def _show_detail(self) -> None:
         line = self._line()
-        nothing = "the filter fits no line; its words: kind:mail, any text, !word; esc shows all"
+        nothing = "Nothing matches. Try any text, kind:mail or !not. Press esc to show all"
         if line is None and self._all and self._filter.text:
             self.put("events-detail", show.hang("  ", nothing, self.size.width - 1, 2, _DETAIL_LINES))
             return
@@ -157,7 +157,7 @@ class EventsScreen(Place[None]):
     def why_not(self, name: str) -> str:
         """Return why an action can do nothing now."""
         nothing = name == "copy" and self._line() is None
-        return super().why_not(name) or ("no line is selected" if nothing else "")
+        return super().why_not(name) or ("No line is selected" if nothing else "")
 
     def action_filter(self) -> None:
         """Take the words of a filter."""
@@ -173,7 +173,7 @@ class EventsScreen(Place[None]):
 
     def signs(self) -> tuple[tuple[str, str], ...]:
         """Return what the sign before a line means."""
-        return (("!", "this did not go well"),)
+        return (("!", "Something failed or was refused."),)
 
     def action_back(self) -> None:
         """Show every line again; when they are, go back."""

@@ -37,7 +37,7 @@ _LABEL_CELLS = 10
 _AGE_CELLS = 7
 _MOST_LINES = 6
 """Lines that one label of the detail may take: on a narrow screen, those of the longest next step."""
-_NO_TRACE = "not known: who waits for this lock leaves no trace"
+_NO_TRACE = "Unknown; this lock keeps no record of who waits"
 
 
 class Row(NamedTuple):
@@ -112,19 +112,19 @@ class LocksScreen(Place[None]):
 
     def _show(self) -> None:
         fleet = self.desk.fleet
-        title = show.ours(" [b]locks[/]  [$foreground 60%]$home[/]", home=fleet.home)
+        title = show.ours(" [b]Locks[/]  [$faint]$home[/]", home=fleet.home)
         self.put("locks-title", title)
-        self.put("locks-columns", Content.styled(self._heads(), "$foreground 50%"))
+        self.put("locks-columns", Content.styled(self._heads(), "$faint"))
         locks = self._locks
         note = self.piece("locks-note", show.Words)
         if locks is None:
-            note.say(Content.styled("  looking …", "$foreground 60%"))
+            note.say(Content.styled("  Checking …", "$faint"))
             return
         self._rows = _rows(locks, self.desk.now())
         lines = self.piece("locks", Lines)
         lines.show(tuple(self._rows))
         told = [show.hang("  ", line, self.size.width - 1, 2, _MOST_LINES) for line in _notes(locks)]
-        note.say(Content("\n").join(told).stylize_before("$foreground 60%"))
+        note.say(Content("\n").join(told).stylize_before("$faint"))
         self._show_detail()
         self.show_keys()
 
@@ -183,7 +183,7 @@ class LocksScreen(Place[None]):
     def why_not(self, name: str) -> str:
         """Return why an action can do nothing now: only the registry lock is ever recovered."""
         if name == "recover" and (self.piece("locks", Lines).selected or _REGISTRY).startswith(_INBOX):
-            return "an inbox lock is never cleared: the kernel lets it go when its holder ends"
+            return "An inbox lock needs no clearing: it is released when its holder ends"
         return super().why_not(name)
 
     def offers(self, name: str) -> bool:
@@ -193,10 +193,10 @@ class LocksScreen(Place[None]):
     def signs(self) -> tuple[tuple[str, str], ...]:
         """Return what the signs before a lock mean."""
         return (
-            ("●", "the registry lock is free"),
-            ("◐", "it is held, as for every write"),
-            ("◆", "the registry lock has been held for too long"),
-            ("└", "the marker of who reclaims a dead holder's lock"),
+            ("●", "The address book is not locked."),
+            ("◐", "Locked for a moment, as for every write."),
+            ("◆", "The address book has been locked for too long."),
+            ("└", "Somebody has started to clear a dead lock."),
         )
 
 
@@ -214,32 +214,30 @@ def _registry_row(lock: LockState, now: float) -> Row:
     if lock.phase in {LockPhase.FREE, LockPhase.UNKNOWN}:
         free = lock.phase is LockPhase.FREE
         words = "nobody" if free else lock.phase.value
-        return Row(
-            "●" if free else "·", "done" if free else "dim", "registry lock", words, "", "", (("holder", words),)
-        )
+        return Row("●" if free else "·", "done" if free else "dim", "address book", words, "", "", (("holder", words),))
     holder = lock.holder or lock.phase.value
     age = age_text(lock.held_s(now))
     detail = (
         ("holder", holder),
         ("proof", lock.verdict),
-        ("next", "^r recovers it" if lock.dead else lock.recovery),
+        ("next", "Press ^r to clear it" if lock.dead else lock.recovery),
         ("held for" if lock.grip == "held" else "unread for", age),
         ("waiting", _NO_TRACE),
-        ("record", lock.record or "none that could be read"),
+        ("record", lock.record or "unreadable"),
     )
     part = "blocked" if lock.wedged else "working"
-    return Row("◆" if lock.wedged else "◐", part, "registry lock", holder, age, "not known", detail)
+    return Row("◆" if lock.wedged else "◐", part, "address book", holder, age, "not known", detail)
 
 
 def _marker_row(marker: Marker) -> Row:
     by = f"{marker.by.name} pid {marker.by.pid} start {marker.by.start}" if marker.by else marker.state.value
     detail = (
-        ("of", f"{marker.of.name} pid {marker.of.pid} start {marker.of.start}, whom it says to be dead"),
+        ("of", f"{marker.of.name} pid {marker.of.pid} start {marker.of.start}, which it found dead"),
         ("made by", by),
         ("proof", marker.verdict),
         ("file", marker.path),
     )
-    return Row("└", "dim", "reclaim marker", f"made by {by}", "", "", detail)
+    return Row("└", "dim", "clearing marker", f"made by {by}", "", "", detail)
 
 
 def _inbox_row(hold: Hold, seen_s: float) -> Row:
@@ -250,7 +248,7 @@ def _inbox_row(hold: Hold, seen_s: float) -> Row:
         ("proof", proc_locks.verdict(hold)),
         ("next", proc_locks.next_step(hold)),
         ("waiting", "; ".join(map(_whole, hold.waiters)) or "nobody"),
-        ("held for", f"at least {age_text(seen_s)}, as far as this window has looked"),
+        ("held for", f"at least {age_text(seen_s)}, since this window first saw it"),
     )
     return Row("◐", "working", f"inbox of {hold.handle}", holders, f"≥{age_text(seen_s)}", waits, detail)
 
@@ -269,13 +267,13 @@ def _notes(locks: Locks) -> list[str]:
     inboxes, others = locks.inboxes, locks.markers.others
     told = []
     if inboxes.unknown:
-        told.append(f"who holds an inbox lock is not known: {inboxes.unknown}")
+        told.append(f"Cannot tell who holds inbox locks: {inboxes.unknown}")
     elif not inboxes.held:
-        told.append("no inbox lock is held" + (", as far as this box can see" if inboxes.unseen else ""))
+        told.append("No inbox is locked" + (", as far as this machine can see" if inboxes.unseen else ""))
     if inboxes.unseen:
         told.append(inboxes.unseen)
     if others is None:
-        told.append("how many older reclaim markers there are is not known: the folder could not be listed")
+        told.append("Old clearing markers could not be counted")
     elif others:
-        told.append(f"{others} older reclaim marker{'s' if others > 1 else ''}, kept for good (they hold nothing)")
+        told.append(f"{others} old clearing marker{'s' if others > 1 else ''} (harmless)")
     return told

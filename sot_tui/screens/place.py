@@ -6,22 +6,22 @@ changes only what says something else than before.
 
 from __future__ import annotations
 
-import sys
 from inspect import isawaitable
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
 from textual import on
+from textual.events import MouseDown
 from textual.screen import ModalScreen, Screen
 from textual.widget import Widget
-from textual.widgets import Input
 from textual.worker import Worker, WorkerState
 
 from sot_tui.fleet.values import LockPhase, Stance
 from sot_tui.screens import actions, places, show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
+from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine, labelled
 from sot_tui.screens.widgets.filter import FILTER_WORDS, FilterLine
 from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.widgets.top_bar import TopBar
 
 if TYPE_CHECKING:
     from textual.content import Content
@@ -98,20 +98,23 @@ class Place(Screen[T]):
     # -- actions -----------------------------------------------------------------------------------------------------
 
     @property
-    def takes_keys(self) -> bool:
-        """Tell whether every key is meant for an agent, and none for the dashboard."""
+    def where(self) -> Where:
+        """Return whose keys work now."""
+        return self.WHERE
+
+    def _extend_compose(self, widgets: list[Widget]) -> None:
+        """Put the top bar above every screen."""
+        widgets.insert(0, TopBar(self.desk, self.has_list))
+        super()._extend_compose(widgets)
+
+    def has_list(self) -> bool:
+        """Tell whether the list of agents has the keys."""
         return False
 
     def tells_push(self, words: str, *, good: bool) -> bool:
         """Tell of a push in a way of this screen's own, and whether there is one; without, it is a toast."""
         del words, good
         return False
-
-    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """Let a key that words follow be a sign like any other where words are typed already."""
-        if action == "act" and _takes_text(self.focused):
-            return not actions.named(self.WHERE, str(parameters[0])).types
-        return super().check_action(action, parameters)
 
     async def action_act(self, name: str, key: str = "") -> None:
         """Do what the table calls `name`, or say why not; keys, clicks and the palette all come here."""
@@ -137,7 +140,7 @@ class Place(Screen[T]):
             and self.WHERE is not Where.RECOVER
             and fleet.lock.phase in {LockPhase.FREE, LockPhase.UNKNOWN}
         ):
-            return "the registry lock is free: there is nothing to recover"
+            return "The address book is not locked"
         return ""
 
     def action_recover(self) -> None:
@@ -160,10 +163,14 @@ class Place(Screen[T]):
         """Go back."""
         self.dismiss()
 
+    @on(MouseDown)
+    def _pressed(self, event: MouseDown) -> None:
+        self.desk.typed_at = event.time
+
     @on(Lines.Missed)
     def _clicked_what_moved(self) -> None:
         """A click does nothing to a line that only just came under the pointer."""
-        self.desk.refuse("the list moved just before the click, so nothing was done: click again")
+        self.desk.refuse("The list moved just as you clicked. Please click again")
 
     # -- the help ------------------------------------------------------------------------------------------------------
 
@@ -178,7 +185,7 @@ class Place(Screen[T]):
     # -- the key line --------------------------------------------------------------------------------------------------
 
     OFFERS: ClassVar[bool] = False
-    """Whether the key line follows what can be done now; a dialog, and a row's terminal, say it themselves."""
+    """Whether the key line follows what can be done now; that of a dialog stays as it is."""
 
     def typing(self) -> Where | None:
         """Return what is typed, when a field for words has the keys."""
@@ -192,13 +199,16 @@ class Place(Screen[T]):
         """Show the keys of what can be done now, and while words are typed those that end that."""
         if not self.OFFERS or not self.is_open:
             return
-        typed = self.typing()
-        line = self.query_one_optional(KeyLine)
-        if line is not None and typed is not None:
-            line.while_typing(typed)
-        elif line is not None:
-            labelled = (action.name for action in actions.of(self.WHERE) if action.label)
-            line.leave_out(frozenset(name for name in labelled if not self.offers(name)))
+        if line := self.query_one_optional(KeyLine):
+            where = self.where
+            line.show(
+                (one for one in labelled(self.typing() or where) if one.where is not where or self.offers(one.name)),
+                () if self.typing() else self.leading_keys(),
+            )
+
+    def leading_keys(self) -> list[tuple[Content, str]]:
+        """Return what stands first in the key line."""
+        return []
 
     def on_descendant_focus(self) -> None:
         """Show what works where the keys are now."""
@@ -229,27 +239,34 @@ class Place(Screen[T]):
 
     def said(self) -> None:
         """Show what was said last, and whether the registry lock is held."""
-        # A dialog has neither of the two, nor has a screen that is not mounted yet.
-        for line in (self.query_one_optional(LockBanner), self.query_one_optional(MessageLine)):
+        # A dialog has the first alone, and a screen that is not mounted yet has none.
+        for line in (
+            self.query_one_optional(TopBar),
+            self.query_one_optional(LockBanner),
+            self.query_one_optional(MessageLine),
+        ):
             if line is not None:
                 line.tell()
         self.show_keys()
 
 
-def _takes_text(widget: Widget | None) -> bool:
-    """Tell whether keys are text to a widget. A class that was not loaded, for the first frame's sake, has none."""
-    areas = sys.modules.get("textual.widgets._text_area")
-    return isinstance(widget, Input) or (areas is not None and isinstance(widget, areas.TextArea))
-
-
 def fault_words(worker: Worker[object]) -> str:
     """Return what went wrong in a worker, in one line."""
     fault = worker.error
-    return f"this did not work: {type(fault).__name__}: {fault}"
+    return f"That did not work: {type(fault).__name__}: {fault}"
 
 
 class Dialog(Place[T], ModalScreen[T]):
     """A place that lies over another one and takes its keys."""
+
+    DEFAULT_CSS = """
+    Dialog { align: center middle; background: $background 60%; }
+    Dialog > .frame {
+        width: 90%; max-width: 90; height: auto; max-height: 100%; scrollbar-size-vertical: 1;
+        background: $surface; border: round $primary 60%; padding: 0 1;
+    }
+    Dialog.-narrow > .frame { width: 100%; }
+    """
 
     def room(self, most: int) -> int:
         """Return the cells of a line in a frame of at most so many; border and padding take four."""

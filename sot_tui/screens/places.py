@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from textual.screen import Screen
 
 PLACES = {
-    "row": ("terminal.row", "RowScreen"),
+    "wall": ("terminal.wall", "WallScreen"),
     "remote row": ("terminal.remote_row", "RemoteRowScreen"),
     "mail": ("messages.mail", "MailScreen"),
     "search": ("messages.mail_search", "SearchScreen"),
@@ -24,6 +24,7 @@ PLACES = {
     "write": ("messages.compose", "anew"),
     "write to": ("messages.compose", "write_to"),
     "write to all": ("messages.compose", "to_all"),
+    "write to several": ("messages.compose", "to_several"),
     "reply": ("messages.compose", "reply"),
     "answer": ("messages.compose", "answer"),
     "draft": ("messages.compose", "ComposeScreen"),
@@ -32,6 +33,9 @@ PLACES = {
     "whole dialog": ("dialogs.whole_dialog", "WholeDialog"),
     "own words": ("dialogs.own_words", "OwnWords"),
     "recover": ("dialogs.recover", "RecoverDialog"),
+    "details": ("dialogs.details", "Details"),
+    "name and note": ("dialogs.name_and_note", "NameAndNote"),
+    "theme": ("dialogs.theme", "ThemePicker"),
     "help": ("dialogs.help", "HelpScreen"),
     "locks": ("locks", "LocksScreen"),
     "events": ("events", "EventsScreen"),

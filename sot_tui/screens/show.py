@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import unicodedata
 from functools import lru_cache
+from itertools import accumulate
 from typing import TYPE_CHECKING
 
 from rich.cells import cell_len, get_character_cell_size, set_cell_size
@@ -20,8 +21,9 @@ from sot_tui.base.text import visible, visible_lines
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterator, Sequence
 
+    from textual.events import Click
     from textual.visual import VisualType
 
 SHAPES = {
@@ -35,12 +37,12 @@ SHAPES = {
     State.ELSEWHERE: "^",
     State.SILENT: "?",
     State.YOU: "◇",
-    State.ENDED: "□",
+    State.ENDED: "–",
     State.STALE: "╌",
 }
 """The shape of each state: it can be told without its colour and without its word."""
 
-_LOOKS_LIKE = {State.ERROR: State.BLOCKED, State.SHELL: State.IDLE, State.ELSEWHERE: State.STALE}
+_LOOKS_LIKE = {State.SHELL: State.IDLE, State.ELSEWHERE: State.STALE}
 PARTS = {state: _LOOKS_LIKE.get(state, state).name.lower() for state in State}
 """The name of each state's colour in the style sheet."""
 
@@ -138,9 +140,7 @@ def fit_right(text: str, cells: int) -> str:
     return " " * missing + text if missing >= 0 else fit(text, cells)
 
 
-def hang(
-    label: str, text: str, cells: int, label_cells: int, lines: int = 1, style: str = "$foreground 50%"
-) -> Content:
+def hang(label: str, text: str, cells: int, label_cells: int, lines: int = 1, style: str = "$faint") -> Content:
     """Return a label and a foreign text beside it, wrapped under itself, in at most `lines` lines of `cells` cells."""
     room = max(1, cells - label_cells)
     told: list[Content] = []
@@ -158,7 +158,7 @@ def ruled(name: str, cells: int) -> Content:
 
 def copied(what: str) -> str:
     """Return how a copy is told: the terminal is asked to keep it, answers nothing, and may be told not to (tmux)."""
-    return f"copied {what}, if the terminal lets programs copy (OSC 52)"
+    return f"Copied {what} (if your terminal allows it)"
 
 
 def _wrapped(text: str, room: int, lines: int) -> list[str]:
@@ -226,6 +226,11 @@ def ours(markup: str, **values: str) -> Content:
     return Content.from_markup(markup, **{name: plain(value) for name, value in values.items()})
 
 
+def counted(count: int, thing: str) -> str:
+    """Return a count with its noun."""
+    return f"{count:,} {thing}{'' if count == 1 else 's'}"
+
+
 def age(since: float | None, now: float) -> str:
     """Return the age of a moment, or `–` when it is not known."""
     return "–" if since is None else age_text(now - since)
@@ -262,3 +267,22 @@ class Clickable(Words):
     def on_click(self) -> None:
         """Do it."""
         self._clicked()
+
+
+class Buttons(Words):
+    """One line of words, each part with an action for a click. Textual's links would all have one colour."""
+
+    ALLOW_SELECT = False
+    _ends: Sequence[tuple[int, str]] = ()
+
+    def offer(self, parts: Sequence[tuple[Content, str]], gap: int = 0) -> None:
+        """Show the parts side by side."""
+        ends = accumulate(words.cell_length + gap for words, _ in parts)
+        self._ends = [(end, action) for end, (_, action) in zip(ends, parts, strict=True)]
+        self.say(Content(" " * gap).join(words for words, _ in parts))
+
+    async def on_click(self, event: Click) -> None:
+        """Do what the part under the pointer stands for."""
+        event.stop()
+        if action := next((action for end, action in self._ends if event.x - self.gutter.left < end), ""):
+            self.app.call_later(self.app.run_action, action, self.screen)

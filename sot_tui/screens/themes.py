@@ -7,7 +7,10 @@ ground they are made for; the colourless one says everything by bold, dim and re
 
 from __future__ import annotations
 
+from textual.color import Color
 from textual.theme import Theme
+
+from sot_tui.screens.terminal import colours
 
 DEFAULT = "sot-dark"
 """The theme when the configuration names none."""
@@ -16,78 +19,55 @@ ANSI = "sot-ansi"
 MONO = "sot-mono"
 """The theme without any colour, for `NO_COLOR`."""
 
-STATE_DEFAULTS = {
-    "state-blocked": "$error",
-    "state-done": "$success",
-    "state-working": "$primary",
-    "state-waiting": "$warning",
-    "state-idle": "$foreground 70%",
-    "state-silent": "$foreground 60%",
-    "state-you": "$secondary",
-    "state-ended": "$foreground 60%",
-    "state-stale": "$foreground 45%",
+_ROLES = {"error": 1, "done": 2, "working": 4, "waiting": 4, "you": 5, "idle": 8, "silent": 8, "ended": 8, "stale": 8}
+"""Which of a terminal's sixteen colours each state has. Amber is none of them: it belongs to who asks."""
+_OWN = {"state-blocked": ("#f2b45c", "#a84c00"), "second": ("#a3aebc", "#4d5661"), "faint": ("#8b95a4", "#5f6873")}
+"""On a dark ground, and on a light one."""
+_NAMES = (*_OWN, *(f"state-{role}" for role in _ROLES))
+_IN_ANSI = {
+    "blocked": "yellow",
+    "error": "red",
+    "done": "green",
+    "working": "cyan",
+    "waiting": "cyan",
+    "you": "magenta",
 }
-"""What a theme that knows nothing of our states shows them in."""
 
 _DARK = Theme(
     name="sot-dark",
     dark=True,
     primary="#6cb2f7",
     secondary="#b79df2",
-    accent="#f2b45c",
-    warning="#e5c07b",
-    error="#ff6b6b",
+    accent="#6cb2f7",
+    warning="#b79df2",
+    error="#ff7b7b",
     success="#7fd48a",
     foreground="#d8dee9",
     background="#12151b",
     surface="#171b22",
-    panel="#1f2530",
-    variables={
-        "state-blocked": "#ff6b6b",
-        "state-done": "#7fd48a",
-        "state-working": "#6cb2f7",
-        "state-waiting": "#e5c07b",
-        "state-idle": "#9aa5b4",
-        "state-silent": "#8791a0",
-        "state-you": "#b79df2",
-        "state-ended": "#8791a0",
-        "state-stale": "#7a8491",
-        "footer-key-foreground": "#f2b45c",
-    },
+    panel="#1b2029",
 )
 _LIGHT = Theme(
     name="sot-light",
     dark=False,
     primary="#1c5fa8",
     secondary="#6a45b5",
-    accent="#9a5b00",
-    warning="#8a6100",
+    accent="#1c5fa8",
+    warning="#6a45b5",
     error="#b3261e",
-    success="#1f7a34",
+    success="#1c7030",
     foreground="#22272e",
     background="#fbfbf9",
     surface="#f3f3ef",
-    panel="#e6e6e0",
-    variables={
-        "state-blocked": "#b3261e",
-        "state-done": "#1f7a34",
-        "state-working": "#1c5fa8",
-        "state-waiting": "#8a6100",
-        "state-idle": "#59636e",
-        "state-silent": "#6b7480",
-        "state-you": "#6a45b5",
-        "state-ended": "#6b7480",
-        "state-stale": "#717a85",
-        "footer-key-foreground": "#9a5b00",
-    },
+    panel="#ecece6",
 )
 _ANSI = Theme(
     name="sot-ansi",
     ansi=True,
     primary="ansi_blue",
     secondary="ansi_magenta",
-    accent="ansi_yellow",
-    warning="ansi_yellow",
+    accent="ansi_cyan",
+    warning="ansi_magenta",
     error="ansi_red",
     success="ansi_green",
     foreground="ansi_default",
@@ -96,15 +76,6 @@ _ANSI = Theme(
     panel="ansi_default",
     boost="ansi_default",
     variables={
-        "state-blocked": "ansi_red",
-        "state-done": "ansi_green",
-        "state-working": "ansi_cyan",
-        "state-waiting": "ansi_yellow",
-        "state-idle": "ansi_default",
-        "state-silent": "ansi_default",
-        "state-you": "ansi_magenta",
-        "state-ended": "ansi_default",
-        "state-stale": "ansi_default",
         "ansi-background": "ansi_default",
         "ansi-foreground": "ansi_default",
         "block-cursor-foreground": "ansi_black",
@@ -113,7 +84,6 @@ _ANSI = Theme(
         "border-blurred": "ansi_default",
         "scrollbar": "ansi_blue",
         "scrollbar-background": "ansi_default",
-        "footer-key-foreground": "ansi_yellow",
     },
 )
 _MONO = Theme(
@@ -132,7 +102,7 @@ _MONO = Theme(
     boost="ansi_default",
     variables=dict.fromkeys(
         (
-            *STATE_DEFAULTS,
+            *_NAMES,
             "ansi-background",
             "ansi-foreground",
             "border",
@@ -150,7 +120,6 @@ _MONO = Theme(
             "link-color",
             "link-color-hover",
             "link-background-hover",
-            "footer-key-foreground",
         ),
         "ansi_default",
     ),
@@ -159,8 +128,25 @@ OURS = (_DARK, _LIGHT, _ANSI, _MONO)
 """The themes that are registered beside Textual's own."""
 
 
+def palette_of(theme: Theme) -> colours.Palette | None:
+    """Return the colours of terminals in a theme; None where they are the person's terminal's own."""
+    if theme.ansi:
+        return None
+    if theme.name not in _PALETTES:
+        said = theme.to_color_system().generate()
+        _PALETTES[theme.name] = colours.palette(said["background"], said["foreground"], said["panel"], dark=theme.dark)
+    return _PALETTES[theme.name]
+
+
+_PALETTES: dict[str, colours.Palette] = {}
+
+
 def state_colours(theme: Theme) -> dict[str, str]:
-    """Return the states' colours in a theme, as colours: Textual resolves no variable within a default."""
-    colours = theme.to_color_system().generate()
-    said = {state: colour.removeprefix("$").partition(" ") for state, colour in STATE_DEFAULTS.items()}
-    return {state: f"{colours[name]} {share}".rstrip() for state, (name, _, share) in said.items()}
+    """Return our own variables for any theme, each readable on its ground."""
+    palette = palette_of(theme)
+    if palette is None:
+        return {name: f"ansi_{_IN_ANSI.get(name.removeprefix('state-'), 'default')}" for name in _NAMES}
+    found = {
+        name: colours.readable(Color.parse(both[not theme.dark]), palette.ground).hex for name, both in _OWN.items()
+    }
+    return found | {f"state-{role}": palette.sixteen[number].hex for role, number in _ROLES.items()}

@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
+from sot_tui.screens.terminal.row import RowScreen
 from textual import events
 
 from sot_tui.engine.client import NotLive
@@ -14,7 +15,6 @@ from sot_tui.engine.rows.row import Row, Wanted
 from sot_tui.fleet.state import row_key
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.show import Words
-from sot_tui.screens.terminal.row import RowScreen
 from tests.screens.real import Opened, joined, put
 
 if TYPE_CHECKING:

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 HOST = "box"
-DEADLINE_SECS = 60.0
+DEADLINE_SECS = float(os.environ.get("TEST_DEADLINE_SECS", "60"))
 """How long a fact is waited for; it comes in a fraction of that."""
 _HOLDER = (
     "import sys, time; from sot_tui.comm import registry_lock; from sot_tui.comm.home import Home; "
@@ -81,7 +81,7 @@ class Opened(NamedTuple):
 
     def line_of(self, handle: str) -> str:
         """Return the line of a handle as it is painted."""
-        y = self.lines.keys.index(handle) - self.lines.scroll_offset.y
+        y = self.lines.row_of(handle)
         return self.lines.render_line(y).text
 
     async def until(self, fact: Callable[[], object], what: str = "") -> None:
@@ -101,7 +101,7 @@ class Opened(NamedTuple):
     async def click_in(self, lines: Lines, key: str, x: int = 10, times: int = 1) -> None:
         """Click a line, once it has stood where it stands for as long as a hand needs."""
         await self.until(lambda: lines.is_still, "the lines rest")
-        await self.pilot.click(lines, offset=(x, lines.keys.index(key) - lines.scroll_offset.y), times=times)
+        await self.pilot.click(lines, offset=(x, lines.row_of(key)), times=times)
 
     async def click_key(self, label: str) -> None:
         """Click a key of the key line, by its label."""

@@ -209,7 +209,7 @@ def _says_no_markup(call: ast.Call) -> bool:
 
 
 SCREENS = Path(screens.__file__).parent
-OUR_MARKUP = {"show.py", "bars.py", "pick.py", "nav_words.py"}
+OUR_MARKUP = {"show.py", "bars.py", "pick.py", "wording.py"}
 """Where markup of our own is made content; each puts foreign text in as values, or has none."""
 
 

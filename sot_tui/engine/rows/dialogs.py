@@ -35,12 +35,12 @@ AGAIN_SECS = 0.15
 DRAW_SECS = 1.5
 """Seconds that an agent has to show what a key or a new size did."""
 
-NONE_SHOWN = "its screen shows no dialog that a number key answers; open the row to see it"
+NONE_SHOWN = "no number key answers this; answer in its terminal"
 """Why a row that is blocked cannot be answered from here."""
 
-CHANGED = "its screen no longer shows that dialog; nothing was typed"
-CUT = "its agent does not show all of the dialog at once; open the row and answer there"
-_DRAWN = "its screen is being drawn; look again"
+CHANGED = "that question is no longer on its screen; nothing was typed"
+CUT = "the agent does not show all of the question at once; answer in its terminal"
+_DRAWN = "its screen is still changing; try again"
 
 
 class Dialogs:
@@ -78,11 +78,11 @@ class Dialogs:
         except LaneGone as gone:
             given = gone.sentence
         if isinstance(given, str):
-            return Outcome(good=False, sentence=f"row '{row.label}': {given}")
+            return Outcome(good=False, sentence=f"{row.label}: {given}")
         choice = int(asked.key) - 1
-        did = f"typed {asked.key} for you into" if given.numbered else f"chose “{given.labels[choice]}” in"
-        about = "open the row to finish the answer" if given.needs_more(choice) else asked.seen[0].strip()
-        return Outcome(good=True, sentence=f"{did} row '{row.label}': {about}")
+        did = f"Answered “{given.labels[choice]}” in"
+        about = "finish your answer in its terminal" if given.needs_more(choice) else asked.seen[0].strip()
+        return Outcome(good=True, sentence=f"{did} {row.label}: {about}")
 
     async def _given(self, row: str, lane: Lane, asked: AnswerDialog) -> Offer | str:
         """Press the keys of an answer; return the dialog that took it, or why none did."""

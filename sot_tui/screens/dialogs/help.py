@@ -8,10 +8,12 @@ from textual.containers import VerticalScroll
 from textual.content import Content
 from textual.geometry import Spacing
 
+from sot_tui.fleet.glance import WORDS
 from sot_tui.fleet.values import State
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.place import Dialog
+from sot_tui.screens.terminal.own_keys import spoken
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -25,18 +27,18 @@ _MOST_CELLS, _FRAME_CELLS = 84, 6
 _MOST_LINES = 4
 _BORDER = Spacing.all(1)
 _MEANING = {
-    State.BLOCKED: "it waits on you: a dialog or a question is open",
-    State.ERROR: "its turn failed",
-    State.DONE: "its turn has ended and nobody has viewed it yet",
-    State.WORKING: "a turn runs; working? when nothing was heard for minutes",
-    State.WAITING: "it waits for something that is not you",
-    State.IDLE: "nothing is going on",
-    State.SHELL: "no agent: a prompt, or a program that reports nothing",
-    State.ELSEWHERE: "in a container or on another machine",
-    State.SILENT: "no status reported yet",
-    State.YOU: "your own handle",
-    State.ENDED: "its process is gone; a row stays, and can run again",
-    State.STALE: "not seen for ten minutes: a message to it is refused",
+    State.BLOCKED: "It is waiting for your answer.",
+    State.ERROR: "Its turn failed, or it crashed.",
+    State.DONE: "It is done, and you have not looked yet.",
+    State.WORKING: 'It is busy. "Working?" means that this is not certain.',
+    State.WAITING: "It is waiting for something other than you.",
+    State.IDLE: "It has nothing to do.",
+    State.SHELL: "A shell or another program, not an agent.",
+    State.ELSEWHERE: "It runs in a container or on another machine.",
+    State.SILENT: "No status reported yet.",
+    State.YOU: "Your own messages.",
+    State.ENDED: "It is no longer running.",
+    State.STALE: "Not seen for ten minutes; it cannot get messages.",
 }
 
 
@@ -62,8 +64,8 @@ class HelpScreen(Dialog[None]):
     def on_mount(self) -> None:
         """Say how it is closed."""
         frame = self.query_one("#help", VerticalScroll)
-        frame.border_title = Content("help")
-        frame.border_subtitle = Content("esc closes")
+        frame.border_title = Content("Help")
+        frame.border_subtitle = Content("↑↓ scroll · ^ is Ctrl · esc closes")
         self.on_resize()
 
     def on_resize(self) -> None:
@@ -78,6 +80,16 @@ class HelpScreen(Dialog[None]):
     def _text(self) -> Content:
         lines = [Content.styled(f"Keys {self._below.value}", "b")]
         lines += [self._key_line(action) for action in actions.of(self._below)]
+        keys = self.desk.keys
+        if keys.leaving and self._states:
+            leave = "Stop typing in a terminal. Press it twice to send it there."
+            lines.insert(3, self._line(" ".join(map(spoken, keys.leaving)), leave, "b $accent"))
+        if keys.next_need_key:
+            lines.append(
+                self._line(
+                    spoken(keys.next_need_key), "Go to the next agent who needs you, from anywhere.", "b $accent"
+                )
+            )
         if self._below in actions.DIALOGS:
             lines.append(self._key_line(actions.named(Where.EVERYWHERE, "command_palette")))
         else:
@@ -88,10 +100,9 @@ class HelpScreen(Dialog[None]):
             lines += [Content(""), Content.styled("Signs here", "b")]
             lines += [self._line(sign, meaning, "b $foreground") for sign, meaning in self._signs]
         if self._states:
-            lines += [Content(""), Content.styled("Shapes of handles", "b")]
-            lines.append(self._line("z◆ aside", "z set its need aside, until something changes", "$foreground 60%"))
+            lines += [Content(""), Content.styled("Shapes of agents", "b")]
         for state, meaning in _MEANING.items() if self._states else ():
-            lines.append(self._line(f"{show.SHAPES[state]} {state.value}", meaning, f"$state-{show.PARTS[state]}"))
+            lines.append(self._line(f"{show.SHAPES[state]} {WORDS[state]}", meaning, f"$state-{show.PARTS[state]}"))
         return Content("\n").join(lines)
 
     def _key_line(self, action: actions.Action) -> Content:

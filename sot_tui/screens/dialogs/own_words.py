@@ -15,22 +15,16 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.place import Dialog
 from sot_tui.screens.widgets.bars import KeyLine
+from sot_tui.screens.widgets.field import Field
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
-    from textual.events import Paste
 
     from sot_tui.fleet.values import Request
     from sot_tui.screens.desk import Desk
 
 
-class _Line(Input):
-    def _on_paste(self, event: Paste) -> None:
-        """Keep every line of a paste; an input takes only the first."""
-        event.text = show.written(" ".join(event.text.splitlines()))
-
-
-class OwnWords(Dialog[None]):
+class OwnWords(Dialog[bool]):
     """One line of words for one request."""
 
     WHERE = Where.OWN_WORDS
@@ -48,7 +42,7 @@ class OwnWords(Dialog[None]):
         with Vertical(id="own"):
             yield show.Words(show.words(asked.title, "b"), id="own-question")
             yield show.Words(Content("\n").join(map(show.words, (*options, f"{meaning}:"))), id="own-meaning")
-            yield _Line(self.desk.unsent_answers.get(asked.session, ""), id="own-text", compact=True)
+            yield Field(self.desk.unsent_answers.get(asked.session, ""), id="own-text", compact=True)
             yield show.Words(id="own-fault")
             yield KeyLine(Where.OWN_WORDS)
 
@@ -78,4 +72,4 @@ class OwnWords(Dialog[None]):
         self.desk.unsent_answers.pop(self._asked.session, None)
         self.desk.say(outcome)
         if self.is_active:
-            self.dismiss()
+            self.dismiss(result=True)

@@ -13,10 +13,9 @@ from typing import TYPE_CHECKING
 from textual.command import DiscoveryHit, Hit, Provider
 from textual.content import Content
 
-from sot_tui.fleet import state as rules
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.list import handles
+from sot_tui.screens.list import wording
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.place import Dialog, Place
 
@@ -30,6 +29,8 @@ if TYPE_CHECKING:
 
 _TOLD_SCORE = 0.01
 """Below that of any name that fits."""
+_NAMES = {"compose": "new message", "broadcast": "to all", "unsent": "drafts", "recover": "clear lock"}
+"""What is called otherwise than in the code, and has no word in the key line."""
 DISCOVERED = 60
 """Handles that are listed before anything is typed; as many sessions a person may run."""
 
@@ -61,22 +62,21 @@ class Everything(Provider):
         screen = self.screen
         if not isinstance(screen, Place):
             return
-        own = actions.of(screen.WHERE)
+        own = actions.of(screen.where)
         names = {action.name for action in own}
         for action in (*own, *(general for general in actions.of(Where.EVERYWHERE) if general.name not in names)):
             if action.each:
                 continue  # which of its keys is meant is not known here
             yield f"{_name(action)}  ({actions.spoken_keys(action)})", self._runner(action), _about(screen, action)
         if not isinstance(screen, Dialog):
-            now = screen.desk.now()
-            for handle in rules.order(screen.desk.fleet, now)[:most]:
-                fleet = screen.desk.fleet
-                one = rules.line_of(fleet, handle)
-                if one is None:
-                    continue
-                name = one.label if rules.is_session(one) else f"row {one.label}" if one.label else f"@{handle}"
-                said = handles.said(rules.derive(fleet, one, now))
-                yield show.plain(name), partial(_go_to, screen, handle), show.plain(said)
+            desk = screen.desk
+            for key, line in list(desk.glance.lines.items())[:most]:
+                name = line.name if line.one.label else f"{line.name}  @{key}"
+                yield (
+                    show.plain(name),
+                    partial(_go_to, screen, key),
+                    show.plain(wording.status(desk.fleet, line, desk.now())),
+                )
 
     def _runner(self, action: Action) -> Callable[[], None]:
         scope = "app" if action.where is Where.EVERYWHERE else "screen"
@@ -85,16 +85,16 @@ class Everything(Provider):
 
 def _prompt(name: Content, about: str) -> Content:
     """Return what the palette lists: as content, because whatever it is given as text it takes for markup."""
-    return Content("\n").join([name, show.words(about, "not bold $foreground 60%")])
+    return Content("\n").join([name, show.words(about, "not bold $faint")])
 
 
 def _name(action: Action) -> str:
-    return action.label or action.name.replace("_", " ")
+    return action.label or _NAMES.get(action.name) or action.name.replace("_", " ")
 
 
 def _about(screen: Place[object], action: Action) -> str:
-    why = screen.why_not(action.name) if action.where is screen.WHERE else ""
-    return f"not now: {show.plain(why)}" if why else action.help
+    why = screen.why_not(action.name) if action.where is screen.where else ""
+    return f"Not now: {show.plain(why)}" if why else action.help
 
 
 def _run(app: App[object], call: str) -> None:
@@ -102,9 +102,6 @@ def _run(app: App[object], call: str) -> None:
 
 
 def _go_to(screen: Place[object], handle: str) -> None:
-    app = screen.app
-    while len(app.screen_stack) > 1:
-        app.pop_screen()
-    nav = app.screen_stack[0]
+    nav = screen.app.screen_stack[0]
     if isinstance(nav, NavScreen):
         nav.go_to(handle)

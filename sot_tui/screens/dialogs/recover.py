@@ -21,7 +21,7 @@ from sot_tui.fleet.values import LockPhase, LockState, Stance
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.place import Dialog
-from sot_tui.screens.widgets.bars import KeyLine
+from sot_tui.screens.widgets.bars import KeyLine, labelled
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -54,7 +54,7 @@ class RecoverDialog(Dialog[None]):
             yield show.Words(id="recover-what")
             with Horizontal(id="recover-buttons"):
                 yield Button(Content("Cancel"), id="recover-cancel", compact=True)
-                yield Button(Content("Recover"), id="recover-go", variant="error", compact=True)
+                yield Button(Content("Clear lock"), id="recover-go", variant="error", compact=True)
             yield KeyLine(Where.RECOVER)
 
     def on_mount(self) -> None:
@@ -88,7 +88,7 @@ class RecoverDialog(Dialog[None]):
         if self._busy or not self.is_open or lock.phase is LockPhase.UNKNOWN:
             return
         if lock.phase is LockPhase.FREE:
-            self._end(f"{ANOTHER_WRITER}: the registry lock is free")
+            self._end(f"{ANOTHER_WRITER}: the address book is no longer locked")
         elif (lock.phase, lock.record) == (self._lock.phase, self._lock.record):
             if not self._over:
                 self._lock = lock
@@ -106,13 +106,13 @@ class RecoverDialog(Dialog[None]):
     def _show(self) -> None:
         lock = self._lock
         can = self._can()
-        title = "Recover the registry lock?" if can else "The registry lock"
+        title = "Clear the dead lock on the address book?" if can else "The lock on the address book"
         self.put("recover-title", Content.styled(title, "b"))
         told = [
             ("holder", lock.holder or lock.phase.value),
-            ("proof", lock.verdict or "nothing is known"),
+            ("proof", lock.verdict or "none"),
             ("age", f"{lock.grip} for {age_text(lock.held_s(self.desk.now()))}"),
-            ("record", lock.record or "none that could be read"),
+            ("record", lock.record or "unreadable"),
         ]
         room = self.room(_MOST_CELLS)
         lines = [show.hang(label, said, room, _LABEL_CELLS, _FIELD_LINES) for label, said in told]
@@ -122,17 +122,17 @@ class RecoverDialog(Dialog[None]):
         go.display = can
         go.disabled = self._busy
         cancel.label = Content("Cancel" if can else "Close")
-        self.piece("keys", KeyLine).leave_out(frozenset() if can else frozenset({"recover"}))
+        self.piece("keys", KeyLine).show(one for one in labelled(Where.RECOVER) if can or one.name != "recover")
 
     def _what(self) -> Content:
         if self._over:
             return show.words(self._over, "b $state-done")
         if self._busy:
-            return Content.styled("proving it again, then settling for a second …", "$state-working")
+            return Content.styled("Checking again …", "$state-working")
         if self._can():
             return Content(
-                "Recover proves the death once more, marks the lock as ours, waits one second, and removes it if it "
-                "still names this holder. No data is touched. The next write by anyone clears it too."
+                "This checks again that the holder is dead, waits one second, and removes the lock if it "
+                "still names this holder. No data is touched. Any agent's next status update would clear it too."
             )
         return Content("\n").join([Content.styled("It cannot be cleared from here:", "b"), show.words(self._step())])
 

@@ -8,9 +8,8 @@ first task is mail like any other: a draft that is sent once a session has joine
 
 from __future__ import annotations
 
-import asyncio
 import os
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, NamedTuple
 
 from textual import on, work
@@ -44,8 +43,6 @@ AGENTS = (
 _KNOWN_LINES = 6
 _LOW_KNOWN_LINES = 3
 """Folders that are listed at once, and where the window is low."""
-_LISTED_SECS, _LISTED_LOOKS = 3.0, 60
-"""How long a started row is waited for, and how often it is looked for: its daemon may be another process."""
 _FIELDS = ("folder", "label", "account", "command")
 _ABOUT = {
     "no_such_path": "folder",
@@ -124,9 +121,10 @@ class SpawnScreen(Dialog[str]):
     WHERE = Where.SPAWN
     AUTO_FOCUS = ""
 
-    def __init__(self, desk: Desk) -> None:
+    def __init__(self, desk: Desk, folder: str, size: tuple[int, int]) -> None:
         super().__init__(desk)
         self._form = desk.form = desk.form or Form()
+        self._folder, self._terminal = folder, size
         self._folders = Folders()
         self._listed: str | None = None
         """What stood in the folder's field when those folders were asked for."""
@@ -374,7 +372,7 @@ class SpawnScreen(Dialog[str]):
         listing = self._folders.fault if self.piece("spawn-folder", Field).has_focus else ""
         result.display = self._starting or bool(self._fault or listing)
         if self._starting:
-            result.say(Content.styled("starting …", "$foreground 60%"))
+            result.say(Content.styled("starting …", "$faint"))
         elif self._fault:
             result.say(show.words(self._fault, "b $error"))
         else:
@@ -400,7 +398,7 @@ class SpawnScreen(Dialog[str]):
         self._starting = True
         self._say_fault("")
         # A worker of the app: a row that was made must not lose its first task because this window was closed.
-        self.app.run_worker(self._start(wish), group="spawn", exit_on_error=False)
+        self.app.run_worker(self._start(replace(wish, size=self._terminal)), group="spawn", exit_on_error=False)
 
     async def _start(self, wish: CreateRow) -> None:
         try:
@@ -409,7 +407,7 @@ class SpawnScreen(Dialog[str]):
             self._starting = False
         if done.good:
             self.desk.form = Form(agent=self._form.agent)  # whoever starts one more wants its like
-            await self._until_listed(done.row)
+            await self.desk.listed(done.row)
             await self._keep_task(done.row, wish.task)
             self.desk.say(Outcome(done.good, done.sentence))
             if self.is_open:
@@ -420,13 +418,6 @@ class SpawnScreen(Dialog[str]):
             self._refuse(words, "command" if about == "agent" and wish.command else about)
         else:
             self.desk.say(Outcome(done.good, done.sentence))
-
-    async def _until_listed(self, row: str) -> None:
-        """Wait until the row has a line: who closes the form means that one by the next key, and no other."""
-        for _ in range(_LISTED_LOOKS):
-            if row in self.desk.fleet.rows:
-                return
-            await asyncio.sleep(_LISTED_SECS / _LISTED_LOOKS)
 
     async def _keep_task(self, row: str, task: str) -> None:
         """Keep the first task as a draft; it is sent once a session has joined in the row."""

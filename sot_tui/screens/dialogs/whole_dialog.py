@@ -1,4 +1,4 @@
-"""A dialog that has no room below the list, page by page. A number answers it only once every line was shown."""
+"""A dialog that has no room in the pane, page by page. A number answers it only once every line was shown."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from textual.content import Content
 
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.list import nav_words
 from sot_tui.screens.place import Place
-from sot_tui.screens.widgets.bars import KeyLine, MessageLine
+from sot_tui.screens.terminal import question
+from sot_tui.screens.widgets.bars import KeyLine, MessageLine, labelled
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -29,7 +29,6 @@ class WholeDialog(Place[str]):
     DEFAULT_CSS = """
     WholeDialog > #whole-head { height: 1; background: $panel; text-wrap: nowrap; text-overflow: ellipsis; }
     WholeDialog > #whole-text { height: 1fr; text-wrap: nowrap; }
-    WholeDialog > #whole-keys { height: 1; }
     WholeDialog > MessageLine { height: 1; }
     """
 
@@ -45,13 +44,12 @@ class WholeDialog(Place[str]):
         """Lay out who asks, the page, the keys that answer, and the two lines at the foot."""
         yield show.Words(id="whole-head")
         yield show.Words(id="whole-text")
-        yield show.Words(id="whole-keys")
         yield MessageLine(self.desk)
         yield KeyLine(Where.WHOLE)
 
     def on_resize(self) -> None:
         """Fold it for the width; other lines are read from the beginning."""
-        lines = nav_words.dialog_lines(self._dialog, self.size.width)
+        lines = question.dialog_lines(self._dialog, self.size.width)
         if lines != self._lines:
             self._lines, self._top, self._seen = lines, 0, 0
         self._turn(0)
@@ -63,18 +61,20 @@ class WholeDialog(Place[str]):
         if end > self._seen:
             self._seen, self._seen_at = end, get_running_loop().time()
         place = f"lines {self._top + 1}–{end} of {total}"
-        head = show.ours(" [b]$who[/] asks  [$foreground 60%]$place[/]", who=self._who, place=place)
+        head = show.ours(" [b]$who[/] asks  [$faint]$place[/]", who=self._who, place=place)
         self.put("whole-head", head)
         self.put("whole-text", Content("\n".join(self._lines[self._top : end])))
-        words = "type the number" if self._seen == total else "shows the next page first"
-        self.put("whole-keys", nav_words.answer_keys(self._dialog, words, self.size.width))
+        keys = question.answer_keys(*((self._dialog.keys, "answer") if self._seen == total else (("1",), "read on")))
+        self.piece("keys", KeyLine).show(
+            (one for one in labelled(Where.WHOLE) if total > room or "page" not in one.name), keys
+        )
 
     def action_answer(self, key: str) -> None:
         """Show what was not seen yet, or answer; a key that is held down does neither."""
         now = get_running_loop().time()
-        if not self._lines or now - self._seen_at < nav_words.READ_SECS:
+        if not self._lines or now - self._seen_at < question.READ_SECS:
             self._seen_at = now
-            self.desk.refuse("read it first, then press the number again")
+            self.desk.refuse("Read it first, then press the number again")
         elif self._seen < len(self._lines):
             self._turn(1)
         else:

@@ -1,164 +1,134 @@
-"""How the list answers what its selected line asks: through a door where one is open, else by keys in its row.
+"""How the selected line's question is answered: through a door where one is open, else by keys in its row.
 
-No key answers what has only just come into sight, or what is not all in sight.
+No key answers what was not all in sight when it was typed, or what has only just come there by itself. After an answer
+the cursor goes to the next need.
 """
 
 from __future__ import annotations
 
-from asyncio import get_running_loop
+from time import monotonic
 from typing import TYPE_CHECKING
 
-from textual import work
-from textual.containers import Vertical
+from textual import on, work
 
-from sot_tui.engine.client import AnswerDialog, AnswerNeed, ReadDialog, ReadWholeDialog, RowDialog, SetAway
+from sot_tui.engine.client import AnswerDialog, AnswerNeed, Outcome, ReadWholeDialog
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.values import Agent, Fleet, Request, State
-from sot_tui.screens import show
-from sot_tui.screens.list import nav_words
-from sot_tui.screens.place import Place
-from sot_tui.screens.widgets.lines import Lines
+from sot_tui.fleet.values import Stance, State
+from sot_tui.screens.list import wording
+from sot_tui.screens.list.entering import Entering
+from sot_tui.screens.terminal import question
+from sot_tui.screens.terminal.pane import Asked, Pane
 
 if TYPE_CHECKING:
-    from textual.widget import AwaitMount
+    from textual.content import Content
 
+    from sot_tui.fleet.glance import Line
     from sot_tui.screens.desk import Desk
 
 
-class Answering(Place[None]):
-    """A list of lines (`#fleet`) with a detail below it, in which a dialog stands."""
+class Answering(Entering):
+    """The cockpit, whose number keys answer."""
 
     def __init__(self, desk: Desk) -> None:
         super().__init__(desk)
-        self._dialog: tuple[str, RowDialog] = ("", RowDialog())
-        """A row, and the dialog that was read on its screen."""
-        self._fits = False
-        """Whether the detail has room for all of it."""
-        self._reading = ""
-        """The row whose screen is being read."""
-        self._replaced = 0.0
-        """When another dialog took the place of one, by the loop's clock: a key may be meant for the one before."""
-        self._asked: tuple[str, Request | None] = ("", None)
-        """The selected line, and the request of it that is shown."""
+        desk.on_answered = self._go_on
+        self._asked: tuple[str, Asked, bool] = ("", Asked(), False)
+        """The line that was shown last, what it asked, and whether it was blocked."""
+        self._answering: set[str] = set()
+        self._moved_on_at = 0.0
 
-    def _show_detail(self, fleet: Fleet, now: float) -> None:
-        raise NotImplementedError
+    def _show_pane(self) -> None:
+        super()._show_pane()
+        line, (whose, asked, was_blocked) = self.selected, self._asked
+        self._asked = (self._identity, self.pane.asked, line is not None and line.state is State.BLOCKED)
+        # Who moves to a line knows that it asks; any other change may come between the eye and the key.
+        if whose == self._identity and (not was_blocked or (asked.dialog.lines and asked[:2] != self.pane.asked[:2])):
+            self._chosen_by_hand = False
 
-    @work(group="away", exit_on_error=False)
-    async def action_away(self) -> None:
-        """Say that the person is away, or back."""
-        self.desk.say(await self.desk.client.do(SetAway(not self.desk.fleet.away)))
+    @on(Pane.Changed)
+    def _keep_question_in_sight(self) -> None:
+        if self.pane.asked.in_sight:
+            self.app.clear_notifications()
 
-    def _why_no_answer(self, fleet: Fleet, one: Agent) -> str:
-        row, (line, asked) = rules.row_of(fleet, one), self._asked
-        who = f"row '{row.label}'" if row else rules.named(one)
-        if row is None and asked is None:
-            return nav_words.outside(fleet, one) or f"{who} has no row on this box"
-        if not self._is_blocked(one):
-            return f"{rules.named(one)} is not blocked, so there is nothing to answer"
-        if get_running_loop().time() - self._replaced < nav_words.READ_SECS or line != one.handle:
-            return f"{who} asks something else now; read it first"
-        if not self._dialog_of(fleet, one).lines:
-            return f"{who}: {self._dialog[1].fault or 'its screen is being read; press the key again'}"
+    def tells_push(self, words: str, *, good: bool) -> bool:
+        """Say it at the foot while a toast would hide a question, or what is typed."""
+        hides = self.pane.asked.in_sight or self.takes_keys
+        if hides:
+            self.desk.say(Outcome(good, words))
+        return hides
+
+    def leading_keys(self) -> list[tuple[Content, str]]:
+        """Return the keys that answer."""
+        line, asked = self.selected, self.pane.asked
+        if line is None or self.desk.fleet.stance is not Stance.HOST or self._why_no_question(line):
+            return []
+        if asked.in_sight:
+            return question.answer_keys(asked.dialog.keys, "answer")
+        return question.answer_keys(("1",), "show question") if asked.dialog.lines or not self.pane.display else []
+
+    def _why_no_question(self, line: Line) -> str:
+        fleet = self.desk.fleet
+        if line.state is not State.BLOCKED:
+            return f"{line.name} is not asking anything"
+        if self.pane.asked.request is None and rules.row_of(fleet, line.one) is None:
+            return wording.how_to_answer(fleet, line, self.desk.now())
         return ""
 
-    def action_answer(self, key: str) -> AwaitMount | None:
+    def _why_no_answer(self, line: Line) -> str:
+        if why := self._why_no_question(line):
+            return why
+        if line.one.handle in self._answering:
+            return "Your answer is on its way"
+        by_hand = self._chosen_by_hand and self._asked[1] == self.pane.asked
+        since = max(self.pane.asked_at, self._moved_on_at) + (0 if by_hand else question.READ_SECS)
+        if self.pane.view.is_opening or (self.pane.asked.in_sight and self.desk.typed_at < since):
+            return "This question has only just appeared. Read it, then press the number again"
+        return ""
+
+    def action_answer(self, key: str) -> None:
         """Give an answer to what the selected line asks."""
-        whose, dialog = self._asked[1] or self._dialog[0], self._dialog_of(self.desk.fleet, self._chosen())
-        body = self.piece("detail-body", show.Words).region
-        if self._fits and all(
-            room.contains_region(body) for room in (self.piece("detail", Vertical).region, self.region)
-        ):
-            return self._give(whose, key, dialog)
-        if not any(worker.group == "whole" and not worker.is_finished for worker in self.workers):
-            self._show_whole(self._chosen(), whose, dialog)
-        return None
-
-    def _give(self, whose: Request | str, key: str, dialog: RowDialog) -> AwaitMount | None:
-        """Answer a request, or the dialog on the screen of a row."""
-        if isinstance(whose, str):
-            self._answer(whose, key, dialog)
-        elif key == dialog.keys[-1]:
-            return self.visit("own words", whose)
-        else:
-            self._choose(whose, int(key))
-        return None
+        self._answering.add(self._chosen().one.handle)
+        self._answer(self._chosen(), self.pane.asked, key)
 
     @work(group="answer", exit_on_error=False)
-    async def _choose(self, asked: Request, number: int) -> None:
-        self.desk.say(await self.desk.client.do(AnswerNeed(asked.id, (number,))))
-
-    @work(group="whole", exit_on_error=False)
-    async def _show_whole(self, one: Agent, whose: Request | str, dialog: RowDialog) -> None:
-
-        if dialog.cut and isinstance(whose, str):
-            dialog = await self.desk.client.do(ReadWholeDialog(whose))
-        if dialog.fault:
-            self.desk.refuse(f"{rules.named(one)}: {dialog.fault}")
-        elif self.is_active and (key := await self.ask("whole dialog", rules.called(one), dialog)):
-            self._give(whose, key, dialog)
-
-    def _is_blocked(self, one: Agent) -> bool:
-        return rules.verdict(self.desk.fleet, one, self.desk.now()).state is State.BLOCKED
-
-    @work(group="answer", exit_on_error=False)
-    async def _answer(self, row: str, key: str, dialog: RowDialog) -> None:
-        outcome = await self.desk.client.do(AnswerDialog(row, key, dialog.lines))
-        self.desk.say(outcome)
-        asked = rules.line_of(self.desk.fleet, rules.row_key(row))
-        # What an agent reports now is a new question; only the registry's word lags behind the answer.
-        if outcome.good and asked is not None and rules.verdict(self.desk.fleet, asked, self.desk.now()).fact:
-            self.desk.have_answered(asked.handle)
-        self._look_for_dialog()
-
-    def _dialog_of(self, fleet: Fleet, one: Agent | None) -> RowDialog:
-        """Return the dialog of a line whose handle is blocked, as it was read last; none for any other."""
-        (row, dialog), (line, asked) = self._dialog, self._asked
-        if one is not None and asked is not None and line == one.handle:
-            return nav_words.as_dialog(asked, len(rules.requests_of(fleet, one)) - 1)
-        if one is None or not self._is_blocked(one) or not row or self._row_id(fleet, one) != row:
-            return RowDialog()
-        return dialog
-
-    def _look_for_dialog(self) -> None:
-        """Take the oldest request of the selected line; without one, read its row's screen while it is blocked."""
-        one = self._one(self.desk.fleet)
-        asked = next(iter(rules.requests_of(self.desk.fleet, one)), None) if one else None
-        was, self._asked = self._asked, (one.handle if one else "", asked)
-        # Who moves to a line knows that it asks; any other change may come between the eye and the key.
-        if was[1] != asked and (was[0] == self._asked[0] or was[0] not in self.piece("fleet", Lines).keys):
-            self._replaced = get_running_loop().time()
-        row = self._row_id(self.desk.fleet, one) if one is not None and self._is_blocked(one) and not asked else ""
-        if not row:
-            self._dialog = ("", RowDialog())
-        elif self.is_current and row != self._reading:  # begun anew at each change, a read would never end
-            self._reading = row
-            self._read_dialog(row)
-
-    @work(group="dialog", exclusive=True, exit_on_error=False)
-    async def _read_dialog(self, row: str) -> None:
+    async def _answer(self, line: Line, asked: Asked, key: str) -> None:
+        row = rules.row_of(self.desk.fleet, line.one)
         try:
-            was, found = self._dialog, (row, await self.desk.client.do(ReadDialog(row)))
+            if not asked.in_sight:
+                if row and not asked.request and (asked.dialog.cut or not asked.dialog.lines):
+                    asked = Asked(await self.desk.client.do(ReadWholeDialog(row.id)))
+                if asked.dialog.fault:
+                    self.desk.refuse(f"{line.name}: {asked.dialog.fault}")
+                    return
+                still_here = self.is_active and not self.takes_keys and self.lines.selected == line.one.handle
+                key = await self.ask("whole dialog", line.name, asked.dialog) if still_here else ""
+            if key and key not in asked.dialog.keys:
+                self.desk.refuse(f"This question has no answer {key}")
+            elif key and await self._given(line, row.id if row else "", asked, key):
+                self._go_on(line.one.handle)
         finally:
-            self._reading = "" if self._reading == row else self._reading
-        if was[1].lines and found[1].lines and found != was:
-            self._replaced = get_running_loop().time()
-        self._dialog = found
-        if self.is_open:
-            self._show_detail(self.desk.fleet, self.desk.now())
+            self._answering.discard(line.one.handle)
 
-    def _chosen(self) -> Agent:
-        """Return the selected agent, of which `why_not` has said that there is one."""
-        one = self._one(self.desk.fleet)
-        if one is None:
-            raise LookupError("no handle is selected")
-        return one
+    async def _given(self, line: Line, row: str, asked: Asked, key: str) -> bool:
+        """Give an answer, and tell whether the line has all that it asked for."""
+        desk, request = self.desk, asked.request
+        if request is None:
+            outcome = await desk.client.do(AnswerDialog(row, key, asked.dialog.lines))
+        elif key == asked.dialog.keys[-1]:
+            outcome = Outcome(good=bool(await self.ask("own words", request)))
+        else:
+            outcome = await desk.client.do(AnswerNeed(request.id, (int(key),)))
+        desk.say(outcome)
+        now = desk.line(line.one.handle)
+        if not outcome.good or now is None or key in asked.unfinished:
+            return False
+        # What an agent reports now is a new question; only the registry's word lags behind the answer.
+        if request is None and rules.verdict(desk.fleet, now.one, desk.now()).fact:
+            desk.have_answered(now.one.handle)
+        return request is None or all(one.id == request.id for one in rules.requests_of(desk.fleet, now.one))
 
-    def _one(self, fleet: Fleet) -> Agent | None:
-        selected = self.piece("fleet", Lines).selected
-        return rules.line_of(fleet, selected) if selected is not None else None
-
-    @staticmethod
-    def _row_id(fleet: Fleet, one: Agent) -> str:
-        row = rules.row_of(fleet, one)
-        return row.id if row else ""
+    def _go_on(self, answered: str) -> None:
+        """Go to the next need, unless the person has gone elsewhere meanwhile."""
+        if self.lines.selected == answered and self.has_list():
+            self.select(self.next_need(shown_only=True))
+            self._chosen_by_hand, self._moved_on_at = False, monotonic()

@@ -21,9 +21,9 @@ from sot_tui.engine.client import LayOut, TakeUp
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.list import handles
+from sot_tui.screens.list import wording
 from sot_tui.screens.messages import editor
-from sot_tui.screens.messages.drafts import TO_ALL, Draft, slot_of_handle, slot_of_reply
+from sot_tui.screens.messages.drafts import TO_ALL, Draft, slot_of_handle, slot_of_reply, slot_of_several
 from sot_tui.screens.place import Dialog
 from sot_tui.screens.widgets.bars import KeyLine
 from sot_tui.screens.widgets.complete import Completion
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
 PASTE_LIMIT = 100_000
 """Characters of one paste; a message is read by a session, which has better ways to get a file."""
-CUT = f"the paste is cut: {PASTE_LIMIT:,} characters of it are here; sot-tui send --file sends a whole file"
+CUT = f"Only the first {PASTE_LIMIT:,} characters were pasted. To send a whole file, use sot-tui send --file"
 KEEP_SECS = 0.5
 """Seconds after the last key until a draft is kept: what a crash of the machine may cost."""
 QUOTE_LINES = 30
@@ -82,6 +82,11 @@ def to_all(desk: Desk) -> ComposeScreen:
     return ComposeScreen(desk, desk.drafts.open(Draft(TO_ALL, to_all=True)))
 
 
+def to_several(desk: Desk, handles: tuple[str, ...]) -> ComposeScreen:
+    """Return the screen for one message to each of several handles."""
+    return ComposeScreen(desk, desk.drafts.open(Draft(slot_of_several(handles), to_all=True, left=handles)))
+
+
 def quoted(letter: Letter) -> str:
     """Return the beginning of a reply: who wrote what, each line of it behind a `>`."""
     lines = letter.text.replace("\r\n", "\n").rstrip("\n").split("\n")
@@ -100,8 +105,8 @@ def receivers(fleet: Fleet, draft: Draft) -> list[str]:
 def fault_of(draft: Draft) -> str:
     """Return why a draft cannot be sent at all, or nothing."""
     if not draft.to_all and not is_handle(draft.to):
-        return "not sent: say first to whom"
-    return "" if draft.text.strip() else "not sent: the message is empty"
+        return "Not sent: choose a recipient first"
+    return "" if draft.text.strip() else "Not sent: the message is empty"
 
 
 class Writing(TextArea):
@@ -145,7 +150,7 @@ class ComposeScreen(Dialog[None]):
             yield show.Words(id="compose-result")
             with Horizontal(id="compose-buttons"):
                 yield Button(Content("Send"), id="compose-send", variant="primary", compact=True)
-                yield Button(Content("Close, keep the draft"), id="compose-close", compact=True)
+                yield Button(Content("Save draft"), id="compose-close", compact=True)
             yield KeyLine(Where.COMPOSE)
 
     def on_mount(self) -> None:
@@ -153,15 +158,15 @@ class ComposeScreen(Dialog[None]):
         draft, receiver = self._draft, self.piece("compose-to", Field)
         draft.writing = True
         receiver.keys, receiver.ending = frozenset({"tab", "enter", "up", "down"}), self._receiver_key
-        receiver.border_title = Content("to")
+        receiver.border_title = Content("To")
         receiver.display = not draft.to_all
         self._known = Completion(receiver, self.piece("compose-known", Lines), self._taken)
         writing = self.piece("compose-text", Writing)
-        writing.border_title = Content("message")
+        writing.border_title = Content("Message")
         self.put("compose-title", self._title())
         about = self.piece("compose-about", show.Words)
         about.display = bool(draft.about)
-        about.say(show.words(f"in reply to: {draft.about}", "$foreground 60%"))
+        about.say(show.words(f"In reply to: {draft.about}", "$faint"))
         writing.move_cursor(writing.document.end)
         # At once, and not after what waits: a key that follows in the same moment is meant for it.
         self.set_focus(receiver if self._asked_for_receiver and not draft.to_all else writing)
@@ -170,10 +175,12 @@ class ComposeScreen(Dialog[None]):
 
     def _title(self) -> Content:
         draft = self._draft
+        if draft.to_several:
+            return Content.styled(f"Write to {show.counted(len(draft.left), 'agent')}", "b")
         if draft.to_all:
-            return Content.styled("write to all", "b")
-        what = "reply to" if draft.about else "write to"
-        return show.ours("[b]$what @$to[/]", what=what, to=draft.to) if draft.to else Content.styled("write", "b")
+            return Content.styled("Write to all agents", "b")
+        what = "Reply to" if draft.about else "Write to"
+        return show.ours("[b]$what @$to[/]", what=what, to=draft.to) if draft.to else Content.styled("New message", "b")
 
     def on_unmount(self) -> None:
         """Whatever closed it, the draft is kept."""
@@ -181,7 +188,7 @@ class ComposeScreen(Dialog[None]):
         self.app.run_worker(self.desk.drafts.keep(self._draft), group="keep", exit_on_error=False)
 
     def fleet_changed(self) -> None:
-        """Say at once when the receiver is not live: a message to it will be refused."""
+        """Say at once when the receiver is offline and cannot get messages."""
         if self.is_open:
             self._show_known()
             self.put("compose-live", self._live_words())
@@ -194,21 +201,23 @@ class ComposeScreen(Dialog[None]):
 
     def _live_words(self) -> Content:
         fleet, now = self.desk.fleet, self.desk.now()
+        if self._draft.to_several:
+            return show.words(", ".join(f"@{handle}" for handle in self._draft.left), "$second")
         if self._draft.to_all:
             return _all_words(fleet, receivers(fleet, self._draft), now, again=bool(self._draft.left))
         to = _handle(self.piece("compose-to", Input).value)
         if self._known.is_open:
-            return show.words("tab takes the marked handle", "$foreground 60%")
+            return show.words("Press tab to take the selected address", "$faint")
         if not to:
             return Content(" ")
         one = fleet.agents.get(to)
         if to == fleet.operator:
-            return show.words("this is you", "$warning")
+            return show.words("This is your own address", "$warning")
         if one is None:
-            return show.words(f"@{to} is not in this registry: the hub will be asked to file it", "$warning")
+            return show.words(f"@{to} is not known here; other machines will be tried", "$warning")
         if not rules.is_live(fleet, one, now):
-            return show.words(f"@{to} is not live: a message to it will be refused", "$warning")
-        return show.words(f"@{to} is live", "$state-done")
+            return show.words(f"@{to} is offline and cannot get messages", "$warning")
+        return show.words(f"@{to} is online", "$state-done")
 
     def _list_now(self) -> None:
         """List the handles for what stands in the field now, though nobody was told yet that it has changed."""
@@ -224,15 +233,14 @@ class ComposeScreen(Dialog[None]):
 
     def _paint_known(self, handle: str, width: int, chosen: bool) -> tuple[Piece, ...]:
         fleet, now = self.desk.fleet, self.desk.now()
-        one = fleet.agents.get(handle)
-        if one is None:
+        line = self.desk.line(handle)
+        if line is None:
             return ()
-        shown = rules.derive(fleet, one, now)
         name = min(_HANDLE_CELLS, max(8, width // 2))
         return (
             Piece("▌ " if chosen else "  ", "bar"),
             Piece(show.fit(show.plain(handle), name), "strong" if chosen else ""),
-            Piece("  " + show.fit(show.plain(handles.said(shown)), max(0, width - name - 5)), "dim"),
+            Piece("  " + show.fit(show.plain(wording.status(fleet, line, now)), max(0, width - name - 5)), "dim"),
             Piece(" "),
         )
 
@@ -326,7 +334,7 @@ class ComposeScreen(Dialog[None]):
         said = self._fault or self._draft.refused
         result.display = self._draft.sending or bool(said)
         if self._draft.sending:
-            result.say(Content.styled("sending …", "$foreground 60%"))
+            result.say(Content.styled("Sending …", "$faint"))
         else:
             result.say(Content("\n").join([show.words(line, "b $error") for line in said.split("\n")]))
 
@@ -352,7 +360,7 @@ class ComposeScreen(Dialog[None]):
         self._say_fault(fault_of(draft))
         if self._fault:
             return
-        if draft.to_all:
+        if draft.to_all and not draft.to_several:
             self._ask_and_send()
         else:
             # A worker of the app: the answer takes its time, and closing this window must not lose it.
@@ -363,13 +371,13 @@ class ComposeScreen(Dialog[None]):
         fleet, now = self.desk.fleet, self.desk.now()
         wanted = receivers(fleet, self._draft)
         if not wanted:
-            self._say_fault("not sent: there is no other handle")
+            self._say_fault("Not sent: there is nobody to write to")
             return
-        question = f"Send this to {len(wanted)} handle{'' if len(wanted) == 1 else 's'}?"
+        question = f"Send this to {show.counted(len(wanted), 'agent')}?"
         refused = [handle for handle in wanted if not _is_live(fleet, handle, now)]
-        lines = [("live", f"{len(wanted) - len(refused)}: a copy will be filed")]
+        lines = [("Online", f"{len(wanted) - len(refused)} will get it")]
         if refused:
-            lines.append(("not live", f"{len(refused)}: it will be refused ({', '.join(refused)})"))
+            lines.append(("Offline", f"{len(refused)} will not ({', '.join(refused)})"))
         if await self.ask("confirm", question, tuple(lines), "Send to all"):
             self.app.run_worker(self._send(), group="send", exit_on_error=False)
 
@@ -397,11 +405,11 @@ def completions(fleet: Fleet, typed: str, now: float) -> list[str]:
 
 def _all_words(fleet: Fleet, wanted: list[str], now: float, *, again: bool) -> Content:
     refused = sum(not _is_live(fleet, handle, now) for handle in wanted)
-    who = f"to all who have no copy yet: {len(wanted)}" if again else f"to every other handle: {len(wanted)}"
+    who = f"To {show.counted(len(wanted), 'agent')}" + (" that did not get it yet" if again else "")
     if not refused:
-        return show.words(f"{who}, all live", "$state-done")
+        return show.words(f"{who}, all online", "$state-done")
     are = "is" if refused == 1 else "are"
-    return show.words(f"{who} · {refused} {are} not live, and will be refused", "$warning")
+    return show.words(f"{who} · {refused} {are} offline and will not get it", "$warning")
 
 
 def _is_live(fleet: Fleet, handle: str, now: float) -> bool:

@@ -9,12 +9,13 @@ was written in it under a name of its own, so none writes over another's, and wh
 from __future__ import annotations
 
 import secrets
+import zlib
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import stamp
 from sot_tui.comm.names import is_handle
-from sot_tui.engine.client import Broadcast, DropDraft, KeepDraft, KeptDraft, LoadDrafts, Outcome, Send
+from sot_tui.engine.client import Broadcast, BroadcastDone, DropDraft, KeepDraft, KeptDraft, LoadDrafts, Outcome, Send
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 
@@ -42,10 +43,15 @@ def slot_of_task(row: str) -> str:
     return f"{_TASK}{row}"
 
 
-_TASK = "task:"
+def slot_of_several(handles: tuple[str, ...]) -> str:
+    """Return the slot of what is written to several handles."""
+    return f"{_SEVERAL}{zlib.crc32(' '.join(sorted(handles)).encode())}"
+
+
+_TASK, _SEVERAL = "task:", "several:"
 _OF = "#"
 """What stands between a slot and the window that a draft was begun in; no slot has one."""
-_SENT_ELSEWHERE = "not sent: another window has sent or deleted it meanwhile; once more sends it all the same"
+_SENT_ELSEWHERE = "Not sent: another window has already sent or deleted it. Send again if you still want to"
 
 
 @dataclass(slots=True)
@@ -83,6 +89,11 @@ class Draft:
     def empty(self) -> bool:
         """Tell whether there is nothing in it that a person has written."""
         return not self.text.strip() or (self.text.strip() == self.prefill.strip() and not self.refused)
+
+    @property
+    def to_several(self) -> bool:
+        """Tell whether it goes to those in `left` as a message of their own, of which each is told."""
+        return self.slot.startswith(_SEVERAL)
 
     def frozen(self) -> KeptDraft:
         """Return it as the engine keeps it."""
@@ -221,7 +232,7 @@ class DraftBox:
                 draft.to, draft.waits = handle, False
                 await self.send(draft)
             elif row not in fleet.rows or rules.end_of(fleet.rows[row]):
-                draft.waits, draft.refused = False, "not sent: its row is over, and no session has joined in it"
+                draft.waits, draft.refused = False, "Not sent: the agent ended before it could get messages"
                 await self.keep(draft)
                 self._say(Outcome(good=False, sentence=draft.refused))
 
@@ -229,9 +240,22 @@ class DraftBox:
         outcome = await self._client.do(Send(draft.to, draft.text))
         if outcome.good:
             self._filed(draft.to)
-        return outcome.good, outcome.sentence, [] if outcome.good else [outcome.sentence]
+            return True, f"Delivered to @{draft.to}", []
+        return False, outcome.sentence, [outcome.sentence]
 
     async def _send_to_all(self, draft: Draft) -> tuple[bool, str, list[str]]:
-        done = await self._client.do(Broadcast(draft.text, draft.left))
+        done = await (
+            self._send_to_each(draft) if draft.to_several else self._client.do(Broadcast(draft.text, draft.left))
+        )
         draft.left, draft.reached = done.left, done.reached
         return done.good, done.sentence, [] if done.good else [done.sentence, *done.failed]
+
+    async def _send_to_each(self, draft: Draft) -> BroadcastDone:
+        text, wanted, failed = draft.text, draft.left, {}
+        for handle in wanted:
+            outcome = await self._client.do(Send(handle, text))
+            if not outcome.good:
+                failed[handle] = outcome.sentence
+        reached = len(wanted) - len(failed)
+        words = f"Delivered to {reached} of {show.counted(len(wanted), 'agent')}."
+        return BroadcastDone(not failed, words, tuple(failed.values()), tuple(failed) or wanted, reached)

@@ -36,7 +36,7 @@ def words_of(command: str) -> list[str] | str:
         words = typed.command(command, os.environ)
     except ValueError as error:
         return f"the editor's command cannot be split into words ({error}): {command}"
-    return words or "no editor is named: set VISUAL or EDITOR, or the key `editor` of the settings"
+    return words or "No editor is set. Set VISUAL, EDITOR or the setting `editor`"
 
 
 async def edit(app: App[None], command: str, path: str) -> str:
@@ -53,7 +53,7 @@ async def edit(app: App[None], command: str, path: str) -> str:
                 app.exit()  # the signal that says so went to the editor
             return fault
     except SuspendNotSupported:
-        return "an editor needs a terminal, and this one cannot be lent"
+        return "An editor cannot be opened from this window"
 
 
 async def _run(words: list[str], terminal: int | None) -> str:

@@ -1,7 +1,7 @@
 """What every list of messages is made of: an index on the left, the selected message on the right, and what one does.
 
 A message that lies in an inbox is filed; it is read when the reader's cursor has
-passed it; whatever else is not known is not said. That a person has opened a message is a mark of our own. Of a long
+passed it; whatever else is not known is unknown. That a person has opened a message is a mark of our own. Of a long
 message the beginning comes with the index and the rest when it is looked at. All of it is foreign text.
 """
 
@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, ClassVar
 
 from textual import on, work
-from textual.containers import Horizontal, Vertical
+from textual.containers import Vertical
 from textual.content import Content
 
 from sot_tui.base.clock import seconds_of
@@ -44,8 +44,8 @@ COPY_BYTES = 70_000
 _AGE_CELLS = 5
 _LABEL_CELLS = 7
 _NOTES = {
-    Kind.OTHER: "not addressed to this handle, or its own: shown, never counted as unread",
-    Kind.UNPARSED: "this line of the inbox is no message: shown as it stands",
+    Kind.OTHER: "Sent by this inbox's owner, or to somebody else; it never counts as unread",
+    Kind.UNPARSED: "This line of the inbox is not a valid message; it is shown as it is",
 }
 
 
@@ -81,15 +81,6 @@ class LettersScreen(Place[None]):
     def opened(self, letter: Letter) -> None:
         """Keep in the list that a message was opened."""
 
-    def beside(self) -> Widget | None:
-        """Return what stands on the left of all of it."""
-        return None
-
-    @property
-    def is_read(self) -> bool:
-        """Tell whether who looks at a message means it."""
-        return True
-
     def above(self) -> list[Widget]:
         """Return what stands between the title and the index."""
         return []
@@ -103,10 +94,10 @@ class LettersScreen(Place[None]):
     def signs(self) -> tuple[tuple[str, str], ...]:
         """Return what the signs before a message mean."""
         return (
-            (show.NEW, "a message in your own mail that you have not opened"),
-            ("no sign", "a message in your own mail that you have opened"),
-            (show.UNREAD, "in another's mail: its reader has not read it yet"),
-            (show.READ, "in another's mail: its reader has read it"),
+            (show.NEW, "A message to you that you have not opened."),
+            ("no sign", "A message to you that you have opened."),
+            (show.UNREAD, "The agent has not read it yet."),
+            (show.READ, "The agent has read it."),
         )
 
     def who(self, letter: Letter) -> str:
@@ -115,25 +106,20 @@ class LettersScreen(Place[None]):
 
     def empty_words(self) -> str:
         """Return what is said in the place of a message when there is none."""
-        return "no mail"
+        return "No messages"
 
     # -- layout --------------------------------------------------------------------------------------------------------
 
     def compose(self) -> ComposeResult:
         """Lay out the title, the index beside or above the message, and the two lines at the foot."""
-        beside = self.beside()
-        with Horizontal(id="panes"):
-            if beside is not None:
-                yield beside
-            with Vertical(id="listed"):
-                yield MailTitle(id="mail-title")
-                yield LockBanner(self.desk)
-                yield from self.above()
-                with Split(id="mail"):
-                    yield Lines(self._paint, id="index")
-                    with Vertical(id="letter"):
-                        yield show.Words(id="letter-head")
-                        yield Reader(id="letter-text")
+        yield MailTitle(id="mail-title")
+        yield LockBanner(self.desk)
+        yield from self.above()
+        with Split(id="mail"):
+            yield Lines(self._paint, id="index")
+            with Vertical(id="letter"):
+                yield show.Words(id="letter-head")
+                yield Reader(id="letter-text")
         yield MessageLine(self.desk)
         yield KeyLine(Where.MAIL)
 
@@ -145,7 +131,7 @@ class LettersScreen(Place[None]):
         letter = self._shown
         if letter is not None:
             self._say_head(letter)
-            if self.is_current and self.is_read and self.desk.now() - self._shown_since >= OPENED_SECS:
+            if self.is_current and self.desk.now() - self._shown_since >= OPENED_SECS:
                 self.mark(letter)
 
     # -- the index -----------------------------------------------------------------------------------------------------
@@ -194,7 +180,7 @@ class LettersScreen(Place[None]):
         letter = self.letter()
         if letter is None:
             self._shown = None
-            self.put("letter-head", show.words(self.empty_words(), "$foreground 60%"))
+            self.put("letter-head", show.words(self.empty_words(), "$faint"))
             self.piece("letter-text", Reader).read("")
             return
         if not self._shows(letter):
@@ -207,7 +193,7 @@ class LettersScreen(Place[None]):
         elif self._body is not None and _place(self._body[0]) == _place(letter):
             self._say_body(letter, self._body[1])
         else:
-            self.piece("letter-text", Reader).read(letter.text, note="the rest is being read …", words=self.words)
+            self.piece("letter-text", Reader).read(letter.text, note="Loading the rest …", words=self.words)
             self._bring(letter)
 
     @work(group="body", exclusive=True, exit_on_error=False)
@@ -223,27 +209,27 @@ class LettersScreen(Place[None]):
     def _say_body(self, letter: Letter, body: Body) -> None:
         text = body.text or letter.text
         left = body.chars - len(body.text)
-        note = body.fault or (f"… and {left:,} more characters: o opens the whole of it in your editor" if left else "")
+        note = body.fault or (f"… and {left:,} more characters. Press o to open it all in your editor" if left else "")
         self.piece("letter-text", Reader).read(text, note=note, words=self.words)
 
     def _say_head(self, letter: Letter) -> None:
-        me, now = self.desk.fleet.operator, self.desk.now()
+        _me, now = self.desk.fleet.operator, self.desk.now()
         at = seconds_of(letter.at)
-        sent = f"{letter.at or 'not said'}{f' · {show.age(at, now)} ago' if at is not None else ''}"
-        receiver = "all (a broadcast, never counted)" if letter.kind is Kind.BROADCAST else letter.to or "not said"
+        sent = f"{letter.at or 'unknown'}{f' · {show.age(at, now)} ago' if at is not None else ''}"
+        receiver = "everybody" if letter.kind is Kind.BROADCAST else letter.to or "unknown"
         ended = explanation.has_ended(self.desk.fleet, letter.inbox, self.desk.now())
         if self.size.width < MEDIUM_FROM:
             told = [
                 ("", f"{letter.sender or '?'} → {letter.to or 'all'}"),
-                ("", f"{sent} · {known(letter, me, ended=ended)}"),
+                ("", f"{sent} · {known(letter, ended=ended)}"),
             ]
         else:
             repo = f" ({letter.repo})" if letter.repo else ""
             told = [
-                ("from", f"{letter.sender or 'not said'}{repo}"),
+                ("from", f"{letter.sender or 'unknown'}{repo}"),
                 ("to", receiver),
                 ("sent", sent),
-                ("known", known(letter, me, ended=ended)),
+                ("status", known(letter, ended=ended)),
             ]
         if letter.kind in _NOTES:
             told.append(("note" if told[0][0] else "", _NOTES[letter.kind]))
@@ -287,18 +273,18 @@ class LettersScreen(Place[None]):
         if why:
             return why
         if name == "pane_left" and not self.piece("letter-text", Reader).has_focus:
-            return "there is nothing further to the left"
+            return "There is nothing further left"
         if name == "pane_right" and self.piece("letter-text", Reader).has_focus:
-            return "there is nothing further to the right"
+            return "There is nothing further right"
         if name == "next_need":
-            return "that is for an inbox: open one"
+            return "That works in an inbox only"
         if name in {"threads", "sent"}:
-            return "" if self.owner() else "you have no handle here yet, so no mail"
+            return "" if self.owner() else "You have no address here yet"
         if name not in _ABOUT_ONE:
             return ""
         letter = self.letter()
         if letter is None:
-            return "there is no message here"
+            return "No message is selected"
         return _why_no_reply(letter, self.desk.fleet.operator) if name == "reply" else ""
 
     def action_open_letter(self) -> None:
@@ -418,20 +404,19 @@ _ABOUT_ONE = frozenset({"open_letter", "pane_right", "reply", "copy", "open_outs
 
 def _why_no_reply(letter: Letter, me: str) -> str:
     if not is_handle(letter.sender):
-        return "the sender of this message is no handle, so nothing can be sent to it"
-    return "this message is your own" if letter.sender == me else ""
+        return "The sender has no valid address to reply to"
+    return "This is your own message" if letter.sender == me else ""
 
 
-def known(letter: Letter, me: str, *, ended: bool = False) -> str:
-    """Return what is known of a message; what is not known is not said, least of all as a no."""
+def known(letter: Letter, *, ended: bool = False) -> str:
+    """Return what is known of a message; what is not known is unknown, least of all as a no."""
     if letter.kind is Kind.UNPARSED:
-        return "it lies in the inbox"
-    facts = ["filed"]
+        return "In the inbox"
+    facts = ["Delivered"]
     if letter.rung is not Known.UNKNOWN:
-        facts.append("rung" if letter.rung is Known.YES else "not rung")
-    by = "" if letter.inbox == me or not letter.inbox else f" by @{letter.inbox}"
-    facts.append(f"read{by}" if letter.read else explanation.READER_ENDED if ended else f"not read{by} yet")
-    return " · ".join(facts)
+        facts.append("agent told" if letter.rung is Known.YES else "agent not told yet")
+    facts.append("read" if letter.read else explanation.READER_ENDED if ended else "not read yet")
+    return ", ".join(facts)
 
 
 def _place(letter: Letter) -> tuple[str, int, str]:

@@ -11,14 +11,13 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from textual import events, on, work
+from textual import work
 
 from sot_tui.engine.client import Kind, Listed, OpenMail, Page
 from sot_tui.fleet.values import Stance
 from sot_tui.screens import show
-from sot_tui.screens.list.sidebar import Beside
 from sot_tui.screens.messages.letters import LettersScreen
-from sot_tui.screens.place import MEDIUM_FROM, WIDE_FROM
+from sot_tui.screens.place import MEDIUM_FROM
 from sot_tui.screens.widgets.lines import Lines, Numbered
 
 if TYPE_CHECKING:
@@ -39,17 +38,9 @@ class MailScreen(LettersScreen):
     def __init__(self, desk: Desk, handle: str, *, at: int = 0) -> None:
         super().__init__(desk)
         self.handle = handle
-        self._beside = Beside(desk, handle)
-        self._passing = False
-        """Whether the person only goes along the handles beside it, by keys: that polls and opens nothing."""
-        self._forget(at)
-
-    def _forget(self, at: int = 0) -> None:
-        """Know nothing of the inbox yet."""
         self._at = at
         """The line that is to be selected first; 0 lets the mail say."""
         self._looked = False
-        handle = self.handle
         self._page = Page(handle)
         self._letters: dict[int, Letter] = {}
         self._missing: set[int] = set()
@@ -67,105 +58,29 @@ class MailScreen(LettersScreen):
     @property
     def _polls(self) -> bool:
         """Tell whether reading this inbox moves its cursor."""
-        return self.own and not self._passing and self.desk.fleet.stance is Stance.HOST
+        return self.own and self.desk.fleet.stance is Stance.HOST
 
     def owner(self) -> str:
         """Return whose mail this is."""
         return self.handle
-
-    # -- the handles beside it -----------------------------------------------------------------------------------------
-
-    def beside(self) -> Beside:
-        """Return the handles, which a wide screen shows beside the mail."""
-        return self._beside
-
-    @property
-    def is_read(self) -> bool:
-        """Tell whether who looks at a message means it; who moves along the handles only passes by."""
-        return not self._passing
-
-    @on(Beside.Turned)
-    def _turned(self, event: Beside.Turned) -> None:
-        if event.handle != self.handle:
-            self.handle, self._passing = event.handle, True
-            self._forget()
-            self.piece("index", Lines).show(())
-            self.say_title()
-            self.show_letter()
-            self._read()
-        if event.meant:
-            self._enter()
-
-    @on(Beside.Entered)
-    def _entered(self) -> None:
-        self.out_of_letter()
-
-    @on(events.DescendantFocus)
-    def _gone_into(self, event: events.DescendantFocus) -> None:
-        """Who goes into the mail means it."""
-        if event.widget is not self._beside.lines:
-            self._enter()
-
-    def _enter(self) -> None:
-        if self._passing:
-            self._passing = False
-            self.say_title()
-            if self._polls:
-                self._read()
 
     def signs(self) -> tuple[tuple[str, str], ...]:
         """Return what the signs of this mail mean: in one's own it is what is new, elsewhere what is read."""
         yours, others = super().signs()[:2], super().signs()[2:]
         return yours if self.own else others
 
-    def shows_handles(self) -> bool:
-        """Tell whether the handles are beside it."""
-        return self._beside.display
-
-    def on_resize(self) -> None:
-        """Lay it out anew; the handles, when they are hidden now, keep no keys."""
-        self._beside.fleet_changed()
-        if self.size.width < WIDE_FROM and self.focused in {None, self._beside.lines}:
-            self.out_of_letter()
-
-    def time_passed(self) -> None:
-        """Show the ages of now."""
-        super().time_passed()
-        if self.is_open:
-            self._beside.fleet_changed()
-
     def why_not(self, name: str) -> str:
         """Return why an action can do nothing now."""
         if name == "next_need":
-            return "" if self._new_for_you() else "there is no message to you here that you have not opened"
-        if self._beside.lines.has_focus:
-            if name in {"open_letter", "pane_right"}:
-                return ""
-        elif name == "pane_left" and self._beside.display:
-            return ""
-        return super().why_not(name)
+            return "" if self._new_for_you() else "You have no unread messages here"
+        return "" if name == "pane_left" else super().why_not(name)
 
     def action_pane_left(self) -> None:
-        """Go from the message to the list, and from the list to the handles."""
+        """Go from the message to the index, and from the index back to the agents."""
         if self.piece("index", Lines).has_focus:
-            self._beside.lines.focus()
+            self.dismiss()
         else:
             super().action_pane_left()
-
-    def action_pane_right(self) -> None:
-        """Go from the handles to the list, and from the list into the message."""
-        if self._beside.lines.has_focus:
-            self.out_of_letter()
-        else:
-            super().action_pane_right()
-
-    def action_open_letter(self) -> None:
-        """Open the selected message; from the handles beside it, open the mail."""
-        if self._beside.lines.has_focus:
-            self._beside.view(asked=False)
-            self.out_of_letter()
-        else:
-            super().action_open_letter()
 
     # -- reading -----------------------------------------------------------------------------------------------------
 
@@ -178,8 +93,6 @@ class MailScreen(LettersScreen):
 
     def fleet_changed(self) -> None:
         """Read again when the count of this inbox is another one."""
-        if self.is_open:
-            self._beside.fleet_changed()
         if self.is_open and self._read_for not in {None, self.desk.fleet.mail_of(self.handle)}:
             self._read()
 
@@ -193,7 +106,7 @@ class MailScreen(LettersScreen):
         page = await self.desk.client.do(OpenMail(self.handle, PAGE_LETTERS, self._polls))
         if page.busy:
             # Held is "try again", never a skip: what is shown stays, and so does the cursor.
-            self.desk.refuse(" ".join(page.notes) or "the inbox is being written; it is read again in a moment")
+            self.desk.refuse(" ".join(page.notes) or "The inbox is busy; trying again in a moment")
             self.set_timer(AGAIN_SECS, self._read)
             return
         if page.fault and self._page.total:
@@ -260,8 +173,8 @@ class MailScreen(LettersScreen):
         lines = self._new_for_you() if self._looked else []
         above = sum(line <= top for line in lines)
         below = sum(line > top + index.size.height for line in lines)
-        told = [f"{above} new for you above"] if above else []
-        told += [f"{below} {'' if told else 'new for you '}below"] if below else []
+        told = [f"{above} unread above"] if above else []
+        told += [f"{below} {'' if told else 'unread '}below"] if below else []
         return ", ".join(told)
 
     def action_next_need(self) -> None:
@@ -329,26 +242,26 @@ class MailScreen(LettersScreen):
         total = self._page.total
         count = f"{total:,} message{'' if total == 1 else 's'}"
         wide = self.size.width >= MEDIUM_FROM
-        look = "you only look: to its reader they stay as they are" if wide else "a look"
+        look = "they stay unread for the agent" if wide else "stay unread"
         title = show.ours(
-            " [b]mail of $handle[/]  [$foreground 60%]$how · $count[/]",
+            " [b]Messages to $handle[/]  [$faint]$how · $count[/]",
             handle=self.handle,
-            how="your mail" if self._polls else look,
-            count="it could not be read" if self._page.fault else count if self._looked else "reading …",
+            how="your inbox" if self._polls else look,
+            count="unreadable" if self._page.fault else count if self._looked else "loading …",
         )
         away = self._out_of_sight()
         if away:
-            here = show.ours(" [b $accent]● $away[/]  [$foreground 60%]space[/]", away=away)
+            here = show.ours(" [b $accent]● $away[/]  [$faint]space[/]", away=away)
             title = here if title.cell_length + here.cell_length > self.size.width else title.append(here)
         self.put("mail-title", title)
 
     def empty_words(self) -> str:
         """Say why there is no message."""
         if self._page.total and self.piece("index", Lines).selected is not None:
-            return "this message is being read …"
+            return "Loading …"
         if self._page.fault:
-            return f"{self._page.fault} · R reads it again; sot-tui doctor says what is wrong"
-        return "no mail" if self._looked else ""
+            return f"{self._page.fault} · Press R to try again, or run sot-tui doctor"
+        return "No messages" if self._looked else ""
 
     def opened(self, letter: Letter) -> None:
         """Keep that a message was opened."""

@@ -115,7 +115,7 @@ class FoundScreen(LettersScreen):
                 self.desk.refuse(note)
             spot = part.next
             if spot is None or len(found) >= HITS_LIMIT:
-                self._state = "" if spot is None else f"stopped at {HITS_LIMIT:,}: more words find less"
+                self._state = "" if spot is None else f"stopped at {HITS_LIMIT:,}; add words to narrow it down"
                 break
             if fresh:
                 self._state = f"{spot.seen} of {spot.seen + len(spot.left)} inboxes …"
@@ -145,12 +145,12 @@ class FoundScreen(LettersScreen):
     def entitle(self, what: str, about: str) -> None:
         """Say a title, and how far the search is."""
         told = [piece for piece in (about, self._state) if piece]
-        title = show.ours(" [b]$what[/]  [$foreground 60%]$told[/]", what=what, told=" · ".join(told))
+        title = show.ours(" [b]$what[/]  [$faint]$told[/]", what=what, told=" · ".join(told))
         self.put("mail-title", title)
 
     def empty_words(self) -> str:
         """Say that there is nothing, or not yet."""
-        return self._state or "nothing was found"
+        return self._state or "Nothing found"
 
 
 class SearchScreen(FoundScreen):
@@ -166,7 +166,7 @@ class SearchScreen(FoundScreen):
 
     def above(self) -> list[Widget]:
         """Return the field for the words."""
-        field = Field(id="search-words", placeholder="words · from:handle · to:handle", compact=True, max_length=200)
+        field = Field(id="search-words", placeholder="words · from:name · to:name", compact=True, max_length=200)
         field.keys, field.ending = frozenset({"enter", "down"}), self._leave_field
         return [field]
 
@@ -234,7 +234,7 @@ class SearchScreen(FoundScreen):
 
     def say_title(self) -> None:
         """Say how much was found."""
-        self.entitle("search in all inboxes", f"{len(self._copies):,} found" if self.words or self._letters else "")
+        self.entitle("Search all inboxes", f"{len(self._copies):,} found" if self.words or self._letters else "")
 
     def who(self, letter: Letter) -> str:
         """Return from whom to whom."""
@@ -246,7 +246,7 @@ class SearchScreen(FoundScreen):
     def empty_words(self) -> str:
         """Say what can be typed."""
         if not self.piece("search-words", Input).value.strip():
-            return "Every word you type stands somewhere in a message, its sender, receiver or project."
+            return "Type words to find in the text, sender, recipient or project of any message."
         return super().empty_words()
 
     def action_open_letter(self) -> None:
@@ -294,7 +294,7 @@ class SentScreen(OwnedScreen):
         unread = sum(not letter.read for letter in self._letters.values())
         count = len(self._letters)
         about = f"{count:,} message{'' if count == 1 else 's'} · {unread:,} not read yet"
-        self.entitle("sent by you" if self._owner == self.desk.fleet.operator else f"sent by {self._owner}", about)
+        self.entitle("Sent by you" if self._owner == self.desk.fleet.operator else f"Sent by {self._owner}", about)
 
     def who(self, letter: Letter) -> str:
         """Return to whom."""
@@ -302,7 +302,7 @@ class SentScreen(OwnedScreen):
 
     def signs(self) -> tuple[tuple[str, str], ...]:
         """Return what the signs of sent messages mean."""
-        return ((show.UNREAD, "its receiver has not read it yet"), (show.READ, "its receiver has read it"))
+        return ((show.UNREAD, "Not read yet."), (show.READ, "Read."))
 
     def action_sent(self) -> None:
         """Go back."""
@@ -345,12 +345,12 @@ class ThreadsScreen(OwnedScreen):
 
     def signs(self) -> tuple[tuple[str, str], ...]:
         """Return what the sign and the number of a thread mean."""
-        return ((show.NEW, "something in it is new"), ("a number", "how many messages it has, both ways"))
+        return ((show.NEW, "It has unread messages."), ("a number", "How many messages were sent and received."))
 
     def say_title(self) -> None:
         """Say whose threads, and how many."""
         count = len(self._threads)
-        self.entitle(f"threads of {self._owner}", f"{count:,} peer{'' if count == 1 else 's'}")
+        self.entitle(f"Threads of {self._owner}", show.counted(count, "thread"))
 
     def action_open_letter(self) -> None:
         """Open the thread with the selected peer."""

@@ -87,7 +87,7 @@ class UnsentScreen(Place[None]):
         count = len(self._drafts)
         refused = sum(bool(draft.refused) for draft in self._drafts.values())
         title = show.ours(
-            " [b]not sent[/]  [$foreground 60%]$refused refused · $begun only begun[/]",
+            " [b]Drafts[/]  [$faint]$refused failed · $begun unfinished[/]",
             refused=f"{refused}",
             begun=f"{count - refused}",
         )
@@ -106,14 +106,14 @@ class UnsentScreen(Place[None]):
         head, text = self.piece("letter-head", show.Words), self.piece("letter-text", Reader)
         draft = self._draft()
         if draft is None:
-            head.say(show.words("everything is sent", "$foreground 60%"))
+            head.say(show.words("No drafts", "$faint"))
             text.read("")
             return
-        state = "sending …" if draft.sending else "" if draft.refused else "not tried yet"
+        state = "Sending …" if draft.sending else "" if draft.refused else "Draft"
         lines = [show.words(f"to {receiver_of(draft)}", "b")]
         lines += [show.words(line, "b $error") for line in draft.refused.split("\n") if line]
-        lines += [show.words(state, "$foreground 60%")] if state else []
-        lines += [show.words(f"in reply to: {draft.about}", "$foreground 60%")] if draft.about else []
+        lines += [show.words(state, "$faint")] if state else []
+        lines += [show.words(f"In reply to: {draft.about}", "$faint")] if draft.about else []
         head.say(Content("\n").join(lines))
         text.read(draft.text)
 
@@ -147,10 +147,10 @@ class UnsentScreen(Place[None]):
             return why
         draft = self._draft()
         if draft is None:
-            return "there is nothing that is not sent"
+            return "There are no drafts"
         if name == "send" and not draft.refused:
-            return "it was not tried yet: open it, and send it from there"
-        return "it is being sent" if draft.sending else ""
+            return "Open this draft with enter, and send it from there"
+        return "It is being sent" if draft.sending else ""
 
     def action_open_draft(self) -> None:
         """Take the selected draft up again."""
@@ -182,19 +182,19 @@ class UnsentScreen(Place[None]):
         lines = (
             ("to", receiver_of(draft)),
             ("text", f"“{first}”"),
-            ("goes", f"its {len(draft.text):,} characters, for good"),
+            ("size", f"{len(draft.text):,} characters; this cannot be undone"),
         )
-        if await self.ask("confirm", "Delete this message, which is not sent?", lines, "Delete"):
+        if await self.ask("confirm", "Delete this unsent message?", lines, "Delete"):
             await self.desk.drafts.drop(draft)
             self._show()
 
     def signs(self) -> tuple[tuple[str, str], ...]:
         """Return what the sign before a message means."""
-        return ((show.FAILED, "it was refused; without the sign it was not tried yet"),)
+        return ((show.FAILED, "Sending failed. All others are drafts."),)
 
 
 def receiver_of(draft: Draft) -> str:
     """Return to whom a draft goes, in words."""
     if draft.to_all:
-        return f"all ({len(draft.left)} left)" if draft.left else "all"
+        return show.counted(len(draft.left), "agent") if draft.left else "all"
     return f"@{draft.to}" if draft.to else "nobody yet"

@@ -80,14 +80,12 @@ class RemoteRowScreen(Place[None]):
         one, found = self.desk.fleet.agents.get(self.handle), self._found
         host = one.host if one is not None else ""
         if found is None:
-            told = "asking it what the row shows"
+            told = "loading …"
         elif found.fault:
             told = f"as of {age_text(self.desk.now() - self._at)} ago" if found.lines else "nothing to show"
         else:
-            told = "only looked at: no key goes there"
-        title = show.ours(
-            " [b]@$handle[/] on [b]$host[/]  [$foreground 60%]$told[/]", handle=self.handle, host=host, told=told
-        )
+            told = "read-only"
+        title = show.ours(" [b]@$handle[/] on [b]$host[/]  [$faint]$told[/]", handle=self.handle, host=host, told=told)
         self.put("far-head", title)
 
     def action_open_mail(self) -> None:

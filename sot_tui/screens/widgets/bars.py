@@ -6,11 +6,16 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
-from sot_tui.base.clock import age_text
 from sot_tui.screens import actions, show
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from sot_tui.screens.desk import Desk
+
+
+CLEARED_SECS = 10.0
+"""Seconds for which the line says who has cleared a dead lock."""
 
 
 class MessageLine(show.Words):
@@ -37,9 +42,7 @@ class MessageLine(show.Words):
 
 
 class LockBanner(show.Words):
-    """What every screen says above its list while the registry lock is held too long; a click opens the dialog."""
-
-    DEFAULT_CSS = "LockBanner { max-height: 4; }"
+    """One calm line while the registry lock is held too long; a click opens the dialog."""
 
     def __init__(self, desk: Desk) -> None:
         super().__init__(id="lock-banner", classes="banner")
@@ -50,63 +53,46 @@ class LockBanner(show.Words):
         self.tell()
 
     def tell(self) -> None:
-        """Say who holds the lock and what can be done, or be away."""
-        lock, now = self._desk.fleet.lock, self._desk.now()
-        self.display = lock.wedged
-        if lock.wedged:
-            words = "[b]registry lock $grip for $age$who[/] — $verdict\n$what"
-            what = "^r or a click here: recover it" if lock.dead else "^r or a click here: what can be done"
-            who = f" by {lock.holder}" if lock.holder else ""
-            verdict = lock.verdict or lock.phase.value
-            age = age_text(lock.held_s(now))
-            self.say(show.ours(words, grip=lock.grip, age=age, who=who, verdict=verdict, what=what))
+        """Say what waits, that nothing is lost, and the key; or be away."""
+        lock, cleared = self._desk.fleet.lock, self._desk.fleet.lock_cleared
+        self.display = lock.wedged or (cleared is not None and 0 <= self._desk.now() - cleared.at < CLEARED_SECS)
+        if cleared is not None and not lock.wedged:
+            self.say(show.words(f"The dead lock was cleared by {cleared.by}. Nothing was lost."))
+        elif lock.wedged:
+            host = lock.holder.partition(" pid ")[0]
+            held = f"a lock held on {host}" if host else "a lock"
+            what, does = ("a dead lock", "clears it") if lock.dead else (held, "details")
+            self.say(show.ours("Status updates wait for $what. Nothing is lost. [b]^r[/] $does", what=what, does=does))
 
     async def on_click(self) -> None:
         """Look at the lock, to recover it."""
         await self.screen.run_action("act('recover')")
 
 
-class KeyLine(show.Words):
+class KeyLine(show.Buttons):
     """The keys that work here, as many as fit; each can be clicked."""
 
-    DEFAULT_CSS = """
-    KeyLine {
-        height: 1; padding: 0 1; background: $panel;
-        link-style: none; link-color: $foreground 80%; link-background: transparent;
-        link-style-hover: bold; link-color-hover: $foreground; link-background-hover: $primary 30%;
-    }
-    """
+    DEFAULT_CSS = "KeyLine { height: 1; padding: 0 1; background: $panel; text-wrap: nowrap; text-overflow: ellipsis; }"
 
     def __init__(self, where: actions.Where) -> None:
         super().__init__(id="keys")
-        everywhere = () if where in actions.DIALOGS else actions.of(actions.Where.EVERYWHERE)
-        self._all = [action for action in (*actions.of(where), *everywhere) if action.label]
-        self._shown = self._all
+        self._shown = labelled(where)
+        self._lead: list[tuple[Content, str]] = []
 
-    def leave_out(self, names: frozenset[str]) -> None:
-        """Show no key for these actions: there is nothing that they could do now."""
-        self._show([action for action in self._all if action.name not in names])
-
-    def while_typing(self, where: actions.Where) -> None:
-        """Show what works while a field has the keys: what ends the typing, and no letter."""
-        general = (action for action in self._all if action.where is actions.Where.EVERYWHERE)
-        self._show([*actions.of(where), *(action for action in general if action.keys[0].startswith("ctrl+"))])
-
-    def _show(self, wanted: list[actions.Action]) -> None:
-        if wanted != self._shown:
-            self._shown = wanted
+    def show(self, wanted: Iterable[actions.Action], lead: Iterable[tuple[Content, str]] = ()) -> None:
+        """Show the keys of these actions, behind words that lead, each with what a click on them does."""
+        now = list(wanted), list(lead)
+        if now != (self._shown, self._lead):
+            self._shown, self._lead = now
             self.on_resize()
 
     def on_resize(self) -> None:
         """Show what fits."""
-        parts: list[Content] = []
-        for action in self._fitting(self.content_size.width):
-            key = actions.shown_key(action)
+        parts = list(self._lead)
+        for action in self._fitting(self.content_size.width - sum(words.cell_length for words, _ in parts)):
             scope = "app" if action.where is actions.Where.EVERYWHERE else "screen"
-            # Every word of this markup is ours: it comes from the table of actions.
-            link = f"[@click={scope}.{actions.call(action)}][b $accent]{key}[/] {action.label}[/]"
-            parts.append(Content.from_markup(link))
-        self.say(Content(" " * _GAP).join(parts))
+            parts += [(key_words(actions.shown_key(action), action.label), f"{scope}.{actions.call(action)}"), GAP]
+        self.offer(parts[:-1])
 
     def _fitting(self, room: int) -> list[actions.Action]:
         """Return what fits, in the table's order; what leads out of here is kept before anything else."""
@@ -128,3 +114,17 @@ def _rank(action: actions.Action) -> int:
 
 
 _GAP = 2
+
+
+GAP = (Content(" " * _GAP), "")
+
+
+def key_words(key: str, label: str) -> Content:
+    """Return a key with what it does."""
+    return Content.assemble((key, "b"), (f" {label}", "$second"))
+
+
+def labelled(where: actions.Where) -> list[actions.Action]:
+    """Return what the key line of a place may show."""
+    everywhere = () if where in actions.DIALOGS | actions.TYPING else actions.of(actions.Where.EVERYWHERE)
+    return [action for action in (*actions.of(where), *everywhere) if action.label]

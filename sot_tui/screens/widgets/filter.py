@@ -15,10 +15,10 @@ from textual.message import Message
 from textual.widgets import Input
 
 from sot_tui.screens import show
+from sot_tui.screens.widgets.field import Field
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
-    from textual.events import Key
 
 _TYPED = r"[^\x00-\x1f\x7f-\x9f\u200b-\u200f\u2028-\u202e\u2066-\u2069\ufeff]*"
 """What may be typed or pasted: nothing that acts on a terminal, or hides."""
@@ -27,34 +27,12 @@ FILTER_WORDS = "filter-text"
 """The id of the field."""
 
 
-class _FilterWords(Input):
-    """Where the words are typed.
-
-    The keys that end the typing are answered in their turn: those before them are words, and those after them, though
-    they came here as well, are meant for the list.
-    """
-
-    async def _on_key(self, event: Key) -> None:
-        line = self.parent
-        if self.screen.focused is not self:
-            self.app.simulate_key(event.key)
-        elif event.key in {"enter", "up", "down"} and isinstance(line, FilterLine):
-            line.leave()
-        elif event.key == "escape" and isinstance(line, FilterLine):
-            line.clear()
-        else:
-            await super()._on_key(event)
-            return
-        event.stop()
-        event.prevent_default()
-
-
 class FilterLine(Horizontal):
     """A filter for the list of an id; `text` is empty while there is none."""
 
     DEFAULT_CSS = """
     FilterLine { height: 1; display: none; background: $panel; padding: 0 1; }
-    FilterLine Words { width: auto; height: 1; color: $foreground 70%; }
+    FilterLine Words { width: auto; height: 1; color: $second; }
     FilterLine Input { width: 1fr; height: 1; border: none; padding: 0; background: transparent; }
     FilterLine Input:focus { border: none; background: $foreground 8%; }
     """
@@ -68,9 +46,21 @@ class FilterLine(Horizontal):
 
     def compose(self) -> ComposeResult:
         """Lay out what it is, the words, and how many lines fit them."""
-        yield show.Words(Content("filter "))
-        yield _FilterWords(id=FILTER_WORDS, restrict=_TYPED, max_length=_LIMIT, compact=True, select_on_focus=False)
+        yield show.Words(Content("Filter "))
+        words = Field(id=FILTER_WORDS, restrict=_TYPED, max_length=_LIMIT, compact=True, select_on_focus=False)
+        words.keys, words.ending = frozenset({"enter", "up", "down", "escape"}), self._end
+        yield words
         yield show.Clickable(self.clear, id="filter-count")
+
+    def _end(self, key: str) -> bool:
+        (self.clear if key == "escape" else self.leave)()
+        return True
+
+    def toggle(self, words: str) -> None:
+        """Filter by these words; where it does already, show everything."""
+        self.query_one(Input).value = "" if self.text == words else words
+        self.display = True
+        self.leave()
 
     @property
     def text(self) -> str:

@@ -93,7 +93,7 @@ class _Stands(NamedTuple):
     """The screen's row of the first line in sight."""
     first: int
     """The first line in sight."""
-    keys: Sequence[str]
+    keys: Sequence[str | None]
 
     def at(self, row: int) -> str | None:
         """Return the key of the line on a row of the screen; None where none was, so that none was aimed at."""
@@ -119,6 +119,8 @@ class Lines(ScrollView, can_focus=True):
         "lines--bar",
         "lines--strong",
         "lines--dim",
+        "lines--second",
+        "lines--error",
         "lines--count",
         "lines--warn",
         "lines--blocked",
@@ -133,7 +135,7 @@ class Lines(ScrollView, can_focus=True):
     }
     DEFAULT_CSS = """
     Lines { overflow-x: hidden; overflow-y: auto; scrollbar-size-vertical: 1; background: transparent; }
-    Lines > .lines--cursor { background: $primary 22%; }
+    Lines > .lines--cursor { background: $primary 17%; }
     Lines > .lines--cursor-blurred { background: $foreground 9%; }
     Lines > .lines--hover { background: $foreground 6%; }
     Lines:ansi > .lines--cursor { background: transparent; text-style: reverse; }
@@ -141,7 +143,9 @@ class Lines(ScrollView, can_focus=True):
     Lines:ansi > .lines--hover { background: transparent; text-style: underline; }
     Lines > .lines--bar { color: $primary; text-style: bold; }
     Lines > .lines--strong { text-style: bold; }
-    Lines > .lines--dim { color: $foreground 55%; }
+    Lines > .lines--dim { color: $faint; }
+    Lines > .lines--second { color: $second; }
+    Lines > .lines--error { color: $state-error; text-style: bold; }
     Lines > .lines--count { color: $accent; text-style: bold; }
     Lines > .lines--warn { color: $error; text-style: bold; }
     Lines > .lines--blocked { color: $state-blocked; text-style: bold; }
@@ -222,7 +226,7 @@ class Lines(ScrollView, can_focus=True):
             self._rank = (
                 _Ranks(wanted) if isinstance(wanted, Numbered) else {key: rank for rank, key in enumerate(wanted)}
             )
-            self.virtual_size = Size(self.size.width, len(self._keys))
+            self._measure()
             if self._hover is not None and self._hover not in self._rank:
                 self._hover = None
             if self._selected is None or self._selected not in self._rank:
@@ -237,6 +241,7 @@ class Lines(ScrollView, can_focus=True):
         if key in self._rank and key != self._selected:
             self._select(key)
         self._keep_in_sight()
+        self.repaint()
 
     def repaint(self) -> None:
         """Paint again what is in sight and says something else than it did."""
@@ -261,16 +266,32 @@ class Lines(ScrollView, can_focus=True):
 
     def _line(self, line: int) -> _Painted:
         width = self.size.width
-        if not 0 <= line < len(self._keys):
-            return _Painted((), "", width)
-        key = self._keys[line]
-        chosen = key == self._selected
+        key, pieces = self._pieces_at(line, width)
         base = ""
-        if chosen:
+        if key is not None and key == self._selected:
             base = "lines--cursor" if self.has_focus else "lines--cursor-blurred"
-        elif key == self._hover:
+        elif key is not None and key == self._hover:
             base = "lines--hover"
-        return _Painted(self._paint(key, width, chosen), base, width)
+        return _Painted(pieces, base, width)
+
+    def _pieces_at(self, row: int, width: int) -> tuple[str | None, tuple[Piece, ...]]:
+        """Return the key and the pieces of a row."""
+        if not 0 <= row < len(self._keys):
+            return None, ()
+        key = self._keys[row]
+        return key, self._paint(key, width, key == self._selected)
+
+    @property
+    def _rows(self) -> Sequence[str | None]:
+        """The key of each row, None for one without a line."""
+        return self._keys
+
+    def row_of(self, key: str) -> int:
+        """Return the row that a line stands on, from the top of the widget."""
+        return self._rows.index(key) - self.scroll_offset.y
+
+    def _measure(self) -> None:
+        self.virtual_size = Size(self.size.width, len(self._keys))
 
     def notify_style_update(self) -> None:
         """Look every style up anew."""
@@ -316,7 +337,6 @@ class Lines(ScrollView, can_focus=True):
             return
         at = self._rank.get(self._selected or "", 0)
         self.select(self._keys[max(0, min(len(self._keys) - 1, at + by))])
-        self.repaint()
 
     def action_up(self) -> None:
         """Select the line above."""
@@ -347,7 +367,7 @@ class Lines(ScrollView, can_focus=True):
     def on_resize(self) -> None:
         """Paint everything for the new width."""
         was = self._stands
-        self.virtual_size = Size(self.size.width, len(self._keys))
+        self._measure()
         self._painted.clear()
         self._keep_in_sight()
         self._have_moved(was)
@@ -360,7 +380,7 @@ class Lines(ScrollView, can_focus=True):
 
     def _stand(self) -> _Stands:
         # What was not laid out yet, nobody has seen.
-        return _Stands(self.region.y, self.scroll_offset.y, self._keys if self.region.height else ())
+        return _Stands(self.region.y, self.scroll_offset.y, self._rows if self.region.height else ())
 
     def _have_moved(self, was: _Stands) -> None:
         """Keep how the lines stood, for as long as a click may still be meant for that."""
@@ -414,9 +434,8 @@ class Lines(ScrollView, can_focus=True):
         if key is None:
             return
         self.select(key)
-        self.repaint()
         self.post_message(self.Clicked(self, key))
 
     def _at(self, y: int) -> str | None:
         line = y + self.scroll_offset.y
-        return self._keys[line] if 0 <= line < len(self._keys) else None
+        return self._rows[line] if 0 <= line < len(self._rows) else None

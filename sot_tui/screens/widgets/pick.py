@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, NamedTuple
 from textual.content import Content
 
 from sot_tui.screens import show
-from sot_tui.screens.widgets.field import hand_on
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -65,10 +64,7 @@ class Pick(show.Words, can_focus=True):
         self._tell()
 
     async def _on_key(self, event: Key) -> None:
-        """Answer a key in its turn: one that came here and follows the last of them is meant for what has the keys."""
-        if self.screen.focused is not self:
-            hand_on(self, event)
-        elif event.key in {"enter", "tab"}:
+        if event.key in {"enter", "tab"}:
             self._leave()
         elif event.key in _STEPS:
             keys = [option.key for option in self._options]
@@ -94,7 +90,7 @@ class Pick(show.Words, can_focus=True):
     def _tell(self) -> None:
         told = []
         for option in self._options:
-            mark, style = ("●", "b") if option.key == self.chosen else ("○", "$foreground 70%")
+            mark, style = ("●", "b") if option.key == self.chosen else ("○", "$second")
             # A key is a plain name; a blank of fixed width keeps a mark at its word when the line is broken.
             words = f"{mark}\u00a0{option.word}".replace(" ", "\u00a0")
             told.append(show.ours(f"[@click=choose('{option.key}')][{style}]$words[/][/]", words=words))

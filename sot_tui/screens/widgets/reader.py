@@ -36,9 +36,9 @@ class Reader(ScrollView, can_focus=True):
         overflow-x: hidden; overflow-y: auto; scrollbar-size-vertical: 1; scrollbar-gutter: stable;
         background: transparent;
     }
-    Reader > .reader--quote { color: $foreground 60%; text-style: italic; }
+    Reader > .reader--quote { color: $faint; text-style: italic; }
     Reader > .reader--hit { background: $accent 35%; text-style: bold; }
-    Reader > .reader--note { color: $foreground 60%; }
+    Reader > .reader--note { color: $faint; }
     Reader > .reader--selected { background: $primary 40%; }
     """
 

@@ -9,7 +9,7 @@ from sot_tui.agents.report import Report
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import AnswerDialog, ReadDialog, RowDialog
 from sot_tui.fleet.values import RowSeen
-from sot_tui.screens.list import nav_words
+from sot_tui.screens.list import wording
 from tests.screens.fleets import NOW, fleet, with_rows
 from tests.screens.list.test_nav_row_pictures import select
 from tests.screens.pictures import SIZES, check, opened
@@ -36,7 +36,7 @@ def asking(dialog):
 async def test_number_when_pressed_again_and_again_then_it_answers_only_once_all_was_in_sight(
     size, dialog, monkeypatch
 ):
-    monkeypatch.setattr(nav_words, "READ_SECS", 0.0)
+    monkeypatch.setattr(wording, "READ_SECS", 0.0)
     async with opened(size, with_rows(), laid_out=asking(dialog)) as pilot:
         await select(pilot, "MyRepo-box")
         seen, client = "", pilot.app.desk.client
@@ -54,7 +54,7 @@ async def test_number_when_held_down_then_it_answers_no_long_dialog(monkeypatch,
         await select(pilot, "MyRepo-box")
         await pilot.press("1")
         await pilot.pause()
-        monkeypatch.setattr(nav_words, "READ_SECS", 60.0)
+        monkeypatch.setattr(wording, "READ_SECS", 60.0)
         await pilot.press(*"11111")
         await pilot.pause()
         assert not pilot.app.desk.client.asked_for(AnswerDialog)

@@ -6,6 +6,7 @@ import os
 from typing import TYPE_CHECKING
 
 import pytest
+from sot_tui.screens.list.handles import columns, line
 from textual.events import MouseScrollDown, Paste
 from textual.widgets import Button, Input
 
@@ -13,7 +14,6 @@ from sot_tui.comm import registry
 from sot_tui.fleet import set_aside
 from sot_tui.fleet.values import Mail, MailCount
 from sot_tui.screens.dialogs.confirm import Confirm
-from sot_tui.screens.list.handles import columns, line
 from tests.screens.fleets import NOW, fleet
 from tests.screens.real import dashboard, entry, joined, put
 

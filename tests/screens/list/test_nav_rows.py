@@ -16,7 +16,7 @@ from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import State
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.confirm import Confirm
-from sot_tui.screens.list import nav_words
+from sot_tui.screens.list import wording
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.show import Words
 from sot_tui.screens.widgets.lines import Lines
@@ -189,7 +189,7 @@ async def test_dialog_when_another_took_its_place_then_a_key_waits_until_it_can_
         await pilot.press("1")
         assert app.desk.said is not None
         assert app.desk.said.sentence == "row 'MyRepo' asks something else now; read it first"
-        monkeypatch.setattr(nav_words, "READ_SECS", 0.0)
+        monkeypatch.setattr(wording, "READ_SECS", 0.0)
         await asyncio.sleep(0)
         await pilot.press("1")
         assert client.asked_for(AnswerDialog) == [AnswerDialog("ws-myrepo-9f31", "1", ("Push?", "❯ 1. Yes", "  2. No"))]

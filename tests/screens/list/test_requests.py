@@ -8,7 +8,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import AnswerNeed, Outcome, SetAway
 from sot_tui.engine.doors.requests import TOO_LATE
 from sot_tui.fleet.values import Request
-from sot_tui.screens.list import nav_words
+from sot_tui.screens.list import wording
 from tests.screens.fleets import NOW, fleet
 from tests.screens.list.test_evidence_screens import text
 from tests.screens.pictures import check, opened
@@ -22,7 +22,7 @@ ASKED = Request(
 
 @pytest.fixture(autouse=True)
 def _read_at_once(monkeypatch):
-    monkeypatch.setattr(nav_words, "READ_SECS", 0.0)
+    monkeypatch.setattr(wording, "READ_SECS", 0.0)
 
 
 def asking(**changes):
@@ -69,7 +69,7 @@ async def test_request_when_long_then_a_number_pages_until_all_was_in_sight():
 
 async def test_request_when_just_replaced_then_the_key_answers_nothing(monkeypatch):
     async with opened((80, 24), asking()) as pilot:
-        monkeypatch.setattr(nav_words, "READ_SECS", 3600.0)
+        monkeypatch.setattr(wording, "READ_SECS", 3600.0)
         pilot.app.screen._replaced = float("-inf")  # the first one was read long ago
         pilot.app.desk.client.show(asking(id="77777777", lines=("command: git push",)))
         while "git push" not in text(pilot):

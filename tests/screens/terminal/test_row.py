@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.screens.terminal.row import RowScreen
 from textual import events
 
 from sot_tui.engine.client import Key, Mouse, NotLive
 from sot_tui.fleet.values import Stance
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.show import Words
-from sot_tui.screens.terminal.row import RowScreen
-from sot_tui.screens.widgets.terminal_view import TerminalView
+from sot_tui.screens.terminal.view import TerminalView
 from tests.screens.fleets import FakeClient, with_rows
 from tests.screens.pictures import opened
 from tests.screens.viewers import FakeViewer

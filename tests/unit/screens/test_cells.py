@@ -13,7 +13,7 @@ from rich.console import Console
 from rich.style import Style
 from textual.color import Color
 
-from sot_tui.screens.widgets.cells import Look, Span, UnderlineKinds, shown, strip_of
+from sot_tui.screens.terminal.cells import Look, Span, UnderlineKinds, shown, strip_of
 from sot_tui.wake.cells import BLANK, Cell
 from sot_tui.wake.terminal import Screen, Terminal
 from tests.unit.wake.test_terminal_recordings import FOLDER, INDEX

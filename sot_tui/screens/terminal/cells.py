@@ -16,22 +16,19 @@ from typing import TYPE_CHECKING, NamedTuple
 from rich.cells import cell_len
 from rich.segment import Segment
 from rich.style import Style
+from textual.color import Color
 from textual.filter import LineFilter
 from textual.strip import Strip
+
+from sot_tui.wake.cells import NAMED, PLAIN
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from rich.console import Console
-    from textual.color import Color
 
     from sot_tui.engine.client import Cell
-
-FOREGROUND, BACKGROUND = "#d0d0d0", "#101014"
-"""The two colours that an agent is told its terminal has, and draws for, whatever our theme is."""
-
-GROUND = Style(color=FOREGROUND, bgcolor=BACKGROUND)
-"""What a cell looks like for which the agent has said nothing."""
+    from sot_tui.screens.terminal.colours import Palette
 
 _REPLACED = "\ufffd"
 _MARKS = 2
@@ -46,17 +43,6 @@ _KINDS = 3
 """The first kind of underline that a rich style has no word for."""
 _META = "underline"
 _DIGITS = re.compile("[0-9a-f]{6}")
-_NAMES = ("black", "red", "green", "yellow", "blue", "magenta", "cyan", "white")
-
-
-class Look(NamedTuple):
-    """How the parts of a line are styled that the agent did not style."""
-
-    plain: Style
-    """What has no colour of its own, and the ground."""
-    cursor: Style = Style(reverse=True)
-    selected: Style = Style(reverse=True)
-    hit: Style = Style(reverse=True)
 
 
 class Span(NamedTuple):
@@ -91,37 +77,36 @@ def shown(data: str, columns: int) -> str:
     return _REPLACED + " " * (columns - 1)
 
 
-def strip_of(row: Sequence[Cell], start: int, columns: int, look: Look, over: Sequence[Span] = ()) -> Strip:
+def strip_of(row: Sequence[Cell], columns: int, palette: Palette | None, over: Sequence[Span] = ()) -> Strip:
     """Return columns of a row as a strip, with spans over it; what lies behind the row's end is ground."""
-    end = min(start + columns, len(row))
+    end = min(columns, len(row))
     segments: list[Segment] = []
-    for (style, alone), found in groupby(_drawn(row, start, end, look, over), key=lambda one: (one[0], one[2])):
+    for (style, alone), found in groupby(_drawn(row, end, palette, over), key=lambda one: (one[0], one[2])):
         if alone:
             segments += [Segment(text, style) for _, text, _ in found]
         else:
             segments.append(Segment("".join([text for _, text, _ in found]), style))
-    if end - start < columns:
-        segments.append(Segment(" " * (columns - max(0, end - start)), look.plain))
+    if end < columns:
+        segments.append(Segment(" " * (columns - end), _style(PLAIN, palette)))
     return Strip(segments, columns)
 
 
 def _drawn(
-    row: Sequence[Cell], start: int, end: int, look: Look, over: Sequence[Span]
+    row: Sequence[Cell], end: int, palette: Palette | None, over: Sequence[Span]
 ) -> list[tuple[Style, str, bool]]:
     """Return the style and the text of each cell, and whether it has to stand alone, as its neighbour could join it."""
-    plain = look.plain
     found: list[tuple[Style, str, bool]] = []
-    at = start
+    at = 0
     last = len(row)
     before: tuple[object, ...] = ()
-    ground = plain
+    ground = Style.null()
     while at < end:
         cell = row[at]
         data = cell.data
         is_wide = bool(data) and at + 1 < last and not row[at + 1].data
         if cell[1:] != before:
             before = cell[1:]
-            ground = _style(before, plain)
+            ground = _style(before, palette)
         style = ground
         for span in over:
             if span.start < at + 1 + is_wide and at < span.end:
@@ -137,14 +122,17 @@ def _drawn(
 
 
 @lru_cache(4096)
-def _style(look: tuple[object, ...], plain: Style) -> Style:
-    """Return the style of a cell's look, on a ground."""
+def _style(look: tuple[object, ...], palette: Palette | None) -> Style:
+    """Return the style of a cell's look; without a palette, in the person's terminal's own colours."""
     fg, bg, bold, dim, italic, underline, underline_color, blink, reverse, hidden, strike, overline = look
     kind = int(str(underline))
     meta = {_META: f"{kind};{underline_color}"} if kind >= _KINDS or (kind and underline_color != "default") else None
-    return plain + Style(
-        color=_color(str(fg)),
-        bgcolor=_color(str(bg)),
+    above, below = _color(str(fg)), _color(str(bg))
+    if palette is not None:
+        above, below = palette.pair(above, below)
+    return Style(
+        color=_for_rich(above),
+        bgcolor=_for_rich(below),
         bold=bool(bold) or None,
         dim=bool(dim) or None,
         italic=bool(italic) or None,
@@ -159,11 +147,14 @@ def _style(look: tuple[object, ...], plain: Style) -> Style:
     )
 
 
-def _color(name: str) -> str | None:
-    base = name.removeprefix("bright")
-    if base in _NAMES:
-        return base if base == name else f"bright_{base}"
-    return f"#{name}" if _DIGITS.fullmatch(name) else None
+def _color(name: str) -> int | Color | None:
+    if name in NAMED:
+        return NAMED.index(name)
+    return Color.parse(f"#{name}") if _DIGITS.fullmatch(name) else None
+
+
+def _for_rich(colour: int | Color | None) -> str | None:
+    return f"color({colour})" if isinstance(colour, int) else colour and colour.hex
 
 
 def text_of(row: Sequence[Cell]) -> tuple[str, list[int]]:
@@ -213,9 +204,8 @@ class UnderlineKinds(LineFilter):
 
 
 def _underline_colour(color: str) -> str:
-    base = color.removeprefix("bright")
-    if base in _NAMES:
-        return f"m\x1b[58:5:{_NAMES.index(base) + 8 * (base != color)}"
+    if color in NAMED:
+        return f"m\x1b[58:5:{NAMED.index(color)}"
     if not _DIGITS.fullmatch(color):
         return ""
     return "m\x1b[58:2::" + ":".join(str(int(color[at : at + 2], 16)) for at in (0, 2, 4))

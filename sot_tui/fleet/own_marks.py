@@ -1,0 +1,102 @@
+"""What a person has marked for the screen alone: names, pins, notes, the theme. One small file under the state root.
+
+Windows share it, so each change is made under a lock on what the file holds then. A file that cannot be read is never
+written over, and what is not known here is kept.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+from types import MappingProxyType
+
+from sot_tui.base import jsonline, paths, stored
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from typing import Any
+
+    from sot_tui.comm.home import Home
+
+SCREEN = ":screen"
+"""What the marks of the dashboard itself stand under; no line has such a key."""
+
+
+class Mark(NamedTuple):
+    """The marks of one line."""
+
+    name: str = ""
+    note: str = ""
+    pinned: bool = False
+    unseen: bool = False
+    """The clearing of its `done` was taken back."""
+
+
+class Marks(NamedTuple):
+    """All marks, by what they are of."""
+
+    said: Mapping[str, Mapping[str, object]] = MappingProxyType({})
+    fault: str = ""
+    """Why they could not be read or saved."""
+
+    def of(self, key: str) -> Mark:
+        """Return the marks of a line."""
+        said = self.said.get(key)
+        if said is None:
+            return _NONE
+        return Mark(
+            self.text("name", key), self.text("note", key), said.get("pinned") is True, said.get("unseen") is True
+        )
+
+    def text(self, name: str, key: str = SCREEN) -> str:
+        """Return one mark that is a text."""
+        found = self.said.get(key, {}).get(name)
+        return found if isinstance(found, str) else ""
+
+    def changed(self, key: str, values: Mapping[str, object]) -> Marks:
+        """Return them with other values for a key; what is empty takes no room."""
+        kept = {name: value for name, value in {**self.said.get(key, {}), **values}.items() if value}
+        return Marks({name: said for name, said in {**self.said, key: kept}.items() if said})
+
+
+_NONE = Mark()
+
+
+class MarksFile:
+    """The file."""
+
+    def __init__(self, home: Home, environ: Mapping[str, str]) -> None:
+        self._disk, self._environ = home.disk, environ
+        self.path = f"{paths.own_state(environ)}/marks.json"
+
+    def read(self) -> Marks:
+        """Return what it holds."""
+        try:
+            said: Any = stored.read(self._disk, self.path).get("marks")
+        except FileNotFoundError:
+            return Marks()
+        except OSError as error:
+            return Marks(fault=f"{self.path} could not be read: {error.strerror}")
+        except jsonline.NotStrict:
+            said = None
+        if not isinstance(said, dict) or not all(isinstance(one, dict) for one in said.values()):
+            return Marks(fault=f"{self.path} is damaged; move it away to save names and notes again")
+        return Marks(said)
+
+    def change(self, key: str, values: Mapping[str, object]) -> str:
+        """Save other values for a key; return why they were not."""
+        try:
+            paths.make_own_state(self._disk, self._environ)
+            lock = self._disk.open(f"{self.path}.lock", os.O_RDWR | os.O_CREAT)
+            try:
+                self._disk.lock(lock, fcntl.LOCK_EX)
+                marks = self.read()
+                if not marks.fault:
+                    whole = {"marks": marks.changed(key, values).said}
+                    stored.write(self._disk, f"{self.path}.tmp.{os.getpid()}", self.path, whole)
+            finally:
+                self._disk.close(lock)
+        except OSError as error:
+            return f"{self.path} could not be written: {error.strerror}"
+        return marks.fault

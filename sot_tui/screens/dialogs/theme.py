@@ -1,0 +1,59 @@
+"""The choice of a theme: each is shown while the cursor is on it, and the one that is taken is remembered."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from textual import on
+from textual.containers import Vertical
+from textual.content import Content
+
+from sot_tui.fleet.own_marks import SCREEN
+from sot_tui.screens import show
+from sot_tui.screens.actions import Where
+from sot_tui.screens.place import Dialog
+from sot_tui.screens.widgets.bars import KeyLine
+from sot_tui.screens.widgets.lines import Lines, Piece
+
+if TYPE_CHECKING:
+    from textual.app import ComposeResult
+
+
+class ThemePicker(Dialog[None]):
+    """The themes, ours first."""
+
+    WHERE = Where.THEME
+    DEFAULT_CSS = """
+    ThemePicker { background: transparent; }
+    ThemePicker > Vertical.frame { max-width: 32; height: 16; }
+    ThemePicker #themes { height: 1fr; }
+    """
+
+    def compose(self) -> ComposeResult:
+        """Lay out the list."""
+        with Vertical(classes="frame"):
+            yield show.Words(Content.styled("Theme", "b"))
+            yield Lines(lambda name, _, chosen: (Piece("▌ " if chosen else "  ", "bar"), Piece(name)), id="themes")
+            yield KeyLine(Where.THEME)
+
+    def on_mount(self) -> None:
+        """Begin at the theme in use."""
+        self._kept = self.app.theme
+        names = sorted(self.app.available_themes, key=lambda name: (not name.startswith("sot-"), name))
+        self.piece("themes", Lines).show(names, first=self._kept)
+
+    @on(Lines.Moved)
+    def _preview(self, event: Lines.Moved) -> None:
+        if self.is_open:
+            self.app.theme = event.key
+
+    @on(Lines.Opened)
+    def action_keep(self) -> None:
+        """Keep the one that is shown, until the setting `theme` is changed."""
+        self.desk.mark(SCREEN, theme=self.app.theme, instead_of=self.desk.set_theme)
+        self.dismiss()
+
+    def action_back(self) -> None:
+        """Go back to the theme of before."""
+        self.app.theme = self._kept
+        self.dismiss()

@@ -1,0 +1,209 @@
+"""The list of agents: needs on top, then those that work, then quiet ones.
+
+Nothing moves under a hand. A need that was dealt with keeps its place until the cursor leaves it; any other line keeps
+it for a moment after the cursor has come, and all do while the pointer moves over them.
+"""
+
+from __future__ import annotations
+
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from textual import events, on
+from textual.message import Message
+
+from sot_tui.fleet import glance, state as rules
+from sot_tui.fleet.glance import Section
+from sot_tui.fleet.values import MailCount, Reading, State
+from sot_tui.screens import show
+from sot_tui.screens.list import layout, wording
+from sot_tui.screens.list.layout import Kind, Slot
+from sot_tui.screens.widgets.lines import Lines, Piece
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.fleet.glance import Line, Place
+    from sot_tui.screens.desk import Desk
+
+STILL_SECS = 3.0
+"""Seconds for which lines keep their places after a hand has moved."""
+_NAME_CELLS = (13, 28)
+_LONG_SECS = 3600
+_LINES = frozenset({Kind.LINE, Kind.FIRST, Kind.SECOND})
+
+
+class AgentList(Lines):
+    """`place` gives it its lines. It folds what does not fit, and has no scrollbar."""
+
+    class Counted(Message):
+        """The count of a section was clicked."""
+
+        def __init__(self, section: Section) -> None:
+            super().__init__()
+            self.section = section
+
+    def __init__(self, desk: Desk) -> None:
+        super().__init__(lambda *_: (), id="fleet")
+        self._desk = desk
+        self._lines: dict[str, Line] = {}
+        self._places: dict[str, Place] = {}
+        self._ordered: list[Slot] = []
+        self._slots: list[Slot] = []
+        self._arranger = layout.Rows()
+        self._longest = 0
+        self._stepped_at = self._pointed_at = float("-inf")
+
+    def place(self, lines: Sequence[Line], first: str = "") -> None:
+        """Show these lines; where the selected one is gone, `first` is selected."""
+        self._lines = {line.one.handle: line for line in lines}
+        was, self._places = self._places, {key: line.place for key, line in self._lines.items()}
+        self._places |= {key: was[key] for key in self._held(was) if key in self._places}
+        if was != self._places:
+            order = sorted(self._places, key=self._places.__getitem__)
+            self._ordered = [Slot(Kind.LINE, self._places[key][0], key) for key in order]
+        self._longest = max((show.width(line.name) for line in lines), default=0)
+        self._arranger.uncounted = self._desk.fleet.operator
+        stood = self._stands
+        self.show([slot.key for slot in self._ordered], first)
+        if was != self._places:
+            self._keep_in_sight()
+            self._have_moved(stood)
+            self.repaint()
+
+    def _held(self, was: dict[str, Place]) -> list[str]:
+        key = self.selected
+        if monotonic() - self._pointed_at < STILL_SECS:
+            return list(was)
+        if key is None or key not in was:
+            return []
+        return [key] if was[key][0] is Section.NEEDS or monotonic() - self._stepped_at < STILL_SECS else []
+
+    @property
+    def is_held(self) -> bool:
+        """Tell whether a line stands elsewhere than it would by itself."""
+        return any(line.place != self._places[key] for key, line in self._lines.items())
+
+    def let_go(self) -> None:
+        """Let the lines take their places: the person has asked for that."""
+        self._stepped_at = self._pointed_at = float("-inf")
+
+    # -- rows ----------------------------------------------------------------------------------------------------------
+
+    @property
+    def _rows(self) -> Sequence[str | None]:
+        return [slot.key if slot.kind in _LINES else None for slot in self._slots]
+
+    def _measure(self) -> None:
+        """It is never higher than its room."""
+
+    def _keep_in_sight(self) -> None:
+        narrow = self.size.width < layout.BELOW_FROM
+        self._slots = self._arranger.arrange(self._ordered, self.size.height, self.selected, narrow=narrow)
+        self._stands = self._stand()
+
+    def _slot(self, row: int) -> Slot:
+        return self._slots[row] if 0 <= row < len(self._slots) else layout.EMPTY
+
+    def _pieces_at(self, row: int, width: int) -> tuple[str | None, tuple[Piece, ...]]:
+        slot = self._slot(row)
+        if slot.kind not in _LINES or slot.key not in self._lines:
+            words = show.fit(f"{'   ' if slot.kind is Kind.FOLD else ' '}{slot.words}", width)
+            return None, (Piece(words, "blocked" if slot.section is Section.NEEDS else "dim"),)
+        pieces = self._drawn(row, slot, width - 1)
+        if self._desk.fleet.registry.reading is Reading.UNREADABLE:  # the last good picture
+            pieces = [Piece(piece.text, "dim") for piece in pieces]
+        return slot.key, tuple(pieces)
+
+    def _drawn(self, row: int, slot: Slot, width: int) -> list[Piece]:
+        """Return a line in exactly so many cells, whatever foreign text is in it."""
+        desk, line = self._desk, self._lines[slot.key]
+        fleet, now = desk.fleet, desk.now()
+        bar = Piece("▌" if slot.key == self.selected and self.has_focus else " ", "bar")
+        said = show.plain(wording.summary(fleet, line, now, answered=desk.answered_at(slot.key) is not None))
+        quiet = line.place[0] is Section.QUIET
+        words = "" if line.why else "dim" if quiet else "second"
+        if slot.kind is Kind.SECOND:
+            return [bar, Piece(show.fit(f"  {said}", width - 1), words)]
+        shape, part = wording.sign(line)
+        marked = Piece("+" if glance.identity(fleet, line.one) in desk.marked else " ", "count")
+        tail = self._tail(line, narrow=width < layout.BELOW_FROM - 1)
+        room = width - 3 - sum(len(piece.text) for piece in tail)
+        cells = (
+            room if slot.kind is Kind.FIRST else max(_NAME_CELLS[0], min(self._longest + 1, width // 3, _NAME_CELLS[1]))
+        )
+        name = show.fit(show.plain(self._called(row, line)) + " *" * line.mark.pinned, min(cells, room))
+        strength = ("blocked" if line.state is State.BLOCKED else "strong") if line.why else words if quiet else ""
+        return [
+            bar,
+            Piece(shape, part),
+            marked,
+            Piece(name, strength),
+            Piece(show.fit(f" {said}", room - cells), words),
+            *tail,
+        ]
+
+    def _tail(self, line: Line, *, narrow: bool) -> list[Piece]:
+        """Return what ends a line: its unread messages and its age, as far as there is room for them."""
+        fleet, now = self._desk.fleet, self._desk.now()
+        mail, since = fleet.mail_of(line.one.handle), rules.derive(fleet, line.one, now).since
+        tail = []
+        if mail.trust is MailCount.FAULT:
+            tail.append(Piece(" !" if narrow else " inbox unreadable", "warn"))
+        elif mail.unread and not narrow and line.state is not State.YOU:
+            tail.append(Piece(f" {mail.unread:,}{'?' * (mail.trust is MailCount.BUSY)} unread", "dim"))
+        long = since is not None and line.place[0] is Section.WORKING and now - since >= _LONG_SECS
+        if since is not None and (line.why or long or not narrow):
+            tail.append(Piece(f" {show.age(since, now):>3}", "dim"))
+        return tail
+
+    def _called(self, row: int, line: Line) -> str:
+        """Return its name; a worktree hangs under its repository where that stands directly above."""
+        project, _, branch = line.name.partition("/")
+
+        def name_at(at: int) -> str:
+            slot = self._slot(at)
+            return self._lines[slot.key].name if slot.kind is Kind.LINE and slot.key in self._lines else ""
+
+        if not branch or not project or self._slot(row).section is Section.NEEDS:
+            return line.name
+        above = next(name for at in range(row - 1, -2, -1) if not (name := name_at(at)).startswith(f"{project}/"))
+        if above != project:
+            return line.name
+        return f"{'├' if name_at(row + 1).startswith(f'{project}/') else '└'} {branch}"
+
+    # -- hands ---------------------------------------------------------------------------------------------------------
+
+    def _step(self, by: int) -> None:
+        self._stepped_at = monotonic()
+        super()._step(by)
+
+    @on(events.MouseMove)
+    @on(events.MouseDown)
+    def _pointed(self) -> None:
+        """Keep the lines still."""
+        self._pointed_at = monotonic()
+
+    def on_leave(self) -> None:
+        """The pointer aims at no line any more."""
+        self._pointed_at = float("-inf")
+
+    on_key = on_leave
+
+    def on_mouse_scroll_down(self) -> None:
+        """Select the line below."""
+        self._step(1)
+
+    def on_mouse_scroll_up(self) -> None:
+        """Select the line above."""
+        self._step(-1)
+
+    def on_click(self, event: events.Click) -> None:
+        """Filter by a heading, or open a fold."""
+        slot = self._slot(event.y)
+        if slot.kind in {Kind.HEADING, Kind.FOLD}:
+            event.prevent_default()
+            self._first_hit = None
+            self.select(slot.key)
+        if slot.kind is Kind.HEADING:
+            self.post_message(self.Counted(slot.section))

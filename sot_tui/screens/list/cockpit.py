@@ -1,0 +1,212 @@
+"""What the first screen shows: the list, the pane that follows its selection, and what is wrong above them.
+
+It decides nothing of a state. An unreadable registry shows the contract's sentence above the last good lines, dimmed
+and with their age, and is never shown as an empty fleet.
+"""
+
+from __future__ import annotations
+
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from textual import on, work
+from textual.containers import Container, Vertical
+from textual.content import Content
+
+from sot_tui.engine.client import ClearDone
+from sot_tui.fleet import filters, glance, state as rules
+from sot_tui.fleet.values import Stance, State
+from sot_tui.screens import show
+from sot_tui.screens.actions import Where
+from sot_tui.screens.list import layout, wording
+from sot_tui.screens.list.agent_list import AgentList
+from sot_tui.screens.place import Place
+from sot_tui.screens.terminal.pane import Pane
+from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
+from sot_tui.screens.widgets.filter import FilterLine
+from sot_tui.screens.widgets.lines import Lines
+
+if TYPE_CHECKING:
+    from textual.app import ComposeResult
+
+    from sot_tui.fleet.glance import Line
+    from sot_tui.screens.desk import Desk
+
+_KINDS = ("beside", "below", "alone", "whole")
+_SETTLE_SECS = 3.0
+"""Seconds after the first line in which rows, sessions and mail may still bring somebody else to the top."""
+
+
+class Cockpit(Place[None]):
+    """The list and the pane."""
+
+    OFFERS = True
+    AUTO_FOCUS = "#fleet"
+
+    def __init__(self, desk: Desk) -> None:
+        super().__init__(desk)
+        self.lines, self.pane = AgentList(desk), Pane(desk)
+        self._filter = FilterLine("fleet", id="filter")
+        self._identity = ""
+        """That of the selected line: when a session joins in its row, the selection goes along."""
+        self._settles_at = float("inf")
+        """From when the selection is the person's own."""
+        self._chosen_by_hand = False
+        self._whole = False
+        """Whether the terminal has the whole screen."""
+        self._cleared: list[str] = []
+        """Whose `done` was cleared from here, the last at the end."""
+
+    def compose(self) -> ComposeResult:
+        """Lay out the banners, list and pane, and the two lines at the foot."""
+        with Vertical(id="banners"):
+            yield show.Words(id="stance-banner", classes="banner")
+            yield show.Words(id="registry-banner", classes="banner")
+            yield LockBanner(self.desk)
+        yield self._filter
+        yield Container(self.lines, self.pane, id="cockpit")
+        yield MessageLine(self.desk)
+        yield KeyLine(Where.NAV)
+
+    @property
+    def selected(self) -> Line | None:
+        """Return the selected line."""
+        return self.desk.line(self.lines.selected) or self.desk.line(self._identity)
+
+    def _chosen(self) -> Line:
+        """Return the selected line, of which `why_not` has said that there is one."""
+        if self.selected is None:
+            raise LookupError("nothing is selected")
+        return self.selected
+
+    def shows_handles(self) -> bool:
+        """Tell that the agents are what this screen shows."""
+        return True
+
+    def signs(self) -> tuple[tuple[str, str], ...]:
+        """Return the signs beside the shapes."""
+        return (("┃", "All of the question is in sight: the numbers answer it."), ("+", "Marked."), ("*", "Pinned."))
+
+    # -- showing -----------------------------------------------------------------------------------------------------
+
+    @on(FilterLine.Changed)
+    def time_passed(self) -> None:
+        """Show what is so at this moment, by difference."""
+        if self not in self.app.screen_stack or not self.pane.is_attached:
+            return
+        fleet, now = self.desk.fleet, self.desk.now()
+        for name, words in (("stance", wording.stance(fleet)), ("registry", wording.registry_trouble(fleet, now))):
+            self.piece(f"{name}-banner", show.Words).display = bool(words)
+            self.put(f"{name}-banner", words)
+        self._show_lines()
+        self._show_pane()
+
+    def fleet_changed(self) -> None:
+        """Show the newest fleet."""
+        self.time_passed()
+
+    on_mount = on_resize = on_screen_resume = on_screen_suspend = fleet_changed
+
+    def _show_lines(self) -> None:
+        fleet, everyone, was = self.desk.fleet, self.desk.glance.lines, self.selected
+        shown = filters.filtered(fleet, everyone.values(), self._filter.text, self.desk.now())
+        if was is not None and self.pane.has_class("entered") and was not in shown:
+            shown.append(was)  # no filter takes a terminal from under a person's hands
+        self.lines.place(shown, was.one.handle if was else "")
+        if shown and monotonic() < self._settles_at:
+            self.lines.select(shown[0].one.handle)
+            if shown[0].one.handle != fleet.operator:
+                self._settles_at = min(self._settles_at, monotonic() + _SETTLE_SECS)
+        if was is None or was.one.handle != self.lines.selected:
+            self._chosen_by_hand = False
+        if self._filter.display:
+            hidden = sum(bool(line.why) for line in everyone.values()) - sum(bool(line.why) for line in shown)
+            told = f"{len(shown)} of {len(everyone)}" + (f" · {show.counted(hidden, 'need')} hidden" if hidden else "")
+            wrong = filters.no_fields(self._filter.text)
+            if self.size.width >= layout.BELOW_FROM:
+                told = wrong or f"{told} · esc shows all"
+            self._filter.say(show.words(told, "$error" if wrong else "$state-blocked" if hidden else "$second"))
+
+    @property
+    def shape(self) -> layout.Shape:
+        """Return how the window is shared now."""
+        seen, line = self.desk.glance, self.selected
+        needs = 0 if line and line.state is State.BLOCKED else seen.needs  # a question needs the room more
+        return layout.Shape("whole") if self._whole else layout.shape(*self.app.size, len(seen.lines), needs)
+
+    def _show_pane(self) -> None:
+        fleet, line, shape = self.desk.fleet, self.desk.line(self.lines.selected), self.shape
+        self._identity = glance.identity(fleet, line.one) if line else ""
+        instead = Content("")
+        if all(key == fleet.operator and not one.why for key, one in self.desk.glance.lines.items()):
+            line, instead, shape = None, wording.nobody(fleet), layout.Shape("below", 1)
+        elif line is None:
+            instead, shape = wording.FITS_NOBODY, layout.Shape("below", 1) if shape.kind == "alone" else shape
+        classes = {kind: kind == shape.kind for kind in _KINDS} | {"panel": shape.panel}
+        self.piece("cockpit", Container).update_classes(classes)
+        self.pane.set_class(shape.kind == "beside", "beside")
+        self.lines.display, self.pane.display = shape.kind != "whole", shape.kind != "alone"
+        self.lines.styles.width = shape.list_cells if shape.kind == "beside" else "1fr"
+        self.lines.styles.height = shape.list_cells if shape.kind == "below" else "1fr"
+        self.pane.show(line, instead, watched=self.is_current and self.pane.display)
+
+    # -- the selection -----------------------------------------------------------------------------------------------
+
+    def on_key(self) -> None:
+        """From the first key on, the selection is the person's own."""
+        if self.lines.selected not in {None, self.desk.fleet.operator}:
+            self._settles_at = 0.0
+
+    on_mouse_down = on_mouse_scroll_down = on_key
+
+    @on(Lines.Moved, "#fleet")
+    def _selection_moved(self) -> None:
+        line = self.desk.line(self.lines.selected)
+        if line is not None and glance.identity(self.desk.fleet, line.one) != self._identity:
+            self._chosen_by_hand, self._settles_at = True, 0.0
+            if self.lines.is_held:
+                self._show_lines()
+            self._show_pane()
+
+    def select(self, key: str) -> None:
+        """Select a line by its key or its identity, whatever the filter says."""
+        if line := self.desk.line(key):
+            self._settles_at = 0.0
+            self._show_lines()
+            if line.one.handle not in self.lines.keys:
+                self._filter.clear()
+                self._show_lines()
+            self.lines.select(line.one.handle)
+            self._selection_moved()
+
+    def next_need(self, *, shown_only: bool, after_this: bool = True) -> str:
+        """Return the key of the need behind the selected line, else of the first; empty when there is none."""
+        lines = self.desk.glance.lines
+        keys = [key for key in (self.lines.keys if shown_only else lines) if key in lines]
+        at = keys.index(self.lines.selected) + 1 if after_this and self.lines.selected in keys else 0
+        return next((key for key in keys[at:] + keys[:at] if lines[key].why), "")
+
+    def has_done(self, line: Line) -> bool:
+        """Tell whether there is finished work to be marked as seen."""
+        return line.mark.unseen or rules.has_done(self.desk.fleet, line.one, self.desk.now())
+
+    def viewed(self, line: Line | None, *, asked: bool = True) -> None:
+        """Clear the `done` of a line that a person has viewed; one who asked for it is told why it cannot be."""
+        fleet = self.desk.fleet
+        if line and self.has_done(line) and (asked or (fleet.stance is Stance.HOST and rules.is_here(fleet, line.one))):
+            self._clear(line, asked=asked)
+
+    @work(group="clear", exit_on_error=False)
+    async def _clear(self, line: Line, *, asked: bool) -> None:
+        desk, identity = self.desk, glance.identity(self.desk.fleet, line.one)
+        self._cleared = [*(one for one in self._cleared if one != identity), identity]
+        if line.mark.unseen:
+            desk.mark(identity, unseen=False)
+        if rules.has_done(desk.fleet, line.one, desk.now()):
+            outcome = await desk.client.do(ClearDone(line.one.handle))
+            if not outcome.good:
+                self._cleared = [one for one in self._cleared if one != identity]
+                desk.say(outcome)
+                return
+        if asked and identity in self._cleared:
+            desk.tell(f"Marked {line.name} as seen")

@@ -1,0 +1,134 @@
+"""Where things stand: list and terminal in a window, and the lines of the list in its rows. Pure.
+
+What gives way first in the list: empty rows, the second row of a need, quiet agents, working ones. Needs fold last, and
+stay on top however far the rest is scrolled. Each fold is one row that counts what it hides.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from enum import Enum, auto
+from typing import TYPE_CHECKING, NamedTuple
+
+from sot_tui.fleet.glance import Section
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+BELOW_FROM, BESIDE_FROM = 60, 120
+"""Columns from which the terminal stands below the list, and beside it."""
+PANEL_ROWS = 6
+_LIST_CELLS, _TERMINAL_CELLS = (38, 78), 120
+_TALL_ROWS, _PANEL_FROM = 36, 50
+_LEAST = (20, 5)
+"""A terminal is made no smaller: agents draw nothing of use on less."""
+_SCROLLED_ROWS = 3
+
+
+class Shape(NamedTuple):
+    """How a window is shared."""
+
+    kind: str
+    """`beside`, `below`, `alone` (the list) or `whole` (the terminal)."""
+    list_cells: int = 0
+    """Columns of the list beside the terminal, rows above it."""
+    panel: bool = False
+    roomy: bool = True
+    """Whether the pane has room to type in; else typing takes the whole screen."""
+
+    def terminal(self, width: int, height: int) -> tuple[int, int]:
+        """Return the size of a terminal that is typed into, where list and pane have so many cells together."""
+        if self.kind == "beside":
+            width, height = width - self.list_cells - 2, height - PANEL_ROWS * self.panel
+        elif self.kind == "below" and self.roomy:
+            width, height = width - 1, height - self.list_cells
+        return max(_LEAST[0], width), max(_LEAST[1], height - 1)  # and the card
+
+
+def shape(width: int, height: int, lines: int, needs: int) -> Shape:
+    """Return the shape of a window with so many lines in its list; a low pane gives way to `needs` of them."""
+    if width >= BESIDE_FROM:
+        cells = max(_LIST_CELLS[0], min(_LIST_CELLS[1], width - _TERMINAL_CELLS - 2))
+        return Shape("beside", cells, panel=height >= _PANEL_FROM and cells >= BELOW_FROM)
+    if width < BELOW_FROM:
+        return Shape("alone", roomy=False)
+    if height >= _TALL_ROWS:
+        return Shape("below", height * 2 // 5)
+    most = max((height - 4) // 2, min(needs + _SCROLLED_ROWS, height - 9))
+    return Shape("below", max(1, min(lines + 3, most)), roomy=False)
+
+
+class Kind(Enum):
+    """What a row of the list is."""
+
+    EMPTY = auto()
+    HEADING = auto()
+    LINE = auto()
+    FIRST = auto()
+    SECOND = auto()
+    FOLD = auto()
+
+
+class Slot(NamedTuple):
+    """One row of the list."""
+
+    kind: Kind
+    section: Section = Section.QUIET
+    key: str = ""
+    """Its line; for a fold, the nearest that it hides."""
+    words: str = ""
+
+
+EMPTY = Slot(Kind.EMPTY)
+
+
+class Rows:
+    """Lays lines out in rows, and remembers how far each part is scrolled."""
+
+    def __init__(self) -> None:
+        self._tops = {"needs": 0, "rest": 0}
+        self.uncounted = ""
+        """The line that is no agent: the person's own."""
+
+    def arrange(self, lines: Sequence[Slot], height: int, selected: str | None, *, narrow: bool) -> list[Slot]:
+        """Return at most `height` rows, the selected line among them."""
+        needs, working, quiet = ([line for line in lines if line.section is section] for section in Section)
+        for part in (working, quiet):
+            if count := sum(line.key != self.uncounted for line in part):
+                part.insert(0, Slot(Kind.HEADING, part[0].section, words=f"{count} {part[0].section.name.lower()}"))
+        rest = working + quiet
+        if len(needs) + len(rest) <= height:
+            twice = [[need._replace(kind=Kind.FIRST), need._replace(kind=Kind.SECOND)] for need in needs]
+            groups = [*(twice if narrow and 2 * len(needs) + len(rest) <= height else [needs]), working, quiet]
+            spaced = [slot for group in groups if group for slot in (EMPTY, *group)]
+            return spaced if len(spaced) < height else [slot for group in groups for slot in group]
+        if any(need.key == selected for need in needs):
+            self._tops["rest"] = 0
+            return self._window("needs", needs + rest, height, selected)
+        self._tops["needs"] = 0
+        pinned = self._window("needs", needs, max(min(1, height - 1), height - _SCROLLED_ROWS), None)
+        return pinned + self._window("rest", rest, height - len(pinned), selected)
+
+    def _window(self, part: str, slots: list[Slot], room: int, selected: str | None) -> list[Slot]:
+        if len(slots) <= room or room <= 0:
+            return slots[: max(0, room)]
+        at = next((at for at, slot in enumerate(slots) if slot.key == selected), 0)
+        if room < _SCROLLED_ROWS and selected is not None:
+            return slots[at : at + room]
+        top = self._tops[part] = max(0, min(max(self._tops[part], at - room + 2), at - 1, len(slots) - room))
+        shown = slots[top : top + room]
+        if top:
+            shown[0] = self._fold(slots[top::-1], "↑")
+        if top + room < len(slots):
+            shown[-1] = self._fold(slots[top + room - 1 :], "↓")
+        return shown
+
+    def _fold(self, hidden: list[Slot], arrow: str) -> Slot:
+        counts = Counter(slot.section for slot in hidden if slot.key and slot.key != self.uncounted)
+        told = []
+        for section, count in sorted(counts.items()):
+            more = "more " if section is hidden[0].section and hidden[0].key else ""
+            what = f"need{'s' * (count == 1)} you" if section is Section.NEEDS else section.name.lower()
+            told.append(f"{count} {more}{what}")
+        nearest = next((slot.key for slot in hidden if slot.key), "")
+        return Slot(Kind.FOLD, min(counts, default=Section.QUIET), nearest, f"{' · '.join(told) or 'more'} {arrow}")

@@ -1,0 +1,242 @@
+"""The selected line beside the list: its card, its living terminal or what is known instead, and what it asks.
+
+A question stands once. A request that came through a door has numbers of its own, so it takes the place of the agent's
+dialog; any other is read on the very screen that is shown. The divider is thick beside it only while all of it is in
+sight.
+"""
+
+from __future__ import annotations
+
+from time import monotonic
+from typing import TYPE_CHECKING, ClassVar, NamedTuple
+
+from textual import on, work
+from textual.containers import Horizontal, Vertical
+from textual.content import Content
+from textual.message import Message
+from textual.widgets import Input
+
+from sot_tui.base.errors import SotError
+from sot_tui.engine.client import OpenMail, RowDialog
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.values import State
+from sot_tui.screens import actions, show
+from sot_tui.screens.list import wording
+from sot_tui.screens.terminal import question
+from sot_tui.screens.terminal.view import TerminalView
+from sot_tui.screens.widgets.field import Field
+
+if TYPE_CHECKING:
+    from textual.app import ComposeResult
+    from textual.binding import BindingType
+
+    from sot_tui.engine.client import Letter
+    from sot_tui.fleet.glance import Line
+    from sot_tui.fleet.values import Request
+    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.terminal.question import OnScreen
+    from sot_tui.wake.terminal import Screen
+
+LAST_LETTERS = 4
+
+
+class Asked(NamedTuple):
+    """What the shown line asks."""
+
+    dialog: RowDialog = RowDialog()
+    request: Request | None = None
+    """None for a dialog that keys answer."""
+    in_sight: bool = False
+    unfinished: frozenset[str] = frozenset()
+
+
+class Pane(Horizontal):
+    """`show` tells it which line is meant."""
+
+    BINDINGS: ClassVar[list[BindingType]] = [*actions.bindings(actions.Where.ROW, "screen.")]
+
+    class Changed(Message):
+        """It asks something else, or its terminal has come or gone."""
+
+    def __init__(self, desk: Desk) -> None:
+        super().__init__(id="pane")
+        self._desk = desk
+        self.view = TerminalView(desk.client, id="terminal")
+        self.view.can_focus = False
+        self.searched = Field(id="row-words", compact=True, select_on_focus=False, max_length=200)
+        self.searched.keys, self.searched.ending = frozenset({"escape", "enter", "up", "down"}), self.search_key
+        self._words = {name: show.Words(id=name) for name in ("divider", "card", "known", "ask", "panel", "row-found")}
+        self._search_line = Horizontal(self.searched, self._words["row-found"], id="row-search")
+        self.searched.placeholder = "Search"
+        self.asked = Asked()
+        self.asked_at = 0.0
+        """Since when it is shown so, by the monotonic clock."""
+        self._line: Line | None = None
+        self._instead = Content("")
+        self._read: tuple[Screen | None, OnScreen | None] = (None, None)
+        self._letters: tuple[str, tuple[Letter, ...]] = ("", ())
+        self._letters_for: object = None
+        self._told: object = None
+        self._divided: object = None
+
+    def compose(self) -> ComposeResult:
+        """Lay out the divider, and all else beside it."""
+        words = self._words
+        yield words["divider"]
+        yield Vertical(words["card"], words["known"], self.view, words["ask"], self._search_line, words["panel"])
+
+    def on_mount(self) -> None:
+        """Look at what is in sight whenever something has moved."""
+        self.screen.screen_layout_refresh_signal.subscribe(self, lambda _: self._draw())
+
+    def show(self, line: Line | None, instead: Content, *, watched: bool) -> None:
+        """Show a line, or words instead of one; a terminal that nobody can see is not followed."""
+        self._line, self._instead = line, instead
+        self.view.follow(rules.row_of(self._desk.fleet, line.one) if line and watched else None)
+        self._draw()
+
+    @on(TerminalView.Changed)
+    def _draw(self) -> None:
+        if not self.is_attached or not self.view.is_attached:
+            return
+        fleet, now, line, view = self._desk.fleet, self._desk.now(), self._line, self.view
+        width = max(20, self._words["card"].size.width)
+        asked, marked = self._show_question(line, width)
+        known = self._instead
+        if line is not None and not asked.request and not (view.screen_shown or view.is_opening or view.is_live):
+            why = view.not_live.sentence if view.not_live else ""
+            known = Content("\n").join([wording.known(fleet, line, now, why), self._messages(line, width)])
+        self._put("known", known)
+        self._words["card"].say(wording.card(fleet, line, now, self._facts(), width) if line else Content(""))
+        if self._words["panel"].display:
+            self._words["panel"].say(self._messages(line, width) if line and not known else Content(""))
+        here, hits = view.found
+        found = f" {here} of {hits}" if hits else " No matches" if self.searched.value else ""
+        self._words["row-found"].say(Content.styled(found, "$second"))
+        self._show_divider(marked if asked.in_sight else range(0))
+        if asked != self.asked:
+            self.asked, self.asked_at = asked, monotonic()
+        if self._told != (told := (asked, view.is_live, view.is_opening)):
+            self._told = told
+            self.post_message(self.Changed())
+
+    def _put(self, name: str, content: Content) -> None:
+        self._words[name].display = bool(content)
+        self._words[name].say(content)
+
+    def _facts(self) -> str:
+        view, snapshot = self.view, self.view.snapshot
+        if snapshot is None or not view.display:
+            return "last screen" if view.not_live and view.not_live.screen else ""
+        if view.looks_back:
+            return f"{show.counted(view.looks_back, 'line')} back"
+        if snapshot.lag:
+            return f"{max(1, snapshot.lag >> 10)} KiB behind"
+        return "wider than this view" if snapshot.screen.columns > view.size.width + 1 > 1 else ""
+
+    # -- the question --------------------------------------------------------------------------------------------------
+
+    def _show_question(self, line: Line | None, width: int) -> tuple[Asked, range]:
+        """Show what a line asks; return it, and the rows of the window that it stands on."""
+        fleet, view, ask = self._desk.fleet, self.view, self._words["ask"]
+        asks = line is not None and line.state is State.BLOCKED and not view.typing
+        requests = rules.requests_of(fleet, line.one) if line and asks and not self.has_class("entered") else []
+        found = self._on_screen() if asks else None
+        there = self.has_class("entered") or view.screen_shown is not None or view.is_opening or view.is_live
+        room = self.size.height - 1 - (self._words["panel"].outer_size.height if self._words["panel"].display else 0)
+        dialog = question.as_dialog(requests[0], len(requests) - 1) if requests else found.dialog if found else None
+        lines = (
+            question.dialog_lines(dialog if requests else RowDialog((), dialog.keys, "", dialog.labels), width)
+            if dialog
+            else []
+        )
+        view.display = there and not (requests and (found is None or len(lines) >= room))
+        view.end_at(found.rows.start if requests and found else None)
+        if dialog is None:
+            self._put(
+                "ask",
+                wording.below_terminal(fleet, line, self._desk.now())
+                if line and there and not view.typing
+                else Content(""),
+            )
+            return Asked(), range(0)
+        fits = len(lines) <= room
+        shown = lines if fits else [*lines[: max(0, room - 1)], f"  … {len(lines) - room + 1} more lines"]
+        self._put("ask", Content("\n".join(shown)))
+        in_sight = (
+            self.display
+            and fits
+            and (not lines or (ask.size.height == len(lines) and self.region.contains_region(ask.region)))
+        )
+        if requests or found is None:
+            return Asked(dialog, requests[0], in_sight), ask.region.line_range
+        rows = view.lines_of(found.rows, found.columns)
+        return Asked(dialog, None, in_sight and bool(rows) and not dialog.cut, found.unfinished), rows
+
+    def _on_screen(self) -> OnScreen | None:
+        screen = self.view.screen_shown if self.view.is_live else None
+        if screen is not self._read[0]:
+            self._read = (screen, screen and question.on_screen(screen))
+        return self._read[1]
+
+    def _show_divider(self, marked: range) -> None:
+        beside = self.has_class("beside")
+        thin = ("│", "$primary") if self.has_class("entered") else ("│" if beside else " ", "$foreground 20%")
+        thick = ("┃" if beside else "▌", "$state-blocked")
+        if self._divided != (divided := (thin, thick, marked, self.region.line_range)):
+            self._divided = divided
+            rows = (Content.styled(*(thick if row in marked else thin)) for row in self.region.line_range)
+            self._words["divider"].say(Content("\n").join(rows))
+
+    # -- its messages --------------------------------------------------------------------------------------------------
+
+    def _messages(self, line: Line, width: int) -> Content:
+        """Return the last messages of a line; they are read when it, or its mail, is another than before."""
+        handle, mail = line.one.handle, self._desk.fleet.mail_of(line.one.handle)
+        if self.display and not line.one.label and self._letters_for != (handle, mail):
+            self._letters_for = (handle, mail)
+            self._read_letters(handle)
+        return wording.messages(self._letters[1] if self._letters[0] == handle else (), self._desk.now(), width)
+
+    @work(group="letters", exclusive=True, exit_on_error=False)
+    async def _read_letters(self, handle: str) -> None:
+        self._letters = (handle, (await self._desk.client.do(OpenMail(handle, newest=LAST_LETTERS))).letters)
+        self._draw()
+
+    # -- searching -----------------------------------------------------------------------------------------------------
+
+    def open_search(self) -> None:
+        """Take the words to search for."""
+        self._search_line.display = True
+        self.screen.set_focus(self.searched)
+
+    def close_search(self) -> None:
+        """Search no longer."""
+        if self._search_line.display:
+            self.screen.set_focus(self.view)
+            self._search_line.display = False
+            self.searched.value = ""
+            self.view.end_search()
+
+    def search_key(self, key: str) -> bool:
+        """Answer a key that is no part of the words."""
+        if key == "escape":
+            self.close_search()
+        else:
+            self._go_on(1 if key == "down" else -1)
+        return True
+
+    @work(group="search", exit_on_error=False)
+    async def _go_on(self, by: int) -> None:
+        await self.view.next_hit(by)
+
+    @on(Input.Changed)
+    def _words_changed(self, event: Input.Changed) -> None:
+        self._search(event.value)
+
+    @work(group="search", exclusive=True, exit_on_error=False)
+    async def _search(self, words: str) -> None:
+        try:
+            await self.view.search(words)
+        except SotError as gone:
+            self._desk.refuse(gone.sentence)

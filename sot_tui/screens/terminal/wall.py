@@ -1,0 +1,158 @@
+"""The wall: up to nine living terminals side by side. It only looks, so none of them changes its size.
+
+It shows the marked agents; without marks, those that need the person or work. A terminal keeps its place until one
+that matters more has no other.
+"""
+
+from __future__ import annotations
+
+import math
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from textual import on
+from textual.containers import Grid, Vertical
+from textual.content import Content
+
+from sot_tui.fleet import glance, state as rules
+from sot_tui.fleet.glance import Section
+from sot_tui.fleet.values import State
+from sot_tui.screens import show
+from sot_tui.screens.actions import Where
+from sot_tui.screens.list import wording
+from sot_tui.screens.place import Place
+from sot_tui.screens.terminal.live import LiveTerminal
+from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from textual.app import ComposeResult
+    from textual.events import Click
+
+    from sot_tui.screens.desk import Desk
+
+MOST, LEAST = 9, 2
+BEAT_SECS = 0.5
+"""All terminals are asked on the same beat, so that the wall is painted once for all of them."""
+_TILE_COLUMNS, _TILE_ROWS, _SIDE = 38, 7, 3
+
+
+def chosen(desk: Desk, before: Sequence[str], room: int, kept: str) -> list[str]:
+    """Return whose terminals stand on the wall, in their places; `kept` is under the cursor, and stays."""
+    fleet = desk.fleet
+    rows = ((line, rules.row_of(fleet, line.one)) for line in desk.glance.lines.values())
+    sections = {glance.identity(fleet, line.one): line.place[0] for line, row in rows if row and not rules.end_of(row)}
+    wanted = [key for key in sections if key in desk.marked]
+    if not wanted:
+        ranked = sorted(
+            sections, key=lambda key: (not (key == kept and key in before), sections[key], key not in before)
+        )
+        wanted = [key for key in ranked if sections[key] is not Section.QUIET or key in before]
+        wanted += [key for key in ranked if key not in wanted] if len(wanted) < LEAST else []
+    wanted = wanted[:room]
+    new = (key for key in wanted if key not in before)
+    return [*filter(None, [key if key in wanted else next(new, "") for key in before]), *new]
+
+
+class _Glimpse(LiveTerminal, can_focus=False):
+    def _pause(self, spent: float) -> float:
+        del spent
+        return BEAT_SECS - monotonic() % BEAT_SECS
+
+    @on(LiveTerminal.Changed)
+    def _concerns_nobody(self, event: LiveTerminal.Changed) -> None:
+        event.stop()
+
+
+class WallScreen(Place[tuple[str, list[str]]]):
+    """It is dismissed with the terminal to go into, and all that stood on it."""
+
+    WHERE = Where.WALL
+    OFFERS = True
+    DEFAULT_CSS = """
+    WallScreen #tiles { height: 1fr; }
+    WallScreen .tile { border: round $foreground 25%; border-title-color: $foreground; }
+    WallScreen .tile.asks { border: round $state-blocked; }
+    WallScreen .tile.here { border: heavy $primary; }
+    WallScreen #none { padding: 1 2; }
+    """
+
+    def __init__(self, desk: Desk, here: str, before: Sequence[str]) -> None:
+        super().__init__(desk)
+        self.here, self.shown = here, list(before)
+        self._views = [_Glimpse(desk.client) for _ in range(MOST)]
+        self._tiles = [Vertical(view, classes="tile") for view in self._views]
+        self._titles = [Content("")] * MOST
+        self._across = 1
+
+    def compose(self) -> ComposeResult:
+        """Lay out the terminals."""
+        yield LockBanner(self.desk)
+        yield show.Words(Content("No terminals are running here. Press esc, then n to start an agent."), id="none")
+        yield Grid(*self._tiles, id="tiles")
+        yield MessageLine(self.desk)
+        yield KeyLine(Where.WALL)
+
+    def time_passed(self) -> None:
+        """Show the terminals that matter now."""
+        (width, height), fleet = self.app.size, self.desk.fleet
+        across, down = (max(1, min(_SIDE, fit)) for fit in (width // _TILE_COLUMNS, (height - 3) // _TILE_ROWS))
+        shown = self.shown = chosen(self.desk, self.shown, max(LEAST, across * down), self.here)
+        self.here = self.here if self.here in shown else next(iter(shown), "")
+        self._across = max(1, min(across, math.ceil(math.sqrt(len(shown)))))
+        self.piece("tiles", Grid).styles.grid_size_columns = self._across
+        self.piece("none", show.Words).display = not shown
+        for at, (tile, view) in enumerate(zip(self._tiles, self._views, strict=True)):
+            line = self.desk.line(shown[at]) if at < len(shown) else None
+            tile.display = line is not None
+            view.follow(line and rules.row_of(fleet, line.one))
+            if line is not None:
+                tile.set_class(line.state is State.BLOCKED, "asks").set_class(shown[at] == self.here, "here")
+                shape, part = wording.sign(line)
+                name = show.words(f"{shape} {line.name}  ", f"b $state-{part}")
+                title = name + show.words(wording.summary(fleet, line, self.desk.now()), "$second")
+                if title != self._titles[at]:
+                    self._titles[at] = tile.border_title = title
+
+    on_mount = on_resize = fleet_changed = time_passed
+
+    def why_not(self, name: str) -> str:
+        """Return why an action can do nothing now."""
+        if name == "next_need":
+            return "" if self.desk.glance.needs else glance.needs_words(0)
+        return super().why_not(name) if self.shown or name in {"back", "recover"} else "No terminals are running here"
+
+    def on_click(self, event: Click) -> None:
+        """Go into the terminal that was clicked."""
+        for key, tile in zip(self.shown, self._tiles, strict=False):
+            if self.is_active and tile.region.contains_point(event.screen_offset):
+                self.dismiss((key, self.shown))
+
+    def action_open(self) -> None:
+        """Go into the selected terminal."""
+        self.dismiss((self.here, self.shown))
+
+    async def action_next_need(self) -> None:
+        """Go to the next who needs the person."""
+        await self.app.run_action("next_need")
+
+    def _step(self, by: int) -> None:
+        self.here = self.shown[(self.shown.index(self.here) + by) % len(self.shown)]
+        self.time_passed()
+
+    def action_left(self) -> None:
+        """Select the previous one."""
+        self._step(-1)
+
+    def action_right(self) -> None:
+        """Select the next one."""
+        self._step(1)
+
+    def action_up(self) -> None:
+        """Select the one above."""
+        self._step(-self._across)
+
+    def action_down(self) -> None:
+        """Select the one below."""
+        self._step(self._across)

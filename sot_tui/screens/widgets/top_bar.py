@@ -1,0 +1,52 @@
+"""The bar on top of every screen: who needs the person, and their messages. If it is not amber, nobody does."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from textual.content import Content
+
+from sot_tui.fleet import glance
+from sot_tui.fleet.values import Reading, Stance
+from sot_tui.screens import show
+from sot_tui.screens.terminal import own_keys
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.screens.desk import Desk
+
+
+class TopBar(show.Buttons):
+    """`has_list` tells whether the list has the keys, where the key line names the way to the next need."""
+
+    DEFAULT_CSS = "TopBar { dock: top; height: 1; background: $panel; text-wrap: nowrap; text-overflow: clip; }"
+
+    def __init__(self, desk: Desk, has_list: Callable[[], bool]) -> None:
+        super().__init__(id="top")
+        self._desk, self._has_list = desk, has_list
+
+    def on_mount(self) -> None:
+        """Say what is so."""
+        self.tell()
+
+    def tell(self) -> None:
+        """Show the counts of now."""
+        desk, fleet = self._desk, self._desk.fleet
+        needs, mail, unsent = desk.glance.needs, fleet.mail_of(fleet.operator).for_person, desk.drafts.unsent()
+        parts = [(glance.needs_words(needs), "b reverse $state-blocked" if needs else "$faint", "app.show('needs')")]
+        if fleet.registry.reading is Reading.NOT_YET:
+            parts = [("Loading …", "$faint", "")]
+        elif fleet.registry.reading is Reading.UNREADABLE:
+            parts = [*(parts if needs else []), ("Address book unreadable", "b $error", "")]
+        if needs and desk.keys.next_need_key and not self._has_list():
+            parts.append((f"{own_keys.spoken(desk.keys.next_need_key)} next", "$state-blocked", "app.next_need"))
+        if mail:
+            parts.append((show.counted(mail, "message"), "b", "app.show('messages')"))
+        if unsent:
+            failed = any(draft.refused for draft in unsent)
+            words = f"{len(unsent)} not sent" if failed else show.counted(len(unsent), "draft")
+            parts.append((words, "b $error" if failed else "$second", "app.show('unsent')"))
+        if fleet.stance is not Stance.HOST:
+            parts.append(("Read-only", "$second", ""))
+        self.offer([(Content.styled(f" {words} ", style), action) for words, style, action in parts], gap=1)

@@ -1,0 +1,119 @@
+"""Whole fleets of agents with terminals, for the cockpit: a working day of fifteen, and a crowd of forty."""
+
+from contextlib import asynccontextmanager
+
+from sot_tui.agents.report import BLOCKED, IDLE, REPORT, WORKING, Report
+from sot_tui.engine.client import AnswerDialog, ClearDone, NotLive, Outcome, SetAside
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.values import RowSeen
+from sot_tui.screens.app import SotApp
+from tests.screens.fleets import NOW, FakeClient, agents, counted, entry, fleet
+from tests.screens.real import Opened
+from tests.screens.viewers import FakeViewer
+
+DAY = {
+    "infra": "? rm -r build && make build",
+    "billing-wt-ledger": "? psql -f drop_amount.sql",
+    "docs": "+ Every link works again",
+    "billing": "* Splitting invoices",
+    "mobile": "* Updating the map SDK",
+    "mobile-wt-offline": "* Storing map tiles",
+    "parser": "* Faster, try 7",
+    "shop": "* New cart, step 3/9",
+    "shop-wt-checkout": "~ for CI",
+    "shop-wt-search": "* Running the tests",
+    "docs-wt-french": "o",
+    "infra-wt-staging": "o",
+    "mobile-wt-tablet": "o",
+    "parser-wt-fuzz": "-",
+    "website": "o",
+}
+CROWD = (
+    {f"ask{number}": f"? make step{number}" for number in range(6)}
+    | {"crash": "x"}
+    | {f"done{number}": "+ The tests pass" for number in range(4)}
+    | {f"busy{number:02}": "* Writing tests" for number in range(18)}
+    | {f"idle{number:02}": "o" for number in range(11)}
+)
+WORK = (
+    "> make clean leaves old files behind. Please fix it.\n\n\x1b[32m●\x1b[m \x1b[1mUpdate\x1b[m(Makefile)\n"
+    "\x1b[31m    12 -  python -m build\n\x1b[32m    12 +  python -m build --outdir build/dist\x1b[m\n\n"
+    "\x1b[32m●\x1b[m \x1b[1mBash\x1b[m(make test)\n  └ \x1b[33m214 passed\x1b[m in 8.31s\n\n"
+)
+
+
+def asking(command, columns=80):
+    """Return what Claude Code draws for a permission."""
+    return (
+        f"\x1b[?25l\x1b[35m{'─' * columns}\n Bash command\x1b[m\n\n   {command}\n\n Do you want to proceed?\n"
+        " ❯ 1. Yes\n"
+        "   2. Yes, and don't ask again in this folder\n   3. No, and tell it what to do differently (esc)"
+    )
+
+
+def terminal(text, size=(80, 24)):
+    return FakeViewer(text.replace("\n", "\r\n").encode(), size)
+
+
+class Scene(FakeClient):
+    """Agents that go on when they are answered."""
+
+    def __init__(self, who):
+        super().__init__(fleet(agents=agents({"operator-box": entry(at=None)}), mail={"operator-box": counted(0)}))
+        self.opened = []
+        for number, (name, does) in enumerate(who.items()):
+            self.put(name, does, age=3000 // (number + 1))
+
+    def put(self, name, does, age=0):
+        """Let an agent do something, by the first sign of `does`."""
+        sign, words, handle = does[0], does[2:], f"{name}-box"
+        facts = {"+": {"state": "done", "done": True, "note": words}, "~": {"state": "waiting", "waiting": words}}
+        one = entry(at=age, workspace_id=name, root=f"/src/{name}", **facts.get(sign, {"state": "idle"}))
+        state, says = {"?": (BLOCKED, f"Run {words}?"), "*": (WORKING, words)}.get(sign, (IDLE, ""))
+        report = Report(state, says, REPORT, NOW - age)
+        row = RowSeen(name, name, name, f"/src/{name}", "claude", "ready", handle, report=report)
+        viewer = self.viewers.setdefault(name, terminal(""))
+        shows = f"\x1b[H\x1b[2J{WORK}" + (asking(words, viewer.size[0]) if sign == "?" else f"{name} says: {words}")
+        viewer.terminal.feed(shows.replace("\n", "\r\n").encode(), 0.0)
+        viewer.change()
+        if sign in "x-":
+            how = "it exited with 134" if sign == "x" else "it was ended by signal 1 (ended at the dashboard)"
+            row = row._replace(phase="ended_no_respawn", ended=how, crashed=sign == "x", since=NOW - age)
+            self.viewers[name] = NotLive(how, viewer.terminal.snapshot(0.0), NOW - age)
+        was = self.fleet
+        listed, mail = {**was.agents, **agents({handle: one})}, {**was.mail, handle: counted(0)}
+        self.show(was._replace(agents=listed, mail=mail, rows={**was.rows, name: row}))
+
+    async def viewer(self, row):
+        self.opened.append(row)
+        return await super().viewer(row)
+
+    async def do(self, command):
+        answer = await super().do(command)
+        match command:
+            case AnswerDialog(row):
+                self.put(row, "* Going on")
+                return Outcome(good=True, sentence=f"Answered {row}")
+            case ClearDone(handle):
+                self.put(handle.removesuffix("-box"), "o")
+            case SetAside(handle):
+                self.show(self.fleet._replace(aside={handle: rules.aside_of(self.fleet, self.fleet.agents[handle])}))
+        return answer
+
+
+@asynccontextmanager
+async def cockpit(who=DAY, size=(120, 40), theme="sot-dark"):
+    """Open the dashboard on a scene, which stands for its engine."""
+    scene = who if isinstance(who, Scene) else Scene(who)
+    app = SotApp(scene, theme=theme)
+    async with app.run_test(size=size) as pilot:
+        opened = Opened(None, scene, app, pilot)
+        await press(opened)
+        yield opened
+
+
+async def press(opened, *keys):
+    """Press keys, and wait until the selected terminal is there."""
+    await opened.pilot.press(*keys)
+    await opened.pilot.pause()
+    await opened.until(lambda: opened.app._keys.is_empty and not opened.nav.pane.view.is_opening)

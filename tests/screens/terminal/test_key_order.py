@@ -1,0 +1,105 @@
+"""Keys that come in one burst act as they would one by one, and the dashboard's own keys work on every keyboard."""
+
+import asyncio
+
+import pytest
+from textual._xterm_parser import XTermParser
+
+from sot_tui.base import config
+from sot_tui.engine.client import AnswerDialog, Key, Send
+from sot_tui.screens.list import entering
+from sot_tui.screens.terminal import own_keys, question
+from tests.screens.list.scenes import Scene, cockpit, press
+
+F12, BRACKET = "\x1b[24~", "\x1d"
+TWO = {"a": "o", "b": "o"}
+
+
+class Slow(Scene):
+    async def viewer(self, row):
+        await asyncio.sleep(0.05)
+        return await super().viewer(row)
+
+
+async def burst(one, sent):
+    """Send bytes in one piece, as over a slow link."""
+    events = list(XTermParser().feed(sent))
+    for event in events:
+        event.time = events[0].time
+        one.app.post_message(event)
+    await press(one)
+
+
+def typed(one, name):
+    return "".join(key if isinstance(key, str) else own_keys.spoken(key) for key in one.engine.viewers[name].typed)
+
+
+@pytest.mark.parametrize("size", [(50, 20), (120, 40)])
+async def test_burst_when_it_crosses_terminals_a_filter_and_a_letter_then_each_gets_its_own(size):
+    async with cockpit(Slow(TWO), size) as one:
+        await burst(one, f"\rqxn\x1b[200~pasted\x1b[201~{BRACKET}j\rcm{F12}/a-\rrnq/\x13")
+        assert (typed(one, "a"), typed(one, "b")) == ("qxnpasted", "cm")
+        assert one.engine.asked_for(Send) == [Send("a-box", "nq/")]
+
+
+async def test_burst_when_it_opens_the_form_then_the_rest_is_its_folder():
+    async with cockpit(TWO) as one:
+        await burst(one, "n/srv/next")
+        assert one.app.focused.value == "/srv/next"
+
+
+async def test_number_when_it_was_typed_before_its_question_was_shown_then_it_answers_nothing(monkeypatch):
+    monkeypatch.setattr(question, "READ_SECS", 0)
+    async with cockpit({"a": "? make", "b": "? rm -r /"}) as one:
+        await burst(one, "j1")
+        assert not one.engine.asked_for(AnswerDialog)
+        await burst(one, "1")
+        assert [asked.row for asked in one.engine.asked_for(AnswerDialog)] == ["b"]
+
+
+@pytest.mark.parametrize(("key", "name"), [(F12, "F12"), (BRACKET, "^]"), ("\x1b[57;5u", "^]"), ("\x1b[53;5u", "^]")])
+async def test_leave_key_when_pressed_once_then_it_leaves_and_twice_it_is_typed(key, name):
+    async with cockpit(Slow(TWO), (50, 20)) as one:
+        await burst(one, f"\rx{key}{key}y{key}j")
+        assert (typed(one, "a"), one.lines.selected) == (f"x{name}y", "b-box")
+
+
+async def test_leave_key_when_the_second_comes_late_or_is_the_other_then_nothing_is_typed(monkeypatch):
+    async with cockpit(TWO) as one:
+        await burst(one, f"\r{F12}{BRACKET}")
+        monkeypatch.setattr(own_keys, "AGAIN_SECS", 0)
+        await burst(one, f"\r{F12}")
+        await burst(one, F12)
+        assert (typed(one, "a"), one.nav.takes_keys) == ("", False)
+
+
+async def test_keys_when_the_terminal_ends_under_them_then_they_are_no_commands(monkeypatch):
+    monkeypatch.setattr(entering, "PAUSE_SECS", 600)
+    async with cockpit(TWO) as one:
+        await burst(one, "\rab")
+        one.engine.put("a", "x")
+        await burst(one, "xq")
+        assert (one.app.is_running, one.app.screen, one.nav.takes_keys) == (True, one.nav, False)
+        await burst(one, f"{F12}j")
+        assert one.lines.selected == "b-box"
+
+
+def keys_of(**said):
+    return own_keys.read(config.Config("tui.toml", {key.name: key.default for key in config.KEYS} | said, {}))
+
+
+async def test_own_keys_when_they_are_set_or_empty_then_the_usual_ones_go_to_the_agent():
+    async with cockpit(TWO) as one:
+        one.app.desk.keys, _ = keys_of(leave_key="Ctrl-G", second_leave_key="", next_need_key="")
+        await burst(one, f"\r{F12}{BRACKET}\x1b[20~")
+        assert "^g back to the list" in one.says("#keys")
+        await burst(one, "\x07j")
+        assert (typed(one, "a"), one.lines.selected) == ("F12^]F9", "b-box")
+
+
+@pytest.mark.parametrize("said", ["q", "enter", "hyper+x", "ctrl+nosuch", "f99"])
+def test_own_key_when_it_is_text_or_no_key_then_the_default_stays_with_a_word(said):
+    keys, fault = keys_of(leave_key=said)
+    assert keys.leave_key == Key("f12")
+    assert f'leave_key = "{said}" is not used' in fault
+    assert keys_of() == (own_keys.OwnKeys(), "")
