@@ -55,6 +55,9 @@ _KEYS_HEAD = """\
 `?` shows the keys of the screen you are on, `^p` (Ctrl+P) finds any action by its name. The last line of each screen
 names what can be done there now, as far as there is room, and each of its words can be clicked. A key means one thing
 everywhere; one that can do nothing now says why.
+
+`F9` goes to the next agent who needs you, even while you type in a terminal. `F12` and `^]` leave a terminal. All three
+are [settings](config.md).
 """
 _KEYS_FOOT = """
 This page is made by `make docs` from the table in `sot_tui/screens/actions.py`.
