@@ -78,7 +78,9 @@ TABLE = (
     Action(Where.NAV, "next_need", ("space",), "next need", "Go to the next agent who needs you."),
     Action(Where.NAV, "new", ("n",), "new agent", "Start an agent.", writes=True),
     Action(Where.NAV, "reply", ("r",), "write", "Write a message to this agent, or to all marked ones.", writes=True),
-    Action(Where.NAV, "open_mail", ("m",), "messages", 'Read this agent\'s messages; on the line "You", your own.'),
+    Action(
+        Where.NAV, "open_mail", ("m",), "messages", 'Read this agent\'s messages, or your own if "You" is selected.'
+    ),
     Action(Where.NAV, "wall", ("w",), "wall", "Watch up to nine terminals side by side."),
     Action(
         Where.NAV, "filter", ("slash",), "filter", "Filter the list: any text, is:needs, state:idle, host:name, !not."
@@ -88,7 +90,7 @@ TABLE = (
         Where.NAV, "aside", ("z",), "snooze", "Snooze this need until something changes, or undo that.", writes=True
     ),
     Action(Where.NAV, "look", ("v",), "scroll back", "Scroll, search and copy in its terminal, without typing."),
-    Action(Where.NAV, "to_terminal", ("right",), "", "The same as v."),
+    Action(Where.NAV, "to_terminal", ("right",), "", "Same as v."),
     Action(Where.NAV, "zoom", ("Z",), "full screen", "Type in its terminal on the full screen."),
     Action(Where.NAV, "shell", ("exclamation_mark",), "shell", "Open a shell in this agent's folder.", writes=True),
     Action(Where.NAV, "details", ("I",), "details", "Show details: why it has this status, and since when."),
@@ -98,14 +100,12 @@ TABLE = (
     Action(Where.NAV, "compose", ("c",), "", "Write a new message to anybody.", writes=True),
     Action(Where.NAV, "broadcast", ("b",), "", "Write to all agents at once.", writes=True),
     Action(Where.NAV, "unsent", ("u",), "", "Show drafts, and messages that could not be sent."),
-    Action(
-        Where.NAV, "away", ("A",), "", "Go away or come back. While you are away, more agents ask here.", writes=True
-    ),
+    Action(Where.NAV, "away", ("A",), "", "Turn away mode on or off. It brings more questions here.", writes=True),
     Action(Where.NAV, "copy", ("y",), "", "Copy the agent's address."),
     Action(Where.NAV, "events", ("e",), "", "Show the event log."),
     Action(Where.NAV, "locks", ("l",), "", "Show who holds the locks of the address book and the inboxes."),
     Action(Where.NAV, "recover", ("ctrl+r",), "", _RECOVER),
-    Action(Where.NAV, "back", ("escape",), "", "Clear the filter; then the marks."),
+    Action(Where.NAV, "back", ("escape",), "", "Clear the filter, or else the marks."),
     Action(Where.ROW, "type", ("enter", "i"), "type", "Type in this terminal.", writes=True),
     Action(Where.ROW, "search", ("slash",), "search", "Search the terminal and its history."),
     Action(Where.ROW, "copy_text", ("y",), "copy", "Copy the selected text, or all that is shown."),
@@ -153,14 +153,14 @@ TABLE = (
     Action(Where.NAME, "keep", ("enter",), "save", "Save the name and the note."),
     Action(Where.NAME, "next", ("tab", "down", "up"), "next field", "Go to the other field."),
     Action(Where.NAME, "back", ("escape",), "cancel", "Close without saving."),
-    Action(Where.THEME, "keep", ("enter",), "keep", "Keep this theme, also for next time."),
+    Action(Where.THEME, "keep", ("enter",), "keep", "Use this theme from now on."),
     Action(Where.THEME, "back", ("escape",), "cancel", "Go back to the theme you had."),
     Action(Where.FAR, "open_mail", ("m",), "messages", "Read this agent's messages."),
     Action(Where.FAR, "back", ("escape",), "back", "Go back."),
     Action(Where.EVENTS, "filter", ("slash",), "filter", "Filter the log: any text, kind:mail, !not."),
     Action(Where.EVENTS, "copy", ("y",), "copy", "Copy the selected line."),
     Action(Where.EVENTS, "recover", ("ctrl+r",), "", _RECOVER),
-    Action(Where.EVENTS, "back", ("escape",), "back", "Clear the filter; then go back."),
+    Action(Where.EVENTS, "back", ("escape",), "back", "Clear the filter, or else go back."),
     Action(Where.MAIL, "reply", ("r",), "reply", "Reply to the selected message.", writes=True),
     Action(Where.MAIL, "open_letter", ("enter",), "open", "Open the selected message; from a search, in its inbox."),
     Action(Where.MAIL, "next_need", ("space",), "next unread", "Go to your next unread message."),
@@ -178,7 +178,7 @@ TABLE = (
     Action(Where.MAIL, "recover", ("ctrl+r",), "", _RECOVER),
     Action(Where.MAIL, "back", ("escape",), "back", "Go back."),
     Action(Where.COMPOSE, "send", ("ctrl+s",), "send", "Send the message.", writes=True),
-    Action(Where.COMPOSE, "complete", ("tab",), "complete", "Take the suggested address, or go to the next field."),
+    Action(Where.COMPOSE, "complete", ("tab",), "complete", "Accept the suggested address, or go to the next field."),
     Action(Where.COMPOSE, "known_up", ("up",), "", "Select the suggestion above."),
     Action(Where.COMPOSE, "known_down", ("down",), "", "Select the suggestion below."),
     Action(Where.COMPOSE, "open_outside", ("ctrl+o",), "editor", "Continue writing in your editor."),
@@ -194,7 +194,11 @@ TABLE = (
     Action(Where.CONFIRM, "other_next", ("right",), "", "Go to the button on the right; enter presses it."),
     Action(Where.SPAWN, "start", ("ctrl+s",), "start", "Start the agent.", writes=True),
     Action(
-        Where.SPAWN, "complete", ("tab",), "complete", "Take the suggested folder or account, or go to the next field."
+        Where.SPAWN,
+        "complete",
+        ("tab",),
+        "complete",
+        "Accept the suggested folder or account, or go to the next field.",
     ),
     Action(Where.SPAWN, "known_up", ("up",), "", "Select the suggestion above."),
     Action(Where.SPAWN, "known_down", ("down",), "", "Select the suggestion below."),
@@ -292,6 +296,11 @@ def call(action: Action) -> str:
     if action.where in TYPING:
         return f"typed('{action.name}')"
     return action.name if action.where in _RUN_AT_ONCE else f"act('{action.name}')"
+
+
+def call_from_anywhere(action: Action) -> str:
+    """Return `call` for the app or the screen on top, whichever the action belongs to."""
+    return f"{'app' if action.where is Where.EVERYWHERE else 'screen'}.{call(action)}"
 
 
 def bindings(where: Where, scope: str = "") -> list[Binding]:

@@ -19,7 +19,6 @@ from typing import TYPE_CHECKING, ClassVar
 
 from rich.text import Text
 from textual.app import App
-from textual.command import CommandPalette
 from textual.css.query import NoMatches
 from textual.events import Event, InputEvent, Key, MouseEvent, Paste
 from textual.message import Message
@@ -35,7 +34,7 @@ from sot_tui.fleet.values import Fleet
 from sot_tui.screens import alerts, places, themes
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.desk import Desk
-from sot_tui.screens.dialogs.palette import Everything
+from sot_tui.screens.dialogs.palette import Everything, Palette
 from sot_tui.screens.early_client import EarlyClient
 from sot_tui.screens.event_reader import EventLog
 from sot_tui.screens.glyphs import AsciiSigns
@@ -310,8 +309,8 @@ class SotApp(App[None]):
 
     def action_command_palette(self) -> None:
         """Open the palette, and say what it finds."""
-        if not isinstance(self.screen, CommandPalette):
-            self.push_screen(CommandPalette(placeholder="Find an action or an agent …", id="--command-palette"))
+        if not isinstance(self.screen, Palette):
+            self.push_screen(Palette(self.desk))
 
     def action_help_quit(self) -> None:
         """Answer Ctrl+C, which ends other programs: name the key that ends this one."""

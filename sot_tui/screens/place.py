@@ -10,7 +10,7 @@ from inspect import isawaitable
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
 from textual import on
-from textual.events import MouseDown
+from textual.events import MouseDown, ScreenResume
 from textual.screen import ModalScreen, Screen
 from textual.widget import Widget
 from textual.worker import Worker, WorkerState
@@ -166,6 +166,12 @@ class Place(Screen[T]):
     @on(MouseDown)
     def _pressed(self, event: MouseDown) -> None:
         self.desk.typed_at = event.time
+
+    @on(ScreenResume)
+    def _came_back(self) -> None:
+        """What was closed may have left a draft, which the top bar counts."""
+        if top := self.query_one_optional(TopBar):
+            top.tell()
 
     @on(Lines.Missed)
     def _clicked_what_moved(self) -> None:

@@ -1,4 +1,4 @@
-"""The keys that work here, made of the table of actions."""
+"""The keys that work here, made of the table of actions. A click on a key uses it, so a mouse reaches them all."""
 
 from __future__ import annotations
 
@@ -55,6 +55,8 @@ class HelpScreen(Dialog[None]):
         super().__init__(desk)
         self._below = below
         self._signs, self._states = signs, states
+        self._calls: dict[str, str] = {}
+        """What a click on a key does, by the first line that tells of it."""
 
     def compose(self) -> ComposeResult:
         """Lay out the keys, the keys of every list, and what the shapes mean."""
@@ -64,7 +66,7 @@ class HelpScreen(Dialog[None]):
     def on_mount(self) -> None:
         """Say how it is closed."""
         frame = self.query_one("#help", VerticalScroll)
-        frame.border_title = Content("Help")
+        frame.border_title = Content("Help · click a key to use it")
         frame.border_subtitle = Content("↑↓ scroll · ^ is Ctrl · esc closes")
         self.on_resize()
 
@@ -73,9 +75,15 @@ class HelpScreen(Dialog[None]):
         self.put("help-text", self._text())
 
     def on_click(self, event: Click) -> None:
-        """Close at a click beside the text, as on the words in the frame that say how it is closed."""
+        """Use the key that was clicked; close at a click on the frame or beside it."""
+        text = self.piece("help-text", show.Words)
+        x, y = event.screen_offset - text.content_region.offset
+        line = "".join(str(text.content).split("\n")[y : y + 1])
         if not self.query_one("#help", VerticalScroll).region.shrink(_BORDER).contains_point(event.screen_offset):
             self.dismiss()
+        elif x < _KEY_CELLS + 2 and line in self._calls:
+            self.dismiss()
+            self.app.call_later(self.app.run_action, self._calls[line])
 
     def _text(self) -> Content:
         lines = [Content.styled(f"Keys {self._below.value}", "b")]
@@ -97,16 +105,19 @@ class HelpScreen(Dialog[None]):
             lines += [Content(""), Content.styled("Keys in a list", "b")]
             lines += [self._key_line(action) for action in actions.of(Where.LINES)]
         if self._signs:
-            lines += [Content(""), Content.styled("Signs here", "b")]
+            lines += [Content(""), Content.styled("Symbols", "b")]
             lines += [self._line(sign, meaning, "b $foreground") for sign, meaning in self._signs]
         if self._states:
-            lines += [Content(""), Content.styled("Shapes of agents", "b")]
+            lines += [Content(""), Content.styled("Agent status", "b")]
         for state, meaning in _MEANING.items() if self._states else ():
             lines.append(self._line(f"{show.SHAPES[state]} {WORDS[state]}", meaning, f"$state-{show.PARTS[state]}"))
         return Content("\n").join(lines)
 
     def _key_line(self, action: actions.Action) -> Content:
-        return self._line(actions.spoken_keys(action), action.help, "b $accent")
+        told = self._line(actions.spoken_keys(action), action.help, "b $accent")
+        if not action.each and action.where is not Where.LINES:
+            self._calls[told.plain.partition("\n")[0]] = actions.call_from_anywhere(action)
+        return told
 
     def _line(self, label: str, text: str, style: str) -> Content:
         room = min(_MOST_CELLS, self.app.size.width * 9 // 10) - _FRAME_CELLS

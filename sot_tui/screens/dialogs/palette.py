@@ -10,7 +10,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from textual.command import DiscoveryHit, Hit, Provider
+from textual.command import CommandPalette, DiscoveryHit, Hit, Provider
 from textual.content import Content
 
 from sot_tui.screens import actions, show
@@ -18,14 +18,16 @@ from sot_tui.screens.actions import Where
 from sot_tui.screens.list import wording
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.place import Dialog, Place
+from sot_tui.screens.widgets.top_bar import TopBar
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from textual.app import App
+    from textual.app import App, ComposeResult
     from textual.command import Hits
 
     from sot_tui.screens.actions import Action
+    from sot_tui.screens.desk import Desk
 
 _TOLD_SCORE = 0.01
 """Below that of any name that fits."""
@@ -33,6 +35,20 @@ _NAMES = {"compose": "new message", "broadcast": "to all", "unsent": "drafts", "
 """What is called otherwise than in the code, and has no word in the key line."""
 DISCOVERED = 60
 """Handles that are listed before anything is typed; as many sessions a person may run."""
+
+
+class Palette(CommandPalette):
+    """Textual's palette, under the top bar."""
+
+    def __init__(self, desk: Desk) -> None:
+        super().__init__(placeholder="Find an action or an agent …", id="--command-palette")
+        self._top = TopBar(desk, lambda: False)
+
+    def compose(self) -> ComposeResult:
+        """Lay out the bar, and keep it up to date."""
+        self.set_interval(1.0, self._top.tell)
+        yield self._top
+        yield from super().compose()
 
 
 class Everything(Provider):
@@ -79,8 +95,7 @@ class Everything(Provider):
                 )
 
     def _runner(self, action: Action) -> Callable[[], None]:
-        scope = "app" if action.where is Where.EVERYWHERE else "screen"
-        return partial(_run, self.app, f"{scope}.{actions.call(action)}")
+        return partial(_run, self.app, actions.call_from_anywhere(action))
 
 
 def _prompt(name: Content, about: str) -> Content:
