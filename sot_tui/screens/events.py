@@ -99,7 +99,7 @@ class EventsScreen(Place[None]):
             lines.repaint()
         wrong = filters.no_fields(self._filter.text, _FIELDS)
         count = Content.styled(f"{len(shown)} of {len(self._all)} · esc shows all", "$second")
-        self._filter.say(show.words(wrong, "b $state-blocked") if wrong else count)
+        self._filter.say(show.words(wrong, "$error") if wrong else count)
         where = f"also in {self._file}" if self._file else "not saved, because this dashboard is read-only"
         told = f"{len(self._all)} line{'' if len(self._all) == 1 else 's'} · {where}"
         title = show.ours(" [b]Events[/]  [$faint]$told[/]", told=told)

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from textual import on, work
-from textual.containers import Vertical
+from textual.containers import VerticalScroll
 from textual.content import Content
 
 from sot_tui.base.clock import age_text
@@ -37,7 +37,7 @@ _LABEL_CELLS = 10
 _AGE_CELLS = 7
 _MOST_LINES = 6
 """Lines that one label of the detail may take: on a narrow screen, those of the longest next step."""
-_NO_TRACE = "Unknown; this lock keeps no record of who waits"
+_NO_TRACE = "Unknown; this lock keeps no record of that"
 
 
 class Row(NamedTuple):
@@ -70,7 +70,7 @@ class LocksScreen(Place[None]):
         yield show.Words(id="locks-columns")
         yield Lines(self._paint, id="locks")
         yield show.Words(id="locks-note")
-        with Vertical(id="locks-detail"):
+        with VerticalScroll(id="locks-detail"):
             yield show.Words(id="locks-detail-title")
             yield show.Words(id="locks-detail-body")
         yield MessageLine(self.desk)
@@ -164,7 +164,7 @@ class LocksScreen(Place[None]):
         pieces = [
             Piece("▌ " if chosen else "  ", "bar"),
             Piece(f"{row.shape} ", row.part),
-            Piece(show.fit(show.plain(row.name), name), "strong" if row.part == "blocked" else ""),
+            Piece(show.fit(show.plain(row.name), name), "strong" if row.part == "error" else ""),
         ]
         if holder:
             pieces.append(Piece("  " + show.fit(show.plain(row.holder), holder)))
@@ -195,7 +195,7 @@ class LocksScreen(Place[None]):
         return (
             ("●", "The address book is not locked."),
             ("◐", "Locked for a moment, as for every write."),
-            ("◆", "The address book has been locked for too long."),
+            ("!", "The address book has been locked for too long."),
             ("└", "Somebody has started to clear a dead lock."),
         )
 
@@ -225,8 +225,8 @@ def _registry_row(lock: LockState, now: float) -> Row:
         ("waiting", _NO_TRACE),
         ("record", lock.record or "unreadable"),
     )
-    part = "blocked" if lock.wedged else "working"
-    return Row("◆" if lock.wedged else "◐", part, "address book", holder, age, "not known", detail)
+    part = "error" if lock.wedged else "working"
+    return Row("!" if lock.wedged else "◐", part, "address book", holder, age, "unknown", detail)
 
 
 def _marker_row(marker: Marker) -> Row:
@@ -254,7 +254,7 @@ def _inbox_row(hold: Hold, seen_s: float) -> Row:
 
 
 def _who(process: Process) -> str:
-    return f"{proc_locks.who(process)} {'writes' if process.writes else 'reads'}"
+    return f"{proc_locks.who(process)} {'(writing)' if process.writes else '(reading)'}"
 
 
 def _whole(process: Process) -> str:

@@ -106,7 +106,7 @@ class RecoverDialog(Dialog[None]):
     def _show(self) -> None:
         lock = self._lock
         can = self._can()
-        title = "Clear the dead lock on the address book?" if can else "The lock on the address book"
+        title = "Clear the dead lock on the address book?" if can else "Address book lock"
         self.put("recover-title", Content.styled(title, "b"))
         told = [
             ("holder", lock.holder or lock.phase.value),
@@ -134,7 +134,7 @@ class RecoverDialog(Dialog[None]):
                 "This checks again that the holder is dead, waits one second, and removes the lock if it "
                 "still names this holder. No data is touched. Any agent's next status update would clear it too."
             )
-        return Content("\n").join([Content.styled("It cannot be cleared from here:", "b"), show.words(self._step())])
+        return Content("\n").join([Content.styled("It cannot be cleared from here.", "b"), show.words(self._step())])
 
     def _can(self) -> bool:
         """Tell whether there is something to press but Close."""

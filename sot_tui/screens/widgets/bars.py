@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
+from sot_tui.fleet.values import Stance
 from sot_tui.screens import actions, show
 
 if TYPE_CHECKING:
@@ -44,6 +45,8 @@ class MessageLine(show.Words):
 class LockBanner(show.Words):
     """One calm line while the registry lock is held too long; a click opens the dialog."""
 
+    DEFAULT_CSS = "LockBanner { text-wrap: nowrap; text-overflow: ellipsis; }"
+
     def __init__(self, desk: Desk) -> None:
         super().__init__(id="lock-banner", classes="banner")
         self._desk = desk
@@ -56,13 +59,33 @@ class LockBanner(show.Words):
         """Say what waits, that nothing is lost, and the key; or be away."""
         lock, cleared = self._desk.fleet.lock, self._desk.fleet.lock_cleared
         self.display = lock.wedged or (cleared is not None and 0 <= self._desk.now() - cleared.at < CLEARED_SECS)
-        if cleared is not None and not lock.wedged:
-            self.say(show.words(f"The dead lock was cleared by {cleared.by}. Nothing was lost."))
-        elif lock.wedged:
-            host = lock.holder.partition(" pid ")[0]
-            held = f"a lock held on {host}" if host else "a lock"
-            what, does = ("a dead lock", "clears it") if lock.dead else (held, "details")
-            self.say(show.ours("Status updates wait for $what. Nothing is lost. [b]^r[/] $does", what=what, does=does))
+        if lock.wedged:
+            long, short = self._waiting()
+        elif cleared is not None:
+            long = show.words(f"The dead lock was cleared by {cleared.by}. Nothing was lost.")
+            short = show.words(f"Lock cleared by {cleared.by}")
+        else:
+            return
+        self.say(long if long.cell_length <= self._room else short)
+
+    on_resize = on_mount
+
+    @property
+    def _room(self) -> int:
+        return self.app.size.width - self.gutter.width
+
+    def _waiting(self) -> tuple[Content, Content]:
+        """Return the line for a wide window and for a narrow one; a machine's name is cut before the key is."""
+        fleet = self._desk.fleet
+        lock, host = fleet.lock, show.plain(fleet.lock.holder.partition(" pid ")[0])
+        key = show.ours("[b]^r[/] $does", does="clears it" if lock.dead and fleet.stance is Stance.HOST else "details")
+        what = "a dead lock" if lock.dead else f"a lock held on {host}" if host else "a lock"
+        short = "Lock delays updates" if lock.dead or not host else f"Updates wait on {host}"
+        end = Content(". Nothing lost. ") + key
+        return (
+            show.words(f"Status updates wait for {what}. Nothing is lost. ") + key,
+            Content(show.fit(short, self._room - end.cell_length).rstrip()) + end,
+        )
 
     async def on_click(self) -> None:
         """Look at the lock, to recover it."""
@@ -90,8 +113,7 @@ class KeyLine(show.Buttons):
         """Show what fits."""
         parts = list(self._lead)
         for action in self._fitting(self.content_size.width - sum(words.cell_length for words, _ in parts)):
-            scope = "app" if action.where is actions.Where.EVERYWHERE else "screen"
-            parts += [(key_words(actions.shown_key(action), action.label), f"{scope}.{actions.call(action)}"), GAP]
+            parts += [(key_words(actions.shown_key(action), action.label), actions.call_from_anywhere(action)), GAP]
         self.offer(parts[:-1])
 
     def _fitting(self, room: int) -> list[actions.Action]:
