@@ -36,7 +36,7 @@ class NameAndNote(Dialog[None]):
         mark = self.desk.marks.of(self._key)
         with Vertical(classes="frame"):
             yield show.Words(show.ours("[b]Name[/] [$second]for $name; only you see it[/]", name=self._called))
-            yield Field(show.plain(mark.name), "Its usual name", id="name", compact=True)
+            yield Field(show.plain(mark.name), "Leave empty for the default", id="name", compact=True)
             yield show.Words(Content.styled("Note", "b"))
             yield Field(show.plain(mark.note), "Text or #tags", id="note", compact=True, select_on_focus=False)
             yield KeyLine(Where.NAME)

@@ -207,7 +207,7 @@ class ComposeScreen(Dialog[None]):
             return _all_words(fleet, receivers(fleet, self._draft), now, again=bool(self._draft.left))
         to = _handle(self.piece("compose-to", Input).value)
         if self._known.is_open:
-            return show.words("Press tab to take the selected address", "$faint")
+            return show.words("Press tab to accept the selected address", "$faint")
         if not to:
             return Content(" ")
         one = fleet.agents.get(to)
@@ -405,7 +405,7 @@ def completions(fleet: Fleet, typed: str, now: float) -> list[str]:
 
 def _all_words(fleet: Fleet, wanted: list[str], now: float, *, again: bool) -> Content:
     refused = sum(not _is_live(fleet, handle, now) for handle in wanted)
-    who = f"To {show.counted(len(wanted), 'agent')}" + (" that did not get it yet" if again else "")
+    who = f"To {show.counted(len(wanted), 'remaining agent' if again else 'agent')}"
     if not refused:
         return show.words(f"{who}, all online", "$state-done")
     are = "is" if refused == 1 else "are"

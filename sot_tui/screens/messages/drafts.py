@@ -248,7 +248,9 @@ class DraftBox:
             self._send_to_each(draft) if draft.to_several else self._client.do(Broadcast(draft.text, draft.left))
         )
         draft.left, draft.reached = done.left, done.reached
-        return done.good, done.sentence, [] if done.good else [done.sentence, *done.failed]
+        tried = done.reached + len(done.failed)
+        words = f"Delivered to {done.reached} of {show.counted(tried, 'agent')}." if tried else done.sentence
+        return done.good, words, [] if done.good else [words, *done.failed]
 
     async def _send_to_each(self, draft: Draft) -> BroadcastDone:
         text, wanted, failed = draft.text, draft.left, {}
@@ -257,5 +259,4 @@ class DraftBox:
             if not outcome.good:
                 failed[handle] = outcome.sentence
         reached = len(wanted) - len(failed)
-        words = f"Delivered to {reached} of {show.counted(len(wanted), 'agent')}."
-        return BroadcastDone(not failed, words, tuple(failed.values()), tuple(failed) or wanted, reached)
+        return BroadcastDone(not failed, "", tuple(failed.values()), tuple(failed) or wanted, reached)

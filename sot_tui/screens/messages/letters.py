@@ -102,7 +102,11 @@ class LettersScreen(Place[None]):
 
     def who(self, letter: Letter) -> str:
         """Return who stands beside a message in the index."""
-        return letter.sender or "?"
+        return self.called(letter.sender) or "?"
+
+    def called(self, handle: str) -> str:
+        """Return what an address is called here: the person's own is "you"."""
+        return "you" if handle and handle == self.desk.fleet.operator else handle
 
     def empty_words(self) -> str:
         """Return what is said in the place of a message when there is none."""
@@ -213,20 +217,20 @@ class LettersScreen(Place[None]):
         self.piece("letter-text", Reader).read(text, note=note, words=self.words)
 
     def _say_head(self, letter: Letter) -> None:
-        _me, now = self.desk.fleet.operator, self.desk.now()
+        now = self.desk.now()
         at = seconds_of(letter.at)
         sent = f"{letter.at or 'unknown'}{f' · {show.age(at, now)} ago' if at is not None else ''}"
-        receiver = "everybody" if letter.kind is Kind.BROADCAST else letter.to or "unknown"
+        receiver = "everybody" if letter.kind is Kind.BROADCAST else self.called(letter.to) or "unknown"
         ended = explanation.has_ended(self.desk.fleet, letter.inbox, self.desk.now())
         if self.size.width < MEDIUM_FROM:
             told = [
-                ("", f"{letter.sender or '?'} → {letter.to or 'all'}"),
+                ("", f"{self.called(letter.sender) or '?'} → {self.called(letter.to) or 'all'}"),
                 ("", f"{sent} · {known(letter, ended=ended)}"),
             ]
         else:
-            repo = f" ({letter.repo})" if letter.repo else ""
+            repo = f" ({letter.repo})" if letter.repo and letter.sender != self.desk.fleet.operator else ""
             told = [
-                ("from", f"{letter.sender or 'unknown'}{repo}"),
+                ("from", f"{self.called(letter.sender) or 'unknown'}{repo}"),
                 ("to", receiver),
                 ("sent", sent),
                 ("status", known(letter, ended=ended)),
@@ -409,7 +413,7 @@ def _why_no_reply(letter: Letter, me: str) -> str:
 
 
 def known(letter: Letter, *, ended: bool = False) -> str:
-    """Return what is known of a message; what is not known is unknown, least of all as a no."""
+    """Return what is known of a message; what is not known is left out."""
     if letter.kind is Kind.UNPARSED:
         return "In the inbox"
     facts = ["Delivered"]

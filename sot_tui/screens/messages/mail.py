@@ -239,16 +239,16 @@ class MailScreen(LettersScreen):
 
     def say_title(self) -> None:
         """Say whose mail it is, how it is looked at, and how much there is."""
-        total = self._page.total
-        count = f"{total:,} message{'' if total == 1 else 's'}"
-        wide = self.size.width >= MEDIUM_FROM
-        look = "they stay unread for the agent" if wide else "stay unread"
-        title = show.ours(
-            " [b]Messages to $handle[/]  [$faint]$how · $count[/]",
-            handle=self.handle,
-            how="your inbox" if self._polls else look,
-            count="unreadable" if self._page.fault else count if self._looked else "loading …",
-        )
+        count = show.counted(self._page.total, "message")
+        state = "unreadable" if self._page.fault else "" if self._looked else "loading …"
+        look = "" if self._polls else "they stay unread"
+        if self.own:
+            what, told = "Your inbox" if state else f"{count} in your inbox", [state, look]
+        elif self.size.width < MEDIUM_FROM:
+            what, told = f"Messages to {self.handle}", [state or look]
+        else:
+            what, told = f"Messages to {self.handle}", [state or count, f"{look} for the agent"]
+        title = show.ours(" [b]$what[/]  [$faint]$told[/]", what=what, told=" · ".join(filter(None, told)))
         away = self._out_of_sight()
         if away:
             here = show.ours(" [b $accent]● $away[/]  [$faint]space[/]", away=away)

@@ -240,8 +240,8 @@ class SearchScreen(FoundScreen):
         """Return from whom to whom."""
         count = self._copies_of(letter)
         if count > 1:
-            return f"{letter.sender or '?'} → all ({count} inboxes)"
-        return f"{letter.sender or '?'} → {letter.inbox}"
+            return f"{super().who(letter)} → all ({count} inboxes)"
+        return f"{super().who(letter)} → {self.called(letter.inbox)}"
 
     def empty_words(self) -> str:
         """Say what can be typed."""
@@ -294,7 +294,7 @@ class SentScreen(OwnedScreen):
         unread = sum(not letter.read for letter in self._letters.values())
         count = len(self._letters)
         about = f"{count:,} message{'' if count == 1 else 's'} · {unread:,} not read yet"
-        self.entitle("Sent by you" if self._owner == self.desk.fleet.operator else f"Sent by {self._owner}", about)
+        self.entitle(f"Sent by {self.called(self._owner)}", about)
 
     def who(self, letter: Letter) -> str:
         """Return to whom."""
@@ -350,7 +350,7 @@ class ThreadsScreen(OwnedScreen):
     def say_title(self) -> None:
         """Say whose threads, and how many."""
         count = len(self._threads)
-        self.entitle(f"Threads of {self._owner}", show.counted(count, "thread"))
+        self.entitle(f"Threads with {self.called(self._owner)}", show.counted(count, "thread"))
 
     def action_open_letter(self) -> None:
         """Open the thread with the selected peer."""
@@ -390,7 +390,10 @@ class ThreadScreen(OwnedScreen):
     def say_title(self) -> None:
         """Say with whom, and how much."""
         count = len(self.piece("index", Lines).keys)
-        self.entitle(f"{self._owner} ↔ {self._peer}", f"{count:,} message{'' if count == 1 else 's'}")
+        self.entitle(
+            f"Between {self.called(self._owner)} and {self.called(self._peer)}",
+            f"{count:,} message{'' if count == 1 else 's'}",
+        )
 
     def who(self, letter: Letter) -> str:
         """Return the peer, or an arrow to it."""

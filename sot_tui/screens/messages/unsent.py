@@ -110,7 +110,7 @@ class UnsentScreen(Place[None]):
             text.read("")
             return
         state = "Sending …" if draft.sending else "" if draft.refused else "Draft"
-        lines = [show.words(f"to {receiver_of(draft)}", "b")]
+        lines = [show.words(f"To {receiver_of(draft)}", "b")]
         lines += [show.words(line, "b $error") for line in draft.refused.split("\n") if line]
         lines += [show.words(state, "$faint")] if state else []
         lines += [show.words(f"In reply to: {draft.about}", "$faint")] if draft.about else []
@@ -180,9 +180,9 @@ class UnsentScreen(Place[None]):
     async def _delete(self, draft: Draft) -> None:
         first = next((line for line in draft.text.split("\n") if line.strip()), "")
         lines = (
-            ("to", receiver_of(draft)),
-            ("text", f"“{first}”"),
-            ("size", f"{len(draft.text):,} characters; this cannot be undone"),
+            ("To", receiver_of(draft)),
+            ("Text", f"“{first}”"),
+            ("Size", f"{len(draft.text):,} characters; this cannot be undone"),
         )
         if await self.ask("confirm", "Delete this unsent message?", lines, "Delete"):
             await self.desk.drafts.drop(draft)
