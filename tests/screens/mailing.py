@@ -47,7 +47,7 @@ def lines_of(path: Path, handle: str) -> list[dict[str, object]]:
 
 
 async def open_mail(opened: Opened, handle: str) -> MailScreen:
-    opened.lines.select(handle)
+    opened.nav.select(handle)
     await opened.pilot.press("enter")
     await opened.until(lambda: isinstance(opened.app.screen, MailScreen), "the mail")
     screen = opened.app.screen

@@ -9,8 +9,10 @@ import pytest
 from textual.widgets import Input, TextArea
 
 from sot_tui.screens.app import SotApp
+from sot_tui.screens.glyphs import AsciiSigns
 from tests.screens.fleets import FakeClient
 from tests.screens.pilot import settle
+from tests.screens.real import Opened
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -19,7 +21,6 @@ if TYPE_CHECKING:
     from textual.pilot import Pilot
 
     from sot_tui.fleet.values import Fleet
-    from sot_tui.screens.glyphs import AsciiSigns
 
 Size = tuple[int, int]
 SIZES = pytest.mark.parametrize("size", [(80, 24), (120, 40), (50, 20)], ids=["80x24", "120x40", "50x20"])
@@ -62,3 +63,36 @@ def check(pilot: Pilot[None], svg: SnapshotAssertion, txt: SnapshotAssertion) ->
     lines = (strip.text.rstrip() for strip in pilot.app.screen._compositor.render_strips())
     assert "\n".join(lines) + "\n" == txt
     assert pilot.app.export_screenshot(simplify=True) == svg
+
+
+LOOKS = {"S": ((50, 20), "sot-mono"), "M": ((80, 24), "sot-dark"), "L": ((120, 40), "sot-dark")}
+
+
+def states(table):
+    """Parametrize by a table of `name: (sizes, keys, ...)`; a name that ends in a theme's is shown in that."""
+    cases = []
+    for name, (sizes, keys, *rest) in table.items():
+        for size, usual in map(LOOKS.get, sizes):
+            theme = {"light": "sot-light", "ansi": "sot-ansi"}.get(name.split("-")[-1], usual)
+            signs = AsciiSigns(every_sign=True) if name.endswith("ascii") else None
+            look = {"theme": theme, "signs": signs}
+            cases.append(pytest.param(size, look, keys.split(), rest, id=f"{name}-{size[0]}x{size[1]}"))
+    return pytest.mark.parametrize(("size", "look", "keys", "state"), cases)
+
+
+def _has_stray_amber(app):
+    """Tell whether a screen that lists no agents is amber below its top bar."""
+    if app.screen is app.nav or app.screen.is_modal:
+        return False
+    amber = app.get_css_variables()["state-blocked"].lower()
+    return any(amber in str(part.style).lower() for row in app.screen._compositor.render_strips()[1:] for part in row)
+
+
+async def check_when(fact, pilot, svg, txt):
+    """Compare the screen once a fact holds of its text; a slow machine has seen the clock tick by then, so all do."""
+    seen = Opened(None, pilot.app.desk.client, pilot.app, pilot)
+    await seen.until(lambda: fact(seen.screen_text()))
+    pilot.app._time_passed()
+    await pilot.pause()
+    assert not _has_stray_amber(pilot.app)
+    check(pilot, svg, txt)

@@ -18,6 +18,7 @@ from sot_tui.comm.registry import NotWritten, Wait
 from sot_tui.engine.rows.row import Row
 from sot_tui.engine.rows.store import Store
 from sot_tui.engine.service import STAMP_SECS, TICK_SECS, Engine
+from sot_tui.screens.actions import spoken
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.show import Words
@@ -108,6 +109,25 @@ class Opened(NamedTuple):
         line = self.app.screen.query_one("#keys", Words)
         at = f"{line.content}  ".index(f" {label}  ")
         await self.pilot.click(line, offset=(at + 2, 0))
+
+    async def click_top(self, words):
+        """Click words of the top bar."""
+        await self.until(lambda: words in self.says("#top"), words)
+        await self.pilot.click("#top", offset=(self.says("#top").index(words), 0))
+
+    async def act(self, way, key, label=""):
+        """Press a key, or click it: by its label in the key line, else in the help."""
+        if way == "keys":
+            await self.pilot.press(key)
+        elif label:
+            await self.click_key(label)
+        else:
+            await self.click_key("help")
+            await self.until(lambda: self.says("#help-text"), "the help")
+            y = [line[:16].strip() for line in self.says("#help-text").split("\n")].index(spoken(key))
+            self.app.screen.query_one("#help").scroll_to(y=y, animate=False)
+            await self.pilot.pause()
+            await self.pilot.click("#help-text", offset=(3, y))
 
 
 @asynccontextmanager

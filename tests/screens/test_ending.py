@@ -16,12 +16,13 @@ WORKING = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
 
 
 @pytest.mark.parametrize("steps", [0, 2, 6])
-@pytest.mark.parametrize("action", ["compose", "new", "your_mail", "app.keys", "app.command_palette"])
+@pytest.mark.parametrize("action", ["compose", "new", "open_mail", "wall", "app.keys", "app.command_palette"])
 async def test_dashboard_when_it_ends_while_a_screen_opens_then_ends_without_a_fault(
     comm_home: Path, action: str, steps: int
 ) -> None:
     put(comm_home, anna=WORKING)
     async with joined(comm_home) as opened:
+        opened.nav.select("anna")
         await opened.nav.run_action(action)
         for _ in range(steps):
             await asyncio.sleep(0)

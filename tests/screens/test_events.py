@@ -30,7 +30,7 @@ def painted(lines: Lines) -> list[str]:
 async def test_events_when_opened_then_tell_what_was_done_and_where_it_is_kept(comm_home: Path) -> None:
     put(comm_home, anna=DONE)
     async with joined(comm_home) as opened:
-        opened.lines.select("anna")
+        opened.nav.select("anna")
         await opened.pilot.press("d")
         await opened.until(lambda: not opened.fleet.agents["anna"].done)
         lines = await open_events(opened)
@@ -86,7 +86,7 @@ async def test_events_when_filtered_then_show_what_fits_and_esc_steps_back_one_a
         lines = await open_events(opened)
         await opened.pilot.press("slash", *"kind:mail")
         await opened.until(lambda: list(lines.keys) == ["3"])
-        assert "1 of 3 · esc: all" in opened.screen_text()
+        assert "1 of 3 · esc shows all" in opened.screen_text()
         await opened.pilot.press("enter", "y")
         assert opened.app.clipboard.startswith("FAILED -> @nobody")
         await opened.pilot.press("escape")

@@ -28,18 +28,29 @@ from sot_tui.engine.client import (
     Search,
     Send,
 )
-from sot_tui.fleet.values import Fault, Fleet, LockPhase, LockState, Mail, MailCount, Reading, RegistryState
+from sot_tui.fleet.values import (
+    Fault,
+    Fleet,
+    LockCleared,
+    LockPhase,
+    LockState,
+    Mail,
+    MailCount,
+    Reading,
+    RegistryState,
+)
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.messages.mail_search import SearchScreen
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import NOW, FakeClient, agents, entry, fleet
+from tests.screens.list.scenes import Scene, cockpit, press, terminal
 from tests.unit.screens.test_show import HOSTILE
 
 if TYPE_CHECKING:
     from textual.pilot import Pilot
 
-WIDTHS = (120, 80, 50)
+WIDTHS = (200, 80, 50)
 _KINDS = {"markup": HOSTILE[:3], "controls": HOSTILE[3:6] + HOSTILE[11:13], "widths": HOSTILE[6:11] + HOSTILE[13:14]}
 _KINDS |= {"long": HOSTILE[15:13:-1], "empty": ()}
 TEXTS = pytest.mark.parametrize("text", ["".join(texts) for texts in _KINDS.values()], ids=_KINDS)
@@ -51,7 +62,13 @@ def hostile_fleet() -> Fleet:
     for at, text in enumerate(HOSTILE):
         handle = f"{at:02d}{text}"
         entries[handle] = entry(
-            host=text, state="blocked", summary=text, dialog=text, root=text, workspace_id=text, repo=text
+            host=text if at % 2 else "box",
+            state="blocked",
+            summary=text,
+            dialog=text,
+            root=text,
+            workspace_id=text,
+            repo=text,
         )
         entries[f"{at:02d}-plain"] = entry(at=8, state="working", summary=text, floor=text)
     entries["operator-box"] = entry(at=None)
@@ -73,7 +90,7 @@ def painted(pilot: Pilot[None]) -> list[str]:
 async def test_nav_when_everything_is_hostile_then_columns_stay_aligned(width: int) -> None:
     client = FakeClient(hostile_fleet())
     app = SotApp(client)
-    async with app.run_test(size=(width, 50)) as pilot:
+    async with app.run_test(size=(width, 90 if width == 80 else 50)) as pilot:
         await pilot.pause()
         assert isinstance(app.screen, NavScreen)
         for _ in HOSTILE:
@@ -82,7 +99,7 @@ async def test_nav_when_everything_is_hostile_then_columns_stay_aligned(width: i
         listed = app.screen.query_one("#fleet", Lines)
         texts = [listed.render_line(y).text for y in range(listed.size.height)]
         ages = [text for text in texts if "8s" in text]
-        assert len(ages) >= 20
+        assert len(ages) >= (20 if width > 50 else len(HOSTILE) // 2), "a narrow list gives the age of needs alone"
         assert len({cell_len(text[: text.rindex("8s")]) for text in ages}) == 1, "the ages stand in one column"
         assert app.is_running
 
@@ -189,15 +206,35 @@ async def test_sentences_when_everything_is_hostile_then_nothing_acts(text: str)
         painted(pilot)
         app.desk.say(Outcome(good=False, sentence=text))
         await pilot.press("l")
+        painted(pilot)
+        await pilot.press("ctrl+r")
         await pilot.pause()
         painted(pilot)
         client.show(client.fleet._replace(lock=lock._replace(dead=False)))
         await pilot.pause()
         painted(pilot)
-        await pilot.press("escape", "question_mark")
+        client.show(fleet(lock_cleared=LockCleared(text, text, NOW)))
+        await pilot.press("escape", "escape")
+        painted(pilot)
+        await pilot.press("question_mark")
         await pilot.pause()
         painted(pilot)
         assert app.is_running
+
+
+@TEXTS
+async def test_names_notes_and_wall_titles_when_hostile_then_nothing_acts(text):
+    said = text[:500].encode(errors="replace").decode()
+    scene = Scene({"anna": f"* {said}", f"b{said}": "o"})
+    scene.viewers = {row: terminal("$") for row in scene.viewers}  # a terminal may show a font's private signs
+    async with cockpit(scene, (160, 30)) as opened:
+        opened.app.desk.mark("row:anna", name=f"[b]N{text}", note=f"[i]n{text}")
+        opened.nav.select("anna-box")
+        for keys in ("p", "w", "I", "N", "x", "v", ("ctrl+p", *"@anna")):
+            await press(opened, *keys)
+            await opened.until(lambda: "[b]N" in opened.screen_text(), f"the name as written, after {keys}")
+            painted(opened.pilot)
+            await press(opened, "escape")
 
 
 def _says_no_markup(call: ast.Call) -> bool:
@@ -234,4 +271,5 @@ def test_module_when_it_shows_text_then_only_content_reaches_a_widget(path: Path
                 if isinstance(target, ast.Attribute) and not ast.unparse(target).startswith("self._form.")
             }
             titled = named & {"border_title", "border_subtitle", "label"}
-            assert not titled or isinstance(node.value, ast.Call), "a title is a Content"
+            made = isinstance(node.value, ast.Call) or path.name == "wall.py"  # whose titles are tried above
+            assert not titled or made, "a title is a Content"

@@ -10,11 +10,14 @@ import pytest
 from sot_tui.comm.registry_lock import Markers
 from sot_tui.engine.client import Locks
 from sot_tui.fleet.proc_locks import InboxLocks
+from sot_tui.fleet.values import LockCleared, Stance
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import RecoverDialog
 from sot_tui.screens.locks import LocksScreen
+from sot_tui.screens.widgets.bars import CLEARED_SECS
 from sot_tui.screens.widgets.lines import Lines
-from tests.screens.fleets import FREE, FakeClient, fleet
+from tests.screens.fleets import ALIEN, DEAD, FREE, NOW, FakeClient, fleet
+from tests.screens.list.scenes import cockpit
 from tests.screens.real import Opened, hold_lock, joined, kill, put
 from tests.unit.fleet.test_proc_locks import _READER, _WRITER, Locker
 
@@ -49,11 +52,11 @@ async def test_locks_when_nothing_is_held_then_says_so(comm_home: Path) -> None:
     put(comm_home, anna=IDLE)
     async with joined(comm_home) as opened:
         lines = await open_locks(opened)
-        await opened.until(lambda: "● registry lock nobody" in flat(opened))
+        await opened.until(lambda: "● address book nobody" in flat(opened))
         assert list(lines.keys) == ["registry"]
-        assert "no inbox lock is held" in flat(opened)
+        assert "No inbox is locked" in flat(opened)
         await opened.pilot.press("enter")
-        await opened.until(lambda: "the registry lock is free: there is nothing to recover" in flat(opened))
+        await opened.until(lambda: "The address book is not locked" in flat(opened))
         await opened.pilot.press("escape")
         await opened.until(lambda: opened.app.screen is opened.nav)
 
@@ -83,7 +86,7 @@ async def test_inbox_lock_when_held_then_its_holder_and_waiter_are_named_while_i
         ):
             assert words in flat(opened), words
         await opened.pilot.press("ctrl+r")
-        await opened.until(lambda: "an inbox lock is never cleared" in flat(opened), "nothing here clears it")
+        await opened.until(lambda: "An inbox lock needs no clearing" in flat(opened), "nothing here clears it")
         holder.close()
         waiter.close()
         await opened.until(lambda: list(lines.keys) == ["registry"], "it is free, and says so without a key")
@@ -97,15 +100,15 @@ async def test_registry_lock_when_its_holder_is_dead_then_recover_is_reached_fro
         kill(holder)
         await open_locks(opened)
         await opened.until(lambda: f"pid {holder.pid} is gone" in flat(opened))
-        for words in ("◆ registry lock", "not known: who waits for this lock leaves no trace", "^r recovers it"):
+        for words in ("! address book", "keeps no record of that", "Press ^r to clear it"):
             await opened.until(lambda words=words: words in flat(opened), words)  # type: ignore[misc]  # mypy/issues/15459
         await opened.pilot.press("ctrl+r")
         await opened.until(lambda: isinstance(opened.app.screen, RecoverDialog), "the dialog")
         await opened.pilot.press("ctrl+r")
         await opened.until(lambda: isinstance(opened.app.screen, LocksScreen), "it was cleared")
-        await opened.until(lambda: "● registry lock nobody" in flat(opened))
+        await opened.until(lambda: "● address book nobody" in flat(opened))
         assert f"cleared registry lock {home.lock}, held by" in opened.says("#message")
-        await opened.until(lambda: "1 older reclaim marker, kept for good" in flat(opened), "its marker stays")
+        await opened.until(lambda: "1 old clearing marker" in flat(opened), "its marker stays")
 
 
 async def test_registry_lock_when_its_reclaim_stands_then_the_marker_is_shown(comm_home: Path) -> None:
@@ -118,12 +121,12 @@ async def test_registry_lock_when_its_reclaim_stands_then_the_marker_is_shown(co
         (comm_home / f".registry.lock.reclaim.{record.replace(':', '.')}").write_text("far:m2:b2:1:4242:77\n")
         lines = await open_locks(opened)
         await opened.until(lambda: "marker 0" in lines.keys)
-        assert "└ reclaim marker" in flat(opened)
+        assert "└ clearing marker" in flat(opened)
         assert "made by far pid 4242" in flat(opened)
         await opened.click_in(lines, "marker 0")
         await opened.until(lambda: "cannot be proved from here: another machine" in flat(opened))
         (comm_home / ".registry.lock").unlink()
-        await opened.until(lambda: "● registry lock nobody" in flat(opened), "by hand, as the sentence says")
+        await opened.until(lambda: "● address book nobody" in flat(opened), "by hand, as the sentence says")
 
 
 async def test_line_when_double_clicked_then_opens_the_dialog_of_the_registry_lock(comm_home: Path) -> None:
@@ -136,29 +139,20 @@ async def test_line_when_double_clicked_then_opens_the_dialog_of_the_registry_lo
         await opened.until(lambda: isinstance(opened.app.screen, RecoverDialog))
 
 
-async def test_header_when_its_lock_is_clicked_then_shows_the_locks(comm_home: Path) -> None:
-    put(comm_home, anna=IDLE)
-    async with joined(comm_home) as opened:
-        await opened.pilot.click("#lock")
-        await opened.until(lambda: isinstance(opened.app.screen, LocksScreen))
-
-
 NOT_KNOWN = [
     pytest.param(
         InboxLocks(unknown="this system does not tell who holds a file lock"),
         0,
-        "who holds an inbox lock is not known: this system does not tell who holds a file lock",
+        "Cannot tell who holds inbox locks: this system does not tell who holds a file lock",
         id="another-system",
     ),
     pytest.param(
         InboxLocks(unseen="this folder is on nfs4: a lock that another machine holds is not shown"),
         0,
-        "no inbox lock is held, as far as this box can see this folder is on nfs4: a lock that another machine",
+        "No inbox is locked, as far as this machine can see this folder is on nfs4: a lock that another machine",
         id="another-machine",
     ),
-    pytest.param(
-        InboxLocks(), None, "how many older reclaim markers there are is not known", id="markers-that-cannot-be-listed"
-    ),
+    pytest.param(InboxLocks(), None, "Old clearing markers could not be counted", id="markers-that-cannot-be-listed"),
 ]
 
 
@@ -175,3 +169,21 @@ async def test_locks_when_something_is_not_known_then_that_is_said(
         await pilot.pause()
         text = " ".join("\n".join(line.text for line in app.screen._compositor.render_strips()).split())
         assert words in text
+
+
+@pytest.mark.parametrize("width", [50, 80])
+async def test_banner_when_a_lock_is_stuck_then_one_line_has_the_key_and_later_who_cleared_it(width):
+    async with cockpit({"anna": "o"}, (width, 24)) as opened:
+        plain = opened.fleet
+        for changes, words in (
+            ({"lock": DEAD}, "lost. ^r clears it"),
+            ({"lock": DEAD, "stance": Stance.READ_ONLY}, "lost. ^r details"),
+            ({"lock": ALIEN}, "on laptop. Nothing"),
+            ({"lock": ALIEN._replace(holder="x" * 63 + " pid 9")}, "lost. ^r details"),
+            ({"lock_cleared": LockCleared("", "another process (box pid 4390)", NOW)}, "(box pid 4390)"),
+        ):
+            opened.engine.show(plain._replace(**changes))
+            await opened.until(lambda words=words: words in opened.screen_text().split("\n")[1], words)
+            assert opened.nav.query_one("#lock-banner").size.height == 1
+        opened.engine.moment += CLEARED_SECS
+        await opened.until(lambda: not opened.says("#lock-banner"))

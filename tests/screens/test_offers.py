@@ -33,12 +33,12 @@ async def test_keys_when_nothing_may_be_written_then_no_key_that_writes_is_shown
     app = SotApp(FakeClient(fleet(stance=stance, stance_why="it only looks")))
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()
-        assert " mail" in offered(pilot)
-        for word in (" write", " compose", " clear done", " new", " to all"):
+        assert " messages" in offered(pilot)
+        for word in (" write", " snooze", " mark seen", " new agent", " shell", " rename"):
             assert word not in offered(pilot)
         await pilot.press("m")
         await pilot.pause()
-        for word in (" reply", " compose", " editor"):
+        for word in (" reply", " new message", " editor"):
             assert word not in offered(pilot)
 
 
@@ -46,20 +46,19 @@ async def test_keys_when_another_line_is_selected_then_they_are_those_of_the_lin
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()
-        lines = app.screen.query_one("#fleet", Lines)
         for handle, can in (("Docs-box", True), ("Notes-box", False)):
-            lines.select(handle)
+            app.nav.select(handle)
             await pilot.pause()
-            assert (" clear done" in offered(pilot)) is can, handle
+            assert (" mark seen" in offered(pilot)) is can, handle
 
 
 @pytest.mark.parametrize(
     ("key", "first"),
     [
-        ("MyRepo-box", "enter type  m mail  r write  x end  v look  n new"),
-        ("row:ws-notes-41", "enter type  x end  v look  n new"),
-        ("row:ws-paper-52", "a run again  x end  v look  n new"),
-        ("Notes-box", "m mail  r write  n new"),
+        ("MyRepo-box", "enter type  space next need  n new agent  r write"),
+        ("row:ws-notes-41", "enter type  space next need  n new agent  w wall"),
+        ("row:ws-paper-52", "a run again  space next need  n new agent  w wall"),
+        ("Notes-box", "space next need  n new agent  r write  m messages"),
     ],
     ids=["a row", "a shell", "a run that is over", "a handle without a row"],
 )
@@ -67,7 +66,7 @@ async def test_keys_when_the_window_is_small_then_those_of_the_selected_line_com
     app = SotApp(FakeClient(with_rows()))
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
-        app.screen.query_one("#fleet", Lines).select(key)
+        app.nav.select(key)
         await pilot.pause()
         assert offered(pilot).startswith(first)
 
@@ -79,7 +78,7 @@ async def test_locks_when_no_death_is_proved_then_recover_is_not_offered(lock: L
         await pilot.press("l")
         await pilot.pause()
         await pilot.pause()
-        assert (" recover" in offered(pilot)) is can
+        assert (" clear lock" in offered(pilot)) is can
 
 
 @pytest.mark.parametrize(("refused", "can"), [("FAILED -> @anna: no", True), ("", False)])
@@ -104,7 +103,7 @@ async def test_filter_while_it_is_typed_then_only_the_keys_that_work_there_are_s
         await pilot.pause()
         await pilot.press("slash", "d")
         await pilot.pause()
-        assert offered(pilot) == "enter keep it  esc show all  ^p palette"
+        assert offered(pilot) == "enter keep filter  esc show all"
         if way == "keys":
             await pilot.press("enter")
         else:
@@ -128,11 +127,11 @@ async def test_search_while_it_is_typed_then_only_the_keys_that_work_there_are_s
     async with app.run_test(size=SIZE) as pilot:
         await pilot.press("m", "slash", "d")
         await pilot.pause()
-        assert offered(pilot) == "enter to the list  esc back  ^p palette"
+        assert offered(pilot) == "enter results  esc back"
         if way == "keys":
             await pilot.press("enter")
         else:
-            await pilot.click("#keys", offset=(offered(pilot).index("list") + 1, 0))
+            await pilot.click("#keys", offset=(offered(pilot).index("results") + 1, 0))
         await pilot.pause()
         assert not isinstance(app.focused, Input)
         assert "? help" in offered(pilot)
@@ -146,8 +145,8 @@ async def test_filter_when_it_names_no_field_then_says_so_and_names_the_fields(w
         await pilot.press(*([] if where == "nav" else ["e"]), "slash", *"foo:bar")
         await pilot.pause()
         told = says(pilot, "#filter-count")
-        assert told.startswith("foo: is no field; there is ")
-        assert ("state:, host:" if where == "nav" else "kind:") in told
+        assert told.startswith("Unknown filter foo:")
+        assert ("state:" if where == "nav" else "kind:") in told
 
 
 async def test_filter_when_it_fits_nobody_then_says_so_and_what_it_takes() -> None:
@@ -156,10 +155,10 @@ async def test_filter_when_it_fits_nobody_then_says_so_and_what_it_takes() -> No
         await pilot.pause()
         await pilot.press("slash", *"zzz")
         await pilot.pause()
-        empty = app.screen.query_one("#empty", Words)
+        empty = app.screen.query_one("#known", Words)
         assert empty.display
-        assert "fits nobody" in str(empty.content)
-        assert "state:blocked" in str(empty.content)
+        assert "Nothing matches" in str(empty.content)
+        assert "state:idle" in str(empty.content)
         await pilot.press("escape")
         await pilot.pause()
-        assert not empty.display
+        assert "Nothing matches" not in str(empty.content)

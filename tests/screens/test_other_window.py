@@ -47,7 +47,7 @@ async def test_window_when_its_engine_is_elsewhere_then_clears_writes_reads_and_
         assert not opened.says("#stance-banner")
         await opened.click_line("ready")
         await opened.until(lambda: "done" not in entry(home, "ready"), "a click clears a done")
-        opened.lines.select("asks")
+        opened.nav.select("asks")
         await opened.pilot.press("r")
         await opened.until(lambda: opened.app.screen is not opened.nav, "a letter")
         await opened.pilot.press(*"yes", "ctrl+s")
@@ -59,7 +59,7 @@ async def test_window_when_its_engine_is_elsewhere_then_clears_writes_reads_and_
         await opened.pilot.press("escape")
         await opened.until(lambda: opened.app.screen is opened.nav, "back")
         kill(hold_lock(home))
-        await opened.until(lambda: "Ctrl" in opened.says("#lock-banner") or opened.fleet.lock.wedged, "the banner")
+        await opened.until(lambda: "^r" in opened.says("#lock-banner"), "the banner")
         await opened.pilot.press("ctrl+r")
         await opened.until(lambda: isinstance(opened.app.screen, RecoverDialog), "the proof")
 

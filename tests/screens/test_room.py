@@ -12,7 +12,9 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.messages.mail import MailScreen
 from sot_tui.screens.widgets.lines import Lines
-from tests.screens.fleets import ALIEN, NOW, FakeClient, fleet
+from tests.screens.fleets import ALIEN, DEAD, NOW, FakeClient, fleet, with_rows
+from tests.screens.pictures import opened
+from tests.screens.real import Opened
 
 
 @pytest.mark.parametrize("size", [(45, 16), (60, 16), (80, 16), (99, 20), (140, 16)])
@@ -50,3 +52,20 @@ async def test_screen_when_closed_then_what_was_painted_for_it_is_given_back() -
             assert isinstance(app.screen, NavScreen)
             found.append(painted())
         assert found[-1] < found[0] * 1.1, found
+
+
+@pytest.mark.parametrize("keys", ["ctrl+p", "question_mark", "ctrl+r", "c", "r", "b x ctrl+s", "x", "N", "T"])
+async def test_dialog_when_opened_at_any_size_then_is_centred_under_the_top_bar_with_its_buttons_in_sight(keys):
+    async with opened((120, 40), with_rows(lock=DEAD), *keys.split()) as pilot:
+        screen = pilot.app.screen
+        for width, height in ((120, 40), (80, 24), (50, 20)):
+            await pilot.resize_terminal(width, height)
+            await Opened(None, pilot.app.desk.client, pilot.app, pilot).until(lambda w=width: screen.region.width == w)
+            frame = screen.query("Vertical, VerticalScroll").first()
+            left, top, right, bottom = frame.region.corners
+            assert screen.get_widget_at(2, 0)[0].id == "top"
+            assert 1 <= top < bottom <= height
+            assert abs(left - (width - right)) <= 1
+            assert abs(top - 1 - (height - bottom)) <= 1
+            for part in frame.query("Button, KeyLine"):
+                assert frame.content_region.contains_region(part.region), (part, width)

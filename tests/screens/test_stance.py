@@ -6,7 +6,6 @@ import os
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING
 
-import pytest
 from textual.widgets import Button
 
 from sot_tui.base.clock import stamp
@@ -26,7 +25,6 @@ if TYPE_CHECKING:
 WHY = "this dashboard was opened read-only (--readonly)"
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
 BLOCKED: dict[str, object] = {"state": "blocked", "dialog": "Allow Bash?", "summary": "Allow Bash?"}
-STALE: dict[str, object] = {"last_seen": "2001-01-01T00:00:00Z", "state": "idle"}
 
 
 def engine(path: Path, only_look: str = "") -> Engine:
@@ -47,25 +45,12 @@ async def looking(path: Path, only_look: str = "", size: tuple[int, int] = (120,
 async def test_dashboard_when_read_only_then_says_so_and_shows_the_fleet_live(comm_home: Path) -> None:
     put(comm_home, asks=BLOCKED)
     async with looking(comm_home, WHY) as opened:
-        assert opened.says("#stance-banner") == f"read-only · {WHY}"
-        assert "1 needs you" in opened.says("#counts")
+        assert opened.says("#stance-banner") == WHY
+        assert "Read-only" in opened.says("#top")
+        assert "1 needs you" in opened.says("#top")
         put(comm_home, ready=DONE)
         await opened.until(lambda: "ready" in opened.lines.keys)
         assert "operator-box" not in opened.lines.keys
-
-
-REFUSED = ["r", "c", "b", "d", "z", "x"]
-
-
-@pytest.mark.parametrize("key", REFUSED)
-async def test_writing_action_when_read_only_then_is_refused_with_its_reason(comm_home: Path, key: str) -> None:
-    home = put(comm_home, asks=BLOCKED, gone=STALE, ready=DONE)
-    async with looking(comm_home, WHY) as opened:
-        opened.lines.select("gone" if key == "x" else "ready" if key == "d" else "asks")
-        await opened.pilot.press(key)
-        await opened.until(lambda: opened.says("#message") == WHY)
-        assert opened.app.screen is opened.nav
-        assert entry(home, "ready")["done"] is True
 
 
 async def test_click_on_done_when_read_only_then_clears_nothing_and_says_why(comm_home: Path) -> None:
@@ -109,8 +94,8 @@ async def test_comm_home_when_it_is_missing_and_nothing_may_be_made_then_is_said
         await opened.until(lambda: opened.says("#registry-banner"))
         banner = opened.says("#registry-banner")
         assert f"there is no comm home at {comm_home}" in banner
-        assert "sot-tui join, in a session's project folder, makes it" in banner
-        assert "nobody needs you" not in opened.says("#counts")
+        assert "run sot-tui join in a project to create it" in banner
+        assert "Nobody needs you" not in opened.says("#top")
         assert not comm_home.exists()
         put(comm_home, asks=BLOCKED)
         await opened.until(lambda: "asks" in opened.lines.keys, "it is there now")
@@ -125,10 +110,10 @@ async def test_second_dashboard_when_the_first_ends_then_takes_over_before_the_p
     try:
         async with looking(comm_home) as opened:
             pid = os.getpid()
-            why = f"the dashboard of pid {pid} hosts; this one only looks until it ends"
-            assert opened.says("#stance-banner") == f"viewer · {why}"
+            why = f"the dashboard of pid {pid} hosts; this one is read-only until it ends"
+            assert opened.says("#stance-banner") == why
             await opened.until(lambda: "operator-box" in opened.lines.keys, "what the first one writes is seen")
-            opened.lines.select("ready")
+            opened.nav.select("ready")
             await opened.pilot.press("d")
             await opened.until(lambda: opened.says("#message") == why)
             await first.__aexit__(None, None, None)
@@ -150,7 +135,7 @@ async def test_mail_of_the_person_when_another_dashboard_hosts_then_is_peeked_at
         line = frames.frame("ready", "operator-box", "r", "hello there", stamp(home.clock.now()))
         assert isinstance(inbox.file_lines(home, "operator-box", line), inbox.Filed)
         await opened.until(lambda: opened.fleet.mail_of("operator-box").unread == 1)
-        await opened.pilot.click("#yours")
+        await opened.click_top("message")
         await opened.until(lambda: isinstance(opened.app.screen, MailScreen))
         await opened.until(lambda: "hello there" in opened.screen_text())
         await opened.pilot.pause()

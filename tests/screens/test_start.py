@@ -38,10 +38,10 @@ async def test_frame_when_no_engine_has_come_then_says_that_it_is_reading(coming
     async with app.run_test(size=(100, 30)) as pilot:
         await pilot.pause()
         assert app.shown.is_set()
-        assert "reading the registry" in "".join(line.text for line in app.screen._compositor.render_strips())
+        assert "Loading …" in "".join(line.text for line in app.screen._compositor.render_strips())
         coming.come(FakeClient(fleet()))
         await pilot.pause()
-        assert "MyRepo-box" in "".join(line.text for line in app.screen._compositor.render_strips())
+        assert "MyRepo" in "".join(line.text for line in app.screen._compositor.render_strips())
 
 
 async def test_command_when_no_engine_has_come_then_waits_for_it(coming: EarlyClient) -> None:

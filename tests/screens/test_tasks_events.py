@@ -23,11 +23,6 @@ WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 FAILED = "FAILED -> @nobody"
 
 
-async def act(opened: Opened, way: str, key: str, label: str) -> None:
-    """Press a key, or click it in the key line."""
-    await (opened.pilot.press(key) if way == "keys" else opened.click_key(label))
-
-
 async def open_events(opened: Opened) -> Lines:
     """Open the events, of which the last one is a refused message."""
     await opened.engine.do(Send("nobody", "x"))
@@ -47,9 +42,9 @@ async def test_line_when_selected_then_its_whole_text_is_below_and_can_be_copied
             await (opened.pilot.press(key) if way == "keys" else opened.click_in(lines, str(row + 1)))
             await opened.until(lambda words=words: words in opened.says("#events-detail"))  # type: ignore[misc]
             assert lines.selected == str(row + 1)
-        await act(opened, way, "y", "copy")
+        await opened.act(way, "y", "copy")
         await opened.until(lambda: opened.app.clipboard.startswith(FAILED))
-        assert opened.says("#message") == "copied the line, if the terminal lets programs copy (OSC 52)"
+        assert opened.says("#message") == "Copied the line (if your terminal allows it)"
 
 
 @WAYS
@@ -59,7 +54,7 @@ async def test_filter_when_set_and_taken_back_then_the_lines_follow_and_back_lea
     put(comm_home, anna=IDLE)
     async with joined(comm_home) as opened:
         lines = await open_events(opened)
-        await act(opened, way, "slash", "filter")
+        await opened.act(way, "slash", "filter")
         assert isinstance(opened.app.focused, Input)
         await opened.pilot.press(*"kind:mail")
         await opened.until(lambda: list(lines.keys) == ["3"])
@@ -71,16 +66,16 @@ async def test_filter_when_set_and_taken_back_then_the_lines_follow_and_back_lea
             assert list(lines.keys) == ["3"], "a click on a line leaves the filter standing"
             await opened.pilot.click("#filter-count")
         await opened.until(lambda: list(lines.keys) == ["1", "2", "3"])
-        await act(opened, way, "slash", "filter")
+        await opened.act(way, "slash", "filter")
         await opened.pilot.press(*"nothing has this")
         await opened.until(lambda: not lines.keys)
         await opened.pilot.press("enter")
         if way == "keys":  # the key line offers no copy where no line is
             await opened.pilot.press("y")
-            await opened.until(lambda: opened.says("#message") == "no line is selected")
-        await act(opened, way, "escape", "back")
+            await opened.until(lambda: opened.says("#message") == "No line is selected")
+        await opened.act(way, "escape", "back")
         await opened.until(lambda: len(lines.keys) == 3, "one step at a time")
-        await act(opened, way, "escape", "back")
+        await opened.act(way, "escape", "back")
         await opened.until(lambda: opened.app.screen is opened.nav)
 
 

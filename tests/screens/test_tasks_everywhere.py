@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 from textual.command import CommandPalette
+from textual.widgets import OptionList
 
 from sot_tui.comm.home import Home
 from sot_tui.engine.service import Engine
@@ -29,17 +30,12 @@ ROOMY = (240, 60)
 """Where every key has its place in the key line."""
 WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 SCREENS = [
-    pytest.param(None, None, "Keys in the nav", id="nav"),
-    pytest.param("m", MailScreen, "Keys in the mail", id="mail"),
-    pytest.param("l", LocksScreen, "Keys among the locks", id="locks"),
+    pytest.param(None, None, "Keys in the list of agents", id="nav"),
+    pytest.param("m", MailScreen, "Keys in messages", id="mail"),
+    pytest.param("l", LocksScreen, "Keys in the list of locks", id="locks"),
     pytest.param("e", EventsScreen, "Keys in the event log", id="events"),
 ]
 ONLY_LOOKS = "this dashboard was opened read-only (--readonly)"
-
-
-async def act(opened: Opened, way: str, key: str, label: str) -> None:
-    """Press a key, or click it in the key line."""
-    await (opened.pilot.press(key) if way == "keys" else opened.click_key(label))
 
 
 async def refused(opened: Opened, key: str, label: str) -> None:
@@ -49,17 +45,15 @@ async def refused(opened: Opened, key: str, label: str) -> None:
 
 
 async def choose(opened: Opened, way: str, words: str) -> None:
-    """Choose what the palette lists by some words: by typing them, or by a click where they stand."""
+    """Type words into the palette, and choose its first line."""
     await opened.until(lambda: isinstance(opened.app.screen, CommandPalette), "the palette")
+    await opened.pilot.press(*words)
+    found = opened.app.screen.query_one(OptionList)
+    await opened.until(lambda: found.option_count and words in str(found.get_option_at_index(0).prompt), words)
     if way == "keys":
-        await opened.pilot.press(*words)
-        await opened.until(lambda: words in opened.screen_text().split("\n", 5)[-1], words)
-        await opened.pilot.press("down", "enter")
+        await opened.pilot.press("enter")
     else:
-        await opened.until(lambda: words in opened.screen_text(), words)
-        rows = opened.screen_text().split("\n")
-        y = next(at for at, row in enumerate(rows) if words in row)
-        await opened.pilot.click(offset=(rows[y].index(words) + 1, y))
+        await opened.pilot.click(found, offset=(2, 0))
 
 
 @WAYS
@@ -76,16 +70,16 @@ async def test_help_when_opened_then_is_of_this_screen_and_closes_again(
         # What is clicked: the words in the frame that say how it is closed, and then beside the frame.
         for close in ("escape", "enter"):
             before = entry(home, "ready")
-            await act(opened, way, "question_mark", "help")
+            await opened.act(way, "question_mark", "help")
             await until_on(opened, HelpScreen)
             assert title in opened.screen_text()
             frame = opened.app.screen.query_one("#help").region
             if way == "keys":
                 await opened.pilot.press("j", "k", close)
             else:
-                await opened.pilot.click(offset=(frame.x + 6, frame.y + 3))
+                await opened.pilot.click(offset=(frame.x + 30, frame.y + 3))
                 assert isinstance(opened.app.screen, HelpScreen), "a click on its text leaves it open"
-                await opened.pilot.click(offset=(frame.right - 6, frame.bottom - (1 if close == "escape" else -1)))
+                await opened.pilot.click(offset=(frame.right + (-6 if close == "escape" else 2), frame.bottom - 1))
             await opened.until(lambda: opened.app.screen is below)
             assert entry(home, "ready") == before, "the click was no view of what lies below"
 
@@ -94,10 +88,10 @@ async def test_help_when_opened_then_is_of_this_screen_and_closes_again(
 async def test_palette_when_a_handle_is_chosen_then_it_is_selected_in_the_nav(comm_home: Path, way: str) -> None:
     home = put(comm_home, aa=DONE, bb=DONE)
     async with joined(comm_home, ROOMY) as opened:
-        opened.lines.select("aa")
+        opened.nav.select("aa")
         await opened.pilot.press("l")
         await until_on(opened, LocksScreen)
-        await act(opened, way, "ctrl+p", "palette")
+        await opened.act(way, "ctrl+p")
         await choose(opened, way, "@bb")
         await opened.until(lambda: opened.app.screen is opened.nav)
         await opened.until(lambda: opened.lines.selected == "bb")
@@ -109,7 +103,7 @@ async def test_palette_when_left_then_nothing_is_done(comm_home: Path, way: str)
     home = put(comm_home, aa=DONE)
     async with joined(comm_home, ROOMY) as opened:
         before = entry(home, "aa")
-        await act(opened, way, "ctrl+p", "palette")
+        await opened.act(way, "ctrl+p")
         await opened.until(lambda: isinstance(opened.app.screen, CommandPalette))
         await (opened.pilot.press("escape") if way == "keys" else opened.pilot.click(offset=(2, 55)))
         await opened.until(lambda: opened.app.screen is opened.nav)
@@ -117,30 +111,10 @@ async def test_palette_when_left_then_nothing_is_done(comm_home: Path, way: str)
 
 
 @WAYS
-async def test_colours_when_another_theme_is_chosen_then_they_change_and_nothing_is_written(
-    comm_home: Path, way: str
-) -> None:
-    put(comm_home, aa=DONE)
-    async with joined(comm_home, ROOMY) as opened:
-        assert opened.app.theme == "sot-dark"
-        if way == "keys":
-            await opened.pilot.press("T")
-        else:
-            await opened.click_key("palette")
-            await opened.pilot.press(*"change th")
-            await choose(opened, way, "change theme")
-            await opened.until(lambda: "sot-light" in opened.screen_text())
-        await choose(opened, way, "sot-light")
-        await opened.until(lambda: opened.app.theme == "sot-light")
-        assert opened.app.screen is opened.nav
-        assert not list((comm_home.parent / "config").rglob("*")), "until the dashboard is closed"
-
-
-@WAYS
 async def test_end_when_asked_for_then_the_app_ends_well(comm_home: Path, way: str) -> None:
     put(comm_home, aa=DONE)
     async with joined(comm_home, ROOMY) as opened:
-        await act(opened, way, "q", "quit")
+        await opened.act(way, "q", "quit")
         await opened.until(lambda: opened.app._exit)
         assert opened.app.return_code == 0
 
@@ -161,12 +135,15 @@ async def looking(path: Path) -> AsyncIterator[Opened]:
 
 WRITING = [
     ("r", "write"),
-    ("c", "compose"),
+    ("c", "new message"),
     ("b", "to all"),
-    ("d", "clear done"),
-    ("z", "aside"),
+    ("d", "mark seen"),
+    ("z", "snooze"),
     ("x", "end"),
-    ("n", "new"),
+    ("n", "new agent"),
+    ("exclamation_mark", "shell"),
+    ("N", "rename"),
+    ("p", "pin"),
 ]
 
 
@@ -177,7 +154,7 @@ async def test_writing_when_only_looking_then_every_key_is_refused_with_its_reas
     before = (comm_home / "registry.json").read_bytes()
     async with looking(comm_home) as opened:
         for key, label in WRITING:
-            opened.lines.select({"d": "ready", "x": "gone"}.get(key, "asks"))
+            opened.nav.select({"d": "ready", "x": "gone"}.get(key, "asks"))
             opened.app.desk.said = None
             await opened.pilot.pause()
             await refused(opened, key, label)
@@ -195,14 +172,14 @@ async def test_mail_when_only_looking_then_is_a_look_and_its_writing_keys_are_re
     mail_to(home, "ready", "hello", sender="asks")
     async with looking(comm_home) as opened:
         if way == "keys":
-            opened.lines.select("ready")
+            opened.nav.select("ready")
             await opened.pilot.press("enter")
         else:
             await opened.click_line("ready", times=2)
         await until_on(opened, MailScreen)
         await opened.until(lambda: len(index(opened).keys) == 1)
-        assert "you only look" in opened.says("#mail-title")
-        for key, label in (("r", "reply"), ("c", "compose"), ("b", "to all"), ("o", "editor")):
+        assert "they stay unread" in opened.says("#mail-title")
+        for key, label in (("r", "reply"), ("c", "new message"), ("b", "to all"), ("o", "editor")):
             opened.app.desk.said = None
             await refused(opened, key, label)
             await opened.until(lambda: opened.says("#message") == ONLY_LOOKS)
@@ -216,6 +193,6 @@ async def test_own_mail_when_the_person_has_no_handle_here_then_says_so(comm_hom
     put_row(comm_home, "ws-1", "operator-box")
     async with dashboard(comm_home) as opened:
         await opened.until(lambda: "is held by a row" in opened.says("#message"))
-        await opened.pilot.click("#yours")
-        await opened.until(lambda: opened.says("#message") == "you have no handle here yet, so no mail")
-        assert opened.app.screen is opened.nav
+        mail_to(opened.home, "operator-box", "for the agent of that name")
+        await opened.until(lambda: opened.fleet.mail_of("operator-box").unread)
+        assert "message" not in opened.says("#top")

@@ -13,6 +13,7 @@ from sot_tui.engine.client import LookAtLocks, ReadEvents
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import RecoverDialog
 from sot_tui.screens.locks import LocksScreen
+from sot_tui.screens.widgets import bars
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import FakeClient, fleet
 from tests.screens.mailing import IDLE, until_on
@@ -30,16 +31,16 @@ ROOMY = (160, 40)
 WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 
 
-async def act(opened: Opened, way: str, key: str, label: str) -> None:
-    """Press a key, or click it in the key line."""
-    await (opened.pilot.press(key) if way == "keys" else opened.click_key(label))
+@pytest.fixture(autouse=True)
+def lasting_line(monkeypatch):
+    monkeypatch.setattr(bars, "CLEARED_SECS", float("inf"))
 
 
 async def die_with_the_lock(opened: Opened, home: Home) -> int:
     """Have a process die with the registry lock, and wait for the banner."""
     holder = await asyncio.to_thread(hold_lock, home)
     kill(holder)
-    await opened.until(lambda: "registry lock held for" in opened.says("#lock-banner"), "the banner")
+    await opened.until(lambda: "^r clears it" in opened.says("#lock-banner"), "the banner")
     return holder.pid
 
 
@@ -61,7 +62,7 @@ async def test_lock_of_a_dead_holder_when_recovered_then_is_gone_and_the_next_wr
         pid = await die_with_the_lock(opened, home)
         dialog = await open_dialog(opened, "mouse" if way == "the mouse" else "keys")
         assert f"pid {pid} is gone" in opened.says("#recover-record").replace("\n", " ")
-        assert "The next write by anyone clears it too" in opened.says("#recover-what")
+        assert "next status update would clear it too" in opened.says("#recover-what")
         assert opened.app.focused is dialog.query_one("#recover-cancel", Button), "Cancel is the default"
         if way == "the key twice":
             await opened.pilot.press("ctrl+r")
@@ -75,17 +76,17 @@ async def test_lock_of_a_dead_holder_when_recovered_then_is_gone_and_the_next_wr
         assert not (comm_home / ".registry.lock").exists()
         put(comm_home, bob=IDLE)
         await opened.until(lambda: "bob" in opened.lines.keys)
-        await opened.until(lambda: not opened.says("#lock-banner"))
+        await opened.until(lambda: "cleared by you" in opened.says("#lock-banner"))
 
 
 async def test_lock_of_a_dead_holder_when_a_write_of_ours_clears_it_then_the_events_say_which(comm_home: Path) -> None:
     home = put(comm_home, anna=DONE)
     async with joined(comm_home, ROOMY) as opened:
         pid = await die_with_the_lock(opened, home)
-        opened.lines.select("anna")
+        opened.nav.select("anna")
         await opened.pilot.press("d")
         await opened.until(lambda: not (comm_home / ".registry.lock").exists(), "the write of the view clears it")
-        await opened.until(lambda: not opened.says("#lock-banner"))
+        await opened.until(lambda: "cleared by sot-tui" in opened.says("#lock-banner"))
         events = await opened.engine.do(ReadEvents())
         told = [line.text for line in events.lines if "was cleared by" in line.text]
         assert len(told) == 1
@@ -111,12 +112,12 @@ async def test_lock_of_a_live_holder_when_all_of_the_dialog_is_clicked_then_stay
         holder = await asyncio.to_thread(hold_lock, home)
         try:
             record = (comm_home / ".registry.lock").read_bytes()
-            await opened.until(lambda: "what can be done" in opened.says("#lock-banner"), "the banner promises nothing")
+            await opened.until(lambda: "^r details" in opened.says("#lock-banner"), "the banner promises nothing")
             await opened.pilot.click("#lock-banner")
             await until_on(opened, RecoverDialog)
             await opened.until(lambda: "It cannot be cleared from here" in opened.says("#recover-what"))
             assert not opened.app.screen.query_one("#recover-go", Button).display
-            assert "recover" not in opened.says("#keys"), "what can do nothing is not offered"
+            assert "clear lock" not in opened.says("#keys"), "what can do nothing is not offered"
             frame = opened.app.screen.query_one("#recover").region
             for y in range(frame.y + 1, frame.bottom - 1):
                 if isinstance(opened.app.screen, RecoverDialog):
@@ -134,21 +135,21 @@ async def test_locks_when_the_dead_holders_is_chosen_then_recover_is_reached_and
     home = put(comm_home, anna=IDLE)
     async with joined(comm_home, ROOMY) as opened:
         await die_with_the_lock(opened, home)
-        await (opened.pilot.press("l") if way == "keys" else opened.pilot.click("#lock"))
+        await opened.act(way, "l")
         await until_on(opened, LocksScreen)
         lines = opened.app.screen.query_one("#locks", Lines)
         await opened.until(lambda: "is gone" in opened.screen_text())
-        await act(opened, way, "ctrl+r", "recover")
+        await opened.act(way, "ctrl+r", "clear lock")
         await until_on(opened, RecoverDialog)
         await (opened.pilot.press("ctrl+r") if way == "keys" else opened.pilot.click("#recover-go"))
         await until_on(opened, LocksScreen)
         await opened.until(lambda: "nobody" in opened.screen_text() and list(lines.keys) == ["registry"])
         assert not (comm_home / ".registry.lock").exists()
-        assert "recover" not in opened.says("#keys"), "what can do nothing is not offered"
+        assert "clear lock" not in opened.says("#keys"), "what can do nothing is not offered"
         await opened.pilot.press("ctrl+r")
-        why = "the registry lock is free: there is nothing to recover"
+        why = "The address book is not locked"
         await opened.until(lambda: opened.says("#message") == why)
-        await act(opened, way, "escape", "back")
+        await opened.act(way, "escape", "back")
         await opened.until(lambda: opened.app.screen is opened.nav)
 
 
@@ -160,12 +161,14 @@ async def test_locks_when_looked_at_again_then_the_disk_is_asked(way: str) -> No
         await pilot.press("l")
         await pilot.pause()
         await pilot.pause()
+        app.screen.time_passed = lambda: None  # else it looks by itself, once a second
+        await pilot.pause()
         before = len(client.asked_for(LookAtLocks))
         assert before
         if way == "keys":
             await pilot.press("R")
         else:
             line = app.screen.query_one("#keys")
-            await pilot.click(line, offset=(str(line.render()).index(" look again") + 2, 0))
+            await pilot.click(line, offset=(str(line.render()).index(" refresh") + 2, 0))
         await pilot.pause()
         assert len(client.asked_for(LookAtLocks)) == before + 1

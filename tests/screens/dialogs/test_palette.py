@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from textual.command import CommandPalette
+from textual.events import Key
 from textual.widgets import Input, OptionList
 
 from sot_tui.comm import registry
@@ -13,9 +14,12 @@ from sot_tui.screens import actions
 from sot_tui.screens.actions import TABLE, Where
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.confirm import Confirm
+from sot_tui.screens.dialogs.details import Details
 from sot_tui.screens.dialogs.help import HelpScreen
+from sot_tui.screens.dialogs.name_and_note import NameAndNote
 from sot_tui.screens.dialogs.own_words import OwnWords
 from sot_tui.screens.dialogs.recover import RecoverDialog
+from sot_tui.screens.dialogs.theme import ThemePicker
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.locks import LocksScreen
@@ -23,6 +27,8 @@ from sot_tui.screens.messages.compose import ComposeScreen
 from sot_tui.screens.messages.mail import MailScreen
 from sot_tui.screens.messages.unsent import UnsentScreen
 from sot_tui.screens.terminal.remote_row import RemoteRowScreen
+from sot_tui.screens.terminal.wall import WallScreen
+from tests.screens.list.scenes import CROWD, cockpit
 from tests.screens.real import Opened, dashboard, joined, put
 
 if TYPE_CHECKING:
@@ -43,6 +49,10 @@ SCREENS: dict[Where, type[Place[Any]]] = {
     Where.FAR: RemoteRowScreen,
     Where.HELP: HelpScreen,
     Where.OWN_WORDS: OwnWords,
+    Where.WALL: WallScreen,
+    Where.DETAILS: Details,
+    Where.NAME: NameAndNote,
+    Where.THEME: ThemePicker,
 }
 
 
@@ -65,12 +75,12 @@ async def listed(opened: Opened, query: str) -> list[str]:
     def names() -> list[str]:
         return [str(found.get_option_at_index(at).prompt) for at in range(found.option_count)]
 
-    await opened.until(lambda: any(query.split("-", maxsplit=1)[0] in name for name in names()), query)
+    await opened.until(lambda: any(query in name for name in names()[:1]), query)
     return names()
 
 
 async def choose(opened: Opened) -> None:
-    await opened.pilot.press("down", "enter")
+    await opened.pilot.press("enter")
     await opened.until(lambda: not is_open(opened), "it is closed")
 
 
@@ -80,7 +90,7 @@ async def test_palette_when_opened_then_lists_every_action_that_works_here_and_e
         names = "\n".join(await open_palette(opened))
         for action in (*actions.of(Where.NAV), *actions.of(Where.EVERYWHERE)):
             if not action.each:
-                assert (action.label or action.name.replace("_", " ")) in names
+                assert f"  ({actions.spoken_keys(action)})\n" in names
         for handle in ("@anna", "@bob", "@operator-box"):
             assert handle in names
 
@@ -108,12 +118,12 @@ async def test_palette_when_an_action_is_chosen_then_it_is_done(comm_home: Path)
 async def test_palette_when_an_action_can_do_nothing_then_it_says_why_before_and_after(comm_home: Path) -> None:
     put(comm_home, anna=WORKING)
     async with joined(comm_home) as opened:
-        opened.lines.select("anna")
+        opened.nav.select("anna")
         await opened.pilot.pause()
-        names = await open_palette(opened, "clear done")
-        assert "not now: @anna has no done to clear" in names[0]
+        names = await open_palette(opened, "mark seen")
+        assert "Not now: anna has no finished work to mark as seen" in names[0]
         await choose(opened)
-        await opened.until(lambda: opened.says("#message") == "@anna has no done to clear")
+        await opened.until(lambda: opened.says("#message") == "anna has no finished work to mark as seen")
 
 
 async def test_palette_when_a_summary_is_hostile_then_shows_it_inert(comm_home: Path) -> None:
@@ -132,6 +142,15 @@ async def test_palette_when_a_summary_is_hostile_then_shows_it_inert(comm_home: 
             assert "[/]␛]2;x␇[@click=app.quit]" in names, query
             await opened.pilot.press("escape")
             await opened.until(lambda: not is_open(opened))
+
+
+async def test_palette_when_keys_come_in_one_burst_then_enter_takes_what_the_letters_find():
+    async with cockpit(CROWD) as opened:
+        for key in ("ctrl+p", *"idle07", "enter", "ctrl+p", *"events", "enter", "slash", *"mail"):
+            opened.app.post_message(Key(key, key if len(key) == 1 else None))
+        await opened.until(lambda: opened.app.screen.query_one("#filter").text == "mail")
+        assert isinstance(opened.app.screen, EventsScreen)
+        assert opened.lines.selected == "idle07-box"
 
 
 # -- the one table ----------------------------------------------------------------------------------------------------
@@ -155,7 +174,11 @@ def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None
     meanings: dict[str, set[str]] = {}
     for action in TABLE:
         # Any key that a person might press closes the help; Enter in a list of locks goes into the first of them.
-        keys = {"escape"} if action.where is Where.HELP else set(action.keys)
+        keys = {"escape"} if action.where in {Where.HELP, Where.DETAILS} else set(action.keys)
+        if (action.where, action.name) == (Where.WALL, "back"):
+            keys.discard("w")  # what opens it closes it
+        if (action.where, action.name) in {(Where.NAME, "next"), (Where.WALL, "right")}:
+            keys -= {"tab", "up", "down"}  # they go on to the next field or tile
         # In a field of one line, Enter sends.
         if (action.where, action.name) in {(Where.LOCKS, "recover"), (Where.OWN_WORDS, "send")}:
             keys.discard("enter")
@@ -171,6 +194,7 @@ def _meaning(action: actions.Action) -> str:
         "filter": "narrow", "keys": "help", "reload": "again", "known_up": "up", "known_down": "down",
         "pane_left": "beside", "pane_right": "beside", "other": "beside", "other_next": "beside",
         "further_up": "up", "further_down": "down", "start": "send", "keep": "go in", "open": "go in", "type": "go in",
+        "to_terminal": "beside", "to_list": "beside", "left": "beside", "right": "beside", "copy_text": "copy",
     }  # fmt: skip
     return about.get(action.name, action.name)
 
@@ -191,7 +215,7 @@ async def test_help_when_asked_then_shows_the_keys_of_this_screen_alone(comm_hom
             if other.where in SCREENS and other.where not in {where, Where.HELP}:
                 general = (*actions.of(Where.LINES), *actions.of(Where.EVERYWHERE))
                 mine = {action.help for action in (*actions.of(where), *general)}
-                assert other.help in mine or other.help not in text, other
+                assert any(other.help in one for one in mine) or other.help not in text, other
 
 
 @pytest.mark.parametrize("width", [50, 80, 120, 200])

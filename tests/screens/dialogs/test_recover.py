@@ -32,37 +32,6 @@ def flat(opened: Opened) -> str:
     return " ".join(opened.screen_text().replace("│", " ").split())
 
 
-async def test_lock_of_a_dead_holder_when_recovered_then_the_next_write_goes_through(comm_home: Path) -> None:
-    home = put(comm_home, anna=IDLE)
-    async with joined(comm_home) as opened:
-        holder = hold_lock(home)
-        kill(holder)
-        dialog = await open_dialog(opened)
-        await opened.until(lambda: dialog.query_one("#recover-go", Button).display)
-        assert f"pid {holder.pid}" in flat(opened)
-        assert "dead" in flat(opened)
-        assert opened.app.focused is dialog.query_one("#recover-cancel", Button), "Cancel is the default"
-        await opened.pilot.press("ctrl+r")
-        await opened.until(lambda: opened.app.screen is opened.nav, "it was cleared")
-        assert f"cleared registry lock {home.lock}, held by" in opened.says("#message")
-        assert not (comm_home / ".registry.lock").exists()
-        put(comm_home, bob=IDLE)
-        await opened.until(lambda: "bob" in opened.lines.keys)
-        await opened.until(lambda: not opened.says("#lock-banner"))
-
-
-async def test_dialog_when_cancelled_then_nothing_is_changed(comm_home: Path) -> None:
-    home = put(comm_home, anna=IDLE)
-    async with joined(comm_home) as opened:
-        kill(hold_lock(home))
-        record = (comm_home / ".registry.lock").read_bytes()
-        await open_dialog(opened)
-        await opened.pilot.press("enter")
-        assert opened.app.screen is opened.nav
-        assert (comm_home / ".registry.lock").read_bytes() == record
-        assert not list(comm_home.glob(".registry.lock.reclaim.*"))
-
-
 async def test_lock_of_a_live_holder_when_looked_at_then_no_key_clears_it(comm_home: Path) -> None:
     home = put(comm_home, anna=IDLE)
     async with joined(comm_home) as opened:
@@ -129,7 +98,7 @@ async def test_dialog_when_another_writer_is_first_then_says_so(comm_home: Path)
         dialog = await open_dialog(opened)
         await opened.until(lambda: dialog.query_one("#recover-go", Button).display)
         await asyncio.to_thread(registry.touch, home, "anna", registry.Wait.RULED)
-        await opened.until(lambda: "another writer cleared it: the registry lock is free" in flat(opened))
+        await opened.until(lambda: "another writer cleared it: the address book is no longer locked" in flat(opened))
         assert not dialog.query_one("#recover-go", Button).display
         await opened.pilot.press("enter")
         assert opened.app.screen is opened.nav
@@ -150,7 +119,7 @@ async def test_dialog_when_another_process_holds_the_lock_meanwhile_then_says_so
         finally:
             kill(holder)
         await asyncio.to_thread(registry.touch, home, "anna", registry.Wait.RULED)
-        await opened.until(lambda: "another writer cleared it: the registry lock is free" in flat(opened))
+        await opened.until(lambda: "another writer cleared it: the address book is no longer locked" in flat(opened))
 
 
 async def test_recover_when_another_writer_is_first_at_the_key_press_then_says_so(comm_home: Path) -> None:
@@ -187,16 +156,7 @@ async def test_lock_when_free_then_there_is_nothing_to_recover(comm_home: Path) 
     async with joined(comm_home) as opened:
         await opened.until(lambda: opened.fleet.lock.phase.value == "free")
         await opened.pilot.press("ctrl+r")
-        await opened.until(lambda: "the registry lock is free" in opened.says("#message"))
-
-
-async def test_banner_when_clicked_then_opens_the_dialog(comm_home: Path) -> None:
-    home = put(comm_home, anna=IDLE)
-    async with joined(comm_home) as opened:
-        kill(hold_lock(home))
-        await opened.until(lambda: opened.says("#lock-banner"))
-        await opened.pilot.click("#lock-banner")
-        await opened.until(lambda: isinstance(opened.app.screen, RecoverDialog))
+        await opened.until(lambda: "The address book is not locked" in opened.says("#message"))
 
 
 def test_write_of_a_moment_when_looked_at_twice_then_is_no_wedge(comm_home: Path) -> None:

@@ -60,14 +60,14 @@ async def test_reply_when_sent_then_files_a_line_as_the_operator_and_says_so(com
         await opened.until(lambda: len(index(opened).keys) == 1)
         await opened.pilot.press("r")
         await until_on(opened, ComposeScreen)
-        assert "in reply to: which branch?" in opened.screen_text()
-        assert "@anna is live" in opened.screen_text()
+        assert "In reply to: which branch?" in opened.screen_text()
+        assert "@anna is online" in opened.screen_text()
         head, quote = writing(opened).text.split("\n", 1)
         assert head.startswith("@anna wrote at 2")
         assert quote == "> which branch?\n>\n> main or wt␛?\n\n"
         await opened.pilot.press("m", "a", "i", "n", "ctrl+s")
         await until_on(opened, MailScreen)
-        assert opened.says("#message") == "filed -> @anna"
+        assert opened.says("#message") == "Delivered to @anna"
         (line,) = lines_of(comm_home, "anna")
         assert {key: line[key] for key in ("from", "to", "msg")} == {
             "from": ME,
@@ -98,8 +98,8 @@ async def test_reply_when_nothing_was_written_then_leaves_no_draft(comm_home: Pa
 @pytest.mark.parametrize(
     ("sender", "reason"),
     [
-        ("no handle!", "the sender of this message is no handle, so nothing can be sent to it"),
-        (ME, "this message is your own"),
+        ("no handle!", "The sender has no valid address to reply to"),
+        (ME, "This is your own message"),
     ],
 )
 async def test_reply_when_it_can_go_to_nobody_then_says_why(comm_home: Path, sender: str, reason: str) -> None:
@@ -126,9 +126,9 @@ def test_quote_when_the_message_is_long_then_its_beginning_and_that_there_is_mor
 async def test_message_when_it_is_refused_then_the_sentence_is_shown_and_the_draft_is_kept(comm_home: Path) -> None:
     put(comm_home, anna=STALE, bea=IDLE)
     async with joined(comm_home) as opened:
-        opened.lines.select("anna")
+        opened.nav.select("anna")
         await opened.pilot.press("r")
-        await opened.until(lambda: "@anna is not live: a message to it will be refused" in opened.screen_text())
+        await opened.until(lambda: "@anna is offline and cannot get messages" in opened.screen_text())
         writing(opened).text = "are you there?"
         await opened.pilot.click("#compose-send")
         await opened.until(lambda: "FAILED -> @anna: no live session holds @anna" in opened.screen_text())
@@ -138,7 +138,7 @@ async def test_message_when_it_is_refused_then_the_sentence_is_shown_and_the_dra
         assert writing(opened).text == "are you there?"
         assert "FAILED -> @anna" in opened.screen_text()
         put(comm_home, anna=IDLE)
-        await opened.until(lambda: "@anna is live" in opened.screen_text())
+        await opened.until(lambda: "@anna is online" in opened.screen_text())
         await opened.pilot.press("ctrl+s")
         await opened.until(lambda: opened.app.screen is opened.nav)
         assert [line["msg"] for line in lines_of(comm_home, "anna")] == ["are you there?"]
@@ -151,17 +151,17 @@ async def test_compose_when_the_receiver_is_typed_then_says_whether_it_is_known_
         await until_on(opened, ComposeScreen)
         assert receiver(opened).has_focus
         await opened.pilot.press("ctrl+s")
-        await opened.until(lambda: "not sent: say first to whom" in opened.screen_text())
+        await opened.until(lambda: "Not sent: choose a recipient first" in opened.screen_text())
         for typed, said in (
-            ("@nobody", "@nobody is not in this registry"),
-            ("bea", "@bea is not live: a message to it will be refused"),
-            (ME, "this is you"),
-            ("@anna", "@anna is live"),
+            ("@nobody", "@nobody is not known here"),
+            ("bea", "@bea is offline and cannot get messages"),
+            (ME, "This is your own address"),
+            ("@anna", "@anna is online"),
         ):
             receiver(opened).value = typed
             await opened.until(lambda said=said: said in opened.screen_text())  # type: ignore[misc]
         await opened.pilot.press("ctrl+s")
-        await opened.until(lambda: "not sent: the message is empty" in opened.screen_text())
+        await opened.until(lambda: "Not sent: the message is empty" in opened.screen_text())
         await opened.pilot.press("enter", "h", "i", "q")
         assert writing(opened).text == "hiq"
         await opened.pilot.press("ctrl+s", "ctrl+s")
@@ -196,10 +196,10 @@ async def test_completion_when_by_keys_then_the_marked_handle_is_taken(comm_home
         await opened.until(lambda: list(known(opened).keys) == ["ann", "anna", "bob"])
         await opened.pilot.press("a", "n")
         await opened.until(lambda: list(known(opened).keys) == ["ann", "anna"])
-        assert "tab takes the marked handle" in opened.screen_text()
+        assert "Press tab to accept the selected address" in opened.screen_text()
         await opened.pilot.press("down", "tab")
         assert receiver(opened).value == "anna"
-        await opened.until(lambda: "@anna is live" in opened.screen_text())
+        await opened.until(lambda: "@anna is online" in opened.screen_text())
         assert not known(opened).display
         await opened.pilot.press("tab")
         assert writing(opened).has_focus
@@ -211,17 +211,6 @@ async def test_completion_when_by_keys_then_the_marked_handle_is_taken(comm_home
         await opened.pilot.press("enter")
         assert receiver(opened).value == "bob"
         assert writing(opened).has_focus
-
-
-async def test_completion_when_a_handle_is_clicked_then_it_is_taken(comm_home: Path) -> None:
-    put(comm_home, anna=IDLE, bob=IDLE)
-    async with joined(comm_home) as opened:
-        await opened.pilot.press("c")
-        await until_on(opened, ComposeScreen)
-        await opened.until(lambda: list(known(opened).keys) == ["anna", "bob"])
-        await opened.pilot.click(known(opened), offset=(6, 1))
-        await opened.until(lambda: receiver(opened).value == "bob")
-        assert not known(opened).display
 
 
 # -- sending
@@ -241,7 +230,7 @@ async def test_message_when_send_is_pressed_twice_then_is_sent_once() -> None:
 
     client.do = slow  # type: ignore[assignment, method-assign]  # an answer that takes its time
     async with app.run_test(size=(80, 24)) as pilot:
-        app.screen.query_one("#fleet", Lines).select("Docs-box")
+        app.nav.select("Docs-box")
         await pilot.press("r", "h", "i", "ctrl+s", "ctrl+s")
         assert client.asked_for(Send) == [Send("Docs-box", "hi")]
         # Closing the window loses neither the answer nor, when it is a refusal, the draft.
@@ -249,7 +238,7 @@ async def test_message_when_send_is_pressed_twice_then_is_sent_once() -> None:
         answered.set()
         await pilot.pause()
         await pilot.pause()
-        assert app.desk.said == Outcome(good=True, sentence="filed -> @Docs-box")
+        assert app.desk.said == Outcome(good=True, sentence="Delivered to @Docs-box")
         assert app.desk.drafts.unsent() == []
 
 
@@ -257,7 +246,7 @@ async def test_message_when_more_was_written_while_it_was_sent_then_that_stays_a
     client = FakeClient(fleet())
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
-        app.screen.query_one("#fleet", Lines).select("Docs-box")
+        app.nav.select("Docs-box")
         await pilot.press("r", "h", "i")
         draft = app.desk.drafts.get("to:Docs-box")
         assert draft is not None
@@ -272,7 +261,7 @@ async def test_message_when_more_was_written_while_it_was_sent_then_that_stays_a
         client.do = written_meanwhile  # type: ignore[assignment, method-assign]
         await pilot.press("ctrl+s")
         await pilot.pause()
-        assert app.desk.said == Outcome(good=True, sentence="filed -> @Docs-box")
+        assert app.desk.said == Outcome(good=True, sentence="Delivered to @Docs-box")
         await pilot.press("escape")
         assert [one.text for one in app.desk.drafts.unsent()] == ["hi and more"]
 
@@ -281,7 +270,7 @@ async def test_send_when_the_registry_cannot_be_read_then_nothing_is_sent(comm_h
     """WRI-16: an unreadable registry cannot confirm who the sender is, so the send fails."""
     put(comm_home, anna=IDLE)
     async with joined(comm_home) as opened:
-        opened.lines.select("anna")
+        opened.nav.select("anna")
         await opened.pilot.press("r")
         await until_on(opened, ComposeScreen)
         writing(opened).text = "x"
@@ -297,7 +286,7 @@ async def test_send_when_the_registry_cannot_be_read_then_nothing_is_sent(comm_h
 async def test_paste_when_it_holds_control_bytes_then_they_are_made_visible(comm_home: Path) -> None:
     put(comm_home, anna=IDLE)
     async with joined(comm_home) as opened:
-        opened.lines.select("anna")
+        opened.nav.select("anna")
         await opened.pilot.press("r")
         await until_on(opened, ComposeScreen)
         text = writing(opened)
@@ -310,14 +299,14 @@ async def test_paste_when_it_holds_control_bytes_then_they_are_made_visible(comm
 async def test_paste_when_it_is_too_long_then_says_that_its_end_is_missing(comm_home: Path, long: str) -> None:
     put(comm_home, anna=IDLE)
     async with joined(comm_home) as opened:
-        opened.lines.select("anna")
+        opened.nav.select("anna")
         await opened.pilot.press("r")
         await until_on(opened, ComposeScreen)
         writing(opened).post_message(Paste("short"))
         await opened.until(lambda: writing(opened).text)
         assert not opened.says("#compose-result")
         writing(opened).post_message(Paste(long))
-        await opened.until(lambda: opened.says("#compose-result").startswith("the paste is cut: 100,000 characters"))
+        await opened.until(lambda: opened.says("#compose-result").startswith("Only the first 100,000 characters"))
 
 
 @pytest.mark.parametrize("key", ["r", "c", "b"])
@@ -326,7 +315,7 @@ async def test_dashboard_when_it_only_looks_then_refuses_to_write_and_says_why(k
     client = FakeClient(looks)
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
-        app.screen.query_one("#fleet", Lines).select("Docs-box")
+        app.nav.select("Docs-box")
         await pilot.press(key)
         await pilot.pause()
         assert not isinstance(app.screen, ComposeScreen)
@@ -348,10 +337,10 @@ async def test_broadcast_when_confirmed_then_every_other_handle_has_a_copy(comm_
     async with joined(comm_home) as opened:
         await opened.pilot.press("b")
         await until_on(opened, ComposeScreen)
-        assert "to every other handle: 2, all live" in opened.screen_text()
+        assert "To 2 agents, all online" in opened.screen_text()
         await opened.pilot.press(*"green", "ctrl+s")
         await until_on(opened, Confirm)
-        assert "Send this to 2 handles?" in opened.screen_text()
+        assert "Send this to 2 agents?" in opened.screen_text()
         assert opened.app.screen.query_one("#confirm-no", Button).has_focus
         await opened.pilot.press("enter")
         await until_on(opened, ComposeScreen)
@@ -360,7 +349,7 @@ async def test_broadcast_when_confirmed_then_every_other_handle_has_a_copy(comm_
         await until_on(opened, Confirm)
         await opened.pilot.press("right", "enter")
         await opened.until(lambda: opened.app.screen is opened.nav)
-        assert opened.says("#message") == "Broadcast to 2 agent(s)."
+        assert opened.says("#message") == "Delivered to 2 of 2 agents."
         for handle in ("anna", "bob"):
             (line,) = lines_of(comm_home, handle)
             assert (line["from"], line["to"], line["msg"]) == (ME, "", "green")
@@ -372,18 +361,18 @@ async def test_broadcast_when_some_are_refused_then_sending_again_is_for_those_a
     async with joined(comm_home) as opened:
         await opened.pilot.press("b")
         await until_on(opened, ComposeScreen)
-        assert "to every other handle: 2 · 1 is not live, and will be refused" in opened.screen_text()
+        assert "To 2 agents · 1 is offline and will not get it" in opened.screen_text()
         writing(opened).text = "green"
         await opened.pilot.press("ctrl+s")
         await until_on(opened, Confirm)
-        assert "not live  1: it will be refused (bob)" in opened.screen_text()
+        assert "Offline  1 will not (bob)" in opened.screen_text()
         await opened.pilot.click("#confirm-yes")
         await until_on(opened, ComposeScreen)
         await opened.until(lambda: "FAILED -> @bob: no live session holds @bob" in opened.screen_text())
-        assert "Broadcast to 1 of 2 agent(s)." in opened.screen_text()
-        assert "to all who have no copy yet: 1" in opened.screen_text()
+        assert "Delivered to 1 of 2 agents." in opened.screen_text()
+        assert "To 1 remaining agent" in opened.screen_text()
         put(comm_home, bob=IDLE)
-        await opened.until(lambda: "to all who have no copy yet: 1, all live" in opened.screen_text())
+        await opened.until(lambda: "To 1 remaining agent, all online" in opened.screen_text())
         await opened.pilot.press("ctrl+s")
         await until_on(opened, Confirm)
         await opened.pilot.click("#confirm-yes")
@@ -416,24 +405,24 @@ async def test_draft_when_the_dashboard_is_closed_while_it_is_written_then_it_is
     """The header says how much is not sent; the draft comes back with its receiver, its text and its refusal."""
     put(comm_home, anna=STALE)
     async with joined(comm_home) as opened:
-        opened.lines.select("anna")
+        opened.nav.select("anna")
         await opened.pilot.press("r")
         await until_on(opened, ComposeScreen)
         await opened.pilot.press(*"half a mess", "ctrl+s")
         await opened.until(lambda: "FAILED -> @anna" in opened.screen_text())
         await opened.pilot.press("a", "g", "e")  # and out, before any pause
     async with joined(comm_home) as opened:
-        await opened.until(lambda: opened.says("#unsent") == "not sent 1")
-        opened.lines.select("anna")
+        await opened.until(lambda: "1 not sent" in opened.says("#top"))
+        opened.nav.select("anna")
         await opened.pilot.press("r")
         await until_on(opened, ComposeScreen)
         assert writing(opened).text == "half a message"
         assert "FAILED -> @anna: no live session holds @anna" in opened.screen_text()
         put(comm_home, anna=IDLE)
-        await opened.until(lambda: "@anna is live" in opened.screen_text())
+        await opened.until(lambda: "@anna is online" in opened.screen_text())
         await opened.pilot.press("ctrl+s")
         await opened.until(lambda: opened.app.screen is opened.nav)
-        await opened.until(lambda: opened.says("#unsent") == "")
+        await opened.until(lambda: opened.says("#top").strip() == "Nobody needs you")
     async with dashboard(comm_home) as opened:
         await opened.until(lambda: opened.app.desk.client is not None)
         assert opened.app.desk.drafts.unsent() == []
@@ -444,7 +433,7 @@ async def test_draft_when_written_on_then_is_kept_soon_without_being_closed(comm
     """What a crash may cost is half a second."""
     put(comm_home, anna=IDLE)
     async with joined(comm_home) as opened:
-        opened.lines.select("anna")
+        opened.nav.select("anna")
         await opened.pilot.press("r")
         await until_on(opened, ComposeScreen)
         await opened.pilot.press(*"draft")
@@ -516,7 +505,7 @@ async def test_draft_when_another_window_has_sent_it_then_is_not_sent_twice_unle
     (same,) = two.unsent()
     assert await one.send(draft)
     assert not await two.send(same)
-    assert "another window has sent or deleted it" in said[-1].sentence
+    assert "another window has already sent or deleted it" in said[-1].sentence
     assert client.asked_for(Send) == [Send("a", "text")]
     assert await two.send(same)
     assert client.asked_for(Send) == [Send("a", "text")] * 2
@@ -541,43 +530,43 @@ async def test_not_sent_when_a_message_was_refused_then_it_is_listed_and_sent_ag
     """A cross, the receiver, the sentence in red; the header of the nav counts it."""
     put(comm_home, anna=STALE, bob=IDLE)
     async with joined(comm_home) as opened:
-        opened.lines.select("anna")
+        opened.nav.select("anna")
         await opened.pilot.press("r")
         await until_on(opened, ComposeScreen)
         await opened.pilot.press("h", "i", "ctrl+s")
         await opened.until(lambda: "FAILED" in opened.screen_text())
         await opened.pilot.press("escape")
-        opened.lines.select("bob")
+        opened.nav.select("bob")
         await opened.pilot.press("r")
         await until_on(opened, ComposeScreen)
         await opened.pilot.press("b", "e", "g", "u", "n", "escape")
-        await opened.until(lambda: opened.says("#unsent") == "not sent 2")
-        await opened.pilot.click("#unsent")
+        await opened.until(lambda: "2 not sent" in opened.says("#top"))
+        await opened.click_top("not sent")
         await until_on(opened, UnsentScreen)
         text = opened.screen_text()
-        assert "1 refused · 1 only begun" in text
+        assert "1 failed · 1 unfinished" in text
         assert "FAILED -> @anna: no live session holds @anna" in text
         assert index(opened).keys == ("sto:anna", "sto:bob")
         await opened.pilot.press("ctrl+s")
         await opened.until(lambda: opened.says("#message") == "FAILED -> @anna: no live session holds @anna")
         put(comm_home, anna=IDLE)
         await opened.pilot.press("ctrl+s")
-        await opened.until(lambda: opened.says("#message") == "filed -> @anna")
+        await opened.until(lambda: opened.says("#message") == "Delivered to @anna")
         await opened.until(lambda: index(opened).keys == ("sto:bob",))
         await opened.pilot.press("enter")
         await until_on(opened, ComposeScreen)
         assert writing(opened).text == "begun"
         await opened.pilot.press("ctrl+s")
         await until_on(opened, UnsentScreen)
-        await opened.until(lambda: "everything is sent" in opened.screen_text())
+        await opened.until(lambda: "No drafts" in opened.screen_text())
         await opened.pilot.press("ctrl+s")
-        await opened.until(lambda: opened.says("#message") == "there is nothing that is not sent")
+        await opened.until(lambda: opened.says("#message") == "There are no drafts")
 
 
 async def test_not_sent_when_deleted_then_asks_first(comm_home: Path) -> None:
     put(comm_home, anna=IDLE)
     async with joined(comm_home) as opened:
-        opened.lines.select("anna")
+        opened.nav.select("anna")
         await opened.pilot.press("r")
         await until_on(opened, ComposeScreen)
         await opened.pilot.press("x", "y", "escape", "u")
@@ -593,20 +582,8 @@ async def test_not_sent_when_deleted_then_asks_first(comm_home: Path) -> None:
         await opened.pilot.press("D")
         await until_on(opened, Confirm)
         await opened.pilot.click("#confirm-yes")
-        await opened.until(lambda: "everything is sent" in opened.screen_text())
+        await opened.until(lambda: "No drafts" in opened.screen_text())
         assert list(state.rglob("drafts/*.json")) == []
-
-
-async def test_editor_when_the_terminal_cannot_be_lent_then_says_so_and_nothing_is_lost(comm_home: Path) -> None:
-    put(comm_home, anna=IDLE)
-    async with joined(comm_home) as opened:
-        opened.lines.select("anna")
-        await opened.pilot.press("r")
-        await until_on(opened, ComposeScreen)
-        await opened.pilot.press("x", "ctrl+o")
-        await opened.until(lambda: "an editor needs a terminal, and this one cannot be lent" in flat(opened))
-        assert writing(opened).text == "x"
-        assert list((comm_home.parent / "state").rglob("message.txt")) == []
 
 
 # -- keys that come faster than they are answered

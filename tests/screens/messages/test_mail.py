@@ -37,9 +37,9 @@ async def test_mail_of_another_handle_when_opened_then_no_cursor_moves(comm_home
         await open_mail(opened, "bob")
         await opened.until(lambda: len(index(opened).keys) == 2)
         text = opened.screen_text()
-        assert "you only look" in text
+        assert "they stay unread" in text
         assert "first" in text
-        assert "not read by @bob yet" in text
+        assert "not read yet" in text
         await opened.pilot.press("j")
         assert "with more" in opened.screen_text()
         await opened.pilot.press("escape")
@@ -56,8 +56,8 @@ async def test_own_mail_when_opened_then_the_whole_batch_is_listed_and_the_curso
         mail_to(opened.home, ME, *(f"number {at}" for at in range(30)))
         mail_to(opened.home, ME, "to all", to="")
         await opened.until(lambda: opened.fleet.mail_of(ME).unread == 30)
-        assert "mail 30" in opened.says("#yours")
-        await opened.pilot.click("#yours")
+        assert "30 messages" in opened.says("#top")
+        await opened.click_top("message")
         await opened.until(lambda: isinstance(opened.app.screen, MailScreen))
         await opened.until(lambda: len(index(opened).keys) == 31)
         cursor = comm_home / "read" / f"{ME}.cursor"
@@ -66,7 +66,7 @@ async def test_own_mail_when_opened_then_the_whole_batch_is_listed_and_the_curso
         assert isinstance(batch, inbox.Batch)
         assert (batch.start, batch.lines) == (31, [])
         await opened.until(lambda: opened.fleet.mail_of(ME).unread == 0)
-        await opened.until(lambda: "filed · read" in opened.says("#letter-head"))
+        await opened.until(lambda: "Delivered, read" in opened.says("#letter-head"))
         # What comes while it is open is listed too, a broadcast as well, which nobody counts.
         mail_to(opened.home, ME, "one more")
         await opened.until(lambda: len(index(opened).keys) == 32)
@@ -80,7 +80,7 @@ async def test_own_mail_when_only_what_nobody_counts_came_then_it_is_read_too(co
     mail_to(home, ME, "to all", to="")
     async with joined(comm_home) as opened:
         await open_mail(opened, ME)
-        await opened.until(lambda: "filed · read" in opened.says("#letter-head"))
+        await opened.until(lambda: "Delivered, read" in opened.says("#letter-head"))
 
 
 async def test_own_mail_when_a_writer_holds_the_inbox_then_nothing_is_skipped(
@@ -268,7 +268,7 @@ async def test_message_when_it_is_long_then_its_beginning_is_shown_at_once_and_w
     mail_to(home, "bob", text)
     async with joined(comm_home) as opened:
         await open_mail(opened, "bob")
-        await opened.until(lambda: "and 200,000 more characters: o opens the whole of it" in body(opened))
+        await opened.until(lambda: "and 200,000 more characters. Press o" in body(opened))
         shown = body(opened).split("… and 200,000")[0]
         assert "".join(shown.split()) == "".join(text[:100_000].split())
         await opened.pilot.press("enter", "G")
@@ -350,7 +350,7 @@ async def test_message_when_opened_on_a_narrow_screen_then_takes_all_of_it(comm_
 async def test_detail_when_a_handle_is_selected_then_shows_its_last_mail(comm_home: Path) -> None:
     home = put(comm_home, anna=IDLE, bob=IDLE)
     async with joined(comm_home) as opened:
-        opened.lines.select("bob")
+        opened.nav.select("bob")
         mail_to(home, "bob", "schema v3 is on main")
-        await opened.until(lambda: "anna → “schema v3 is on main”" in opened.says("#detail-body"))
+        await opened.until(lambda: "from anna schema v3 is on main" in " ".join(opened.says("#known").split()))
         assert not (comm_home / "read" / "bob.cursor").exists()

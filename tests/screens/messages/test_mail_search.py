@@ -51,7 +51,7 @@ async def search(opened: Opened, words: str) -> SearchScreen:
     field = screen.query_one("#search-words", Input)
     assert field.has_focus
     field.value = words
-    await opened.until(lambda: index(opened).keys or "nothing was found" in opened.screen_text())
+    await opened.until(lambda: index(opened).keys or "Nothing found" in opened.screen_text())
     return screen
 
 
@@ -62,7 +62,7 @@ async def test_search_when_words_are_typed_then_hits_of_every_inbox_the_newest_f
         await search(opened, "schema")
         await opened.until(lambda: len(index(opened).keys) == 5)
         assert [line[4:].split("  ")[0] for line in listed(opened)] == [
-            "carl → ghost", f"{ME} → bob", f"anna → {ME}", f"{ME} → anna", f"anna → {ME}"
+            "carl → ghost", "you → bob", "anna → you", "you → anna", "anna → you"
         ]  # fmt: skip
         assert "5 found" in opened.says("#mail-title")
         reader = opened.app.screen.query_one("#letter-text", Reader)
@@ -83,7 +83,7 @@ async def test_search_when_a_hit_is_opened_then_in_the_inbox_where_it_lies(comm_
         await opened.pilot.press("enter", "enter")
         await until_on(opened, MailScreen)
         await opened.until(lambda: body(opened) == "which schema?")
-        assert "mail of anna" in opened.says("#mail-title")
+        assert "Messages to anna" in opened.says("#mail-title")
         assert index(opened).selected == "1"
         await opened.pilot.press("escape")
         assert opened.app.screen is found
@@ -100,9 +100,9 @@ async def test_search_when_the_words_change_then_the_old_search_ends(comm_home: 
         await search(opened, "schema")
         field = opened.app.screen.query_one("#search-words", Input)
         field.value = "nobody wrote this"
-        await opened.until(lambda: "nothing was found" in opened.screen_text())
+        await opened.until(lambda: "Nothing found" in opened.screen_text())
         field.value = ""
-        await opened.until(lambda: "Every word you type" in opened.screen_text())
+        await opened.until(lambda: "Type words to find" in opened.screen_text())
         field.value = "course"
         await opened.until(lambda: len(index(opened).keys) == 1)
 
@@ -182,7 +182,7 @@ async def test_search_when_too_much_is_found_then_it_stops_and_says_so(monkeypat
                 break
         await pilot.pause()
         assert len(client.asked_for(Search)) == 1
-        assert "stopped at 3: more words find less" in str(app.screen.query_one("#mail-title").render())
+        assert "stopped at 3; add words to narrow it down" in str(app.screen.query_one("#mail-title").render())
         assert app.desk.said is not None
         assert app.desk.said.sentence == "@x: only the newest 500 are shown"
 
@@ -204,9 +204,9 @@ async def test_sent_when_opened_then_what_was_sent_and_whether_it_was_read(comm_
         )
         assert "2 messages · 2 not read yet" in opened.says("#mail-title")
         await opened.pilot.press("j")
-        await opened.until(lambda: "filed · not read by @anna yet" in opened.says("#letter-head"))
+        await opened.until(lambda: "Delivered, not read yet" in opened.says("#letter-head"))
         read_by(home, "anna")
-        await opened.until(lambda: "filed · read by @anna" in opened.says("#letter-head"))
+        await opened.until(lambda: "Delivered, read" in opened.says("#letter-head"))
         await opened.until(lambda: listed(opened)[1][2] == "✓", "the tick")
         assert index(opened).selected == index(opened).keys[1], "the selection stays with its message"
         await opened.pilot.press("s")
@@ -216,19 +216,18 @@ async def test_sent_when_opened_then_what_was_sent_and_whether_it_was_read(comm_
 @pytest.mark.parametrize(
     ("one", "words"),
     [
-        (letter(1, "a", "x", 1, inbox="b"), "filed · not read by @b yet"),
-        (letter(1, "a", "x", 1, inbox="b", read=True), "filed · read by @b"),
-        (letter(1, "a", "x", 1, inbox="me", read=True), "filed · read"),
-        (replace(letter(1, "a", "x", 1, inbox="b"), rung=Known.YES), "filed · rung · not read by @b yet"),
-        (replace(letter(1, "a", "x", 1, inbox="b"), rung=Known.NO), "filed · not rung · not read by @b yet"),
-        (letter(1, "", "x", 1, inbox="b", kind=Kind.UNPARSED), "it lies in the inbox"),
+        (letter(1, "a", "x", 1, inbox="b"), "Delivered, not read yet"),
+        (letter(1, "a", "x", 1, inbox="b", read=True), "Delivered, read"),
+        (replace(letter(1, "a", "x", 1, inbox="b"), rung=Known.YES), "Delivered, agent told, not read yet"),
+        (replace(letter(1, "a", "x", 1, inbox="b"), rung=Known.NO), "Delivered, agent not told yet, not read yet"),
+        (letter(1, "", "x", 1, inbox="b", kind=Kind.UNPARSED), "In the inbox"),
     ],
 )
 def test_known_when_a_fact_is_not_known_then_it_is_not_said(one: object, words: str) -> None:
     from sot_tui.engine.client import Letter
 
     assert isinstance(one, Letter)
-    assert known(one, "me") == words
+    assert known(one) == words
 
 
 # -- threads
@@ -246,7 +245,7 @@ async def test_threads_when_opened_then_peers_and_a_thread_has_both_ways(
         await opened.pilot.press("t")
         await until_on(opened, ThreadsScreen)
         await opened.until(lambda: list(index(opened).keys) == ["bob", "anna"])
-        assert "2 peers" in opened.says("#mail-title")
+        assert "2 threads" in opened.says("#mail-title")
         await opened.until(lambda: listed(opened)[1].split()[:3] == ["●", "anna", "3"])
         await opened.pilot.press("j", "enter")
         await until_on(opened, ThreadScreen)
@@ -258,10 +257,10 @@ async def test_threads_when_opened_then_peers_and_a_thread_has_both_ways(
         mail_to(opened.home, ME, "one more")
         await opened.until(lambda: len(index(opened).keys) == 4)
         await opened.pilot.press("k", "r")
-        await opened.until(lambda: opened.says("#message") == "this message is your own")
+        await opened.until(lambda: opened.says("#message") == "This is your own message")
         await opened.pilot.press("G", "r")
         await until_on(opened, ComposeScreen)
-        assert "in reply to: one more" in opened.screen_text()
+        assert "In reply to: one more" in opened.screen_text()
         await opened.pilot.press("escape", "t")
         await until_on(opened, ThreadsScreen)
         await opened.pilot.press("t")
@@ -275,20 +274,8 @@ async def test_threads_when_of_somebody_elses_inbox_then_its_own_and_nothing_is_
         await opened.pilot.press("t")
         await until_on(opened, ThreadsScreen)
         await opened.until(lambda: set(index(opened).keys) == {"bob", ME})
-        assert "threads of anna" in opened.says("#mail-title")
+        assert "Threads with anna" in opened.says("#mail-title")
         assert not list((comm_home / "read").iterdir())
-
-
-async def test_thread_when_clicked_twice_then_it_opens(comm_home: Path) -> None:
-    talk(comm_home)
-    async with joined(comm_home) as opened:
-        await open_mail(opened, ME)
-        await opened.pilot.press("t")
-        await until_on(opened, ThreadsScreen)
-        await opened.until(lambda: len(index(opened).keys) == 2)
-        await opened.pilot.click(index(opened), offset=(8, 1), times=2)
-        await until_on(opened, ThreadScreen)
-        await opened.until(lambda: "operator-box ↔ anna" in opened.says("#mail-title"))
 
 
 # -- copying
@@ -302,7 +289,7 @@ async def test_copy_when_a_message_is_copied_then_whole_and_inert(comm_home: Pat
         await opened.until(lambda: len(index(opened).keys) == 1)
         await opened.pilot.press("y")
         await opened.until(lambda: opened.app.clipboard == "one␛[2J\ntwo    tabs")
-        assert opened.says("#message") == "copied 19 characters, if the terminal lets programs copy (OSC 52)"
+        assert opened.says("#message") == "Copied 19 characters (if your terminal allows it)"
 
 
 async def test_copy_when_the_message_is_long_then_a_bounded_part_and_says_so(comm_home: Path) -> None:
@@ -314,17 +301,7 @@ async def test_copy_when_the_message_is_long_then_a_bounded_part_and_says_so(com
         await opened.pilot.press("y")
         await opened.until(lambda: opened.app.clipboard == "é" * (COPY_BYTES // 2))
         assert len(base64.b64encode(opened.app.clipboard.encode())) < 100_000
-        assert opened.says("#message").startswith("copied the first 35,000 of 90,000 characters")
-
-
-async def test_key_when_there_is_no_message_then_says_so(comm_home: Path) -> None:
-    put(comm_home, anna=IDLE, bob=IDLE)
-    async with joined(comm_home) as opened:
-        await open_mail(opened, "bob")
-        for key in ("enter", "r", "y", "o"):
-            opened.app.desk.said = None
-            await opened.pilot.press(key)
-            await opened.until(lambda: opened.says("#message") == "there is no message here")
+        assert opened.says("#message").startswith("Copied the first 35,000 of 90,000 characters")
 
 
 # -- the pieces
@@ -363,7 +340,7 @@ async def test_mouse_when_nothing_else_is_used_then_a_message_is_found_answered_
     """The key line can be clicked: search, the hit, the reply, and Send; only the words themselves are typed."""
     talk(comm_home)
     async with joined(comm_home, size=(120, 30)) as opened:
-        await opened.pilot.click("#yours")
+        await opened.click_top("message")
         await until_on(opened, MailScreen)
         await opened.until(lambda: len(index(opened).keys) == 2)
         await opened.click_key("search")
@@ -378,9 +355,9 @@ async def test_mouse_when_nothing_else_is_used_then_a_message_is_found_answered_
         await opened.pilot.press("o", "k")
         await opened.pilot.click("#compose-send")
         await until_on(opened, MailScreen)
-        await opened.until(lambda: opened.says("#message") == "filed -> @anna")
+        await opened.until(lambda: opened.says("#message") == "Delivered to @anna")
         assert str(lines_of(comm_home, "anna")[-1]["msg"]).endswith("> of course\n\nok")
-        await opened.click_key("compose")
+        await opened.click_key("new message")
         await until_on(opened, ComposeScreen)
         await opened.pilot.click("#compose-close")
         await until_on(opened, MailScreen)

@@ -6,7 +6,7 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base import config
-from sot_tui.fleet import as_json, look, state as rules
+from sot_tui.fleet import as_json, look
 from sot_tui.fleet.values import Fleet
 from sot_tui.screens.messages import letters
 from tests.screens.mailing import IDLE, ME, body, index, mail_to, open_mail
@@ -52,12 +52,11 @@ async def test_own_mail_when_left_before_a_direct_message_was_opened_then_it_sta
         await opened.until(lambda: cursor.exists() and cursor.read_text().startswith("2 "))
         await opened.until(lambda: opened.fleet.mail_of(ME).waiting == 2)
         assert opened.fleet.mail_of(ME).unread == 0
-        assert "filed · read" in opened.says("#letter-head"), "what a sender is told follows the cursor"
+        assert "Delivered, read" in opened.says("#letter-head"), "what a sender is told follows the cursor"
         await opened.pilot.press("escape")
-        assert "mail 2" in opened.says("#yours")
-        assert "1 needs you" in opened.says("#counts")
+        assert "2 messages" in opened.says("#top")
         assert "2 messages for you" in opened.line_of(ME)
-        assert "1 needs you" in rules.title(opened.fleet, opened.app.desk.now())
+        assert "2 messages" in opened.app.title
         await opened.pilot.press("g", "j", "space")
         assert opened.lines.selected == ME
         # What `sot-tui list --json` prints is made of this look.
@@ -70,7 +69,7 @@ async def test_own_mail_when_left_before_a_direct_message_was_opened_then_it_sta
         assert (mine["mail"]["unread"], mine["mail"]["waiting"], mine["needs_you"]) == (0, 2, "mail")
     # It is kept: the next dashboard counts it, and a message that is opened is counted no more.
     async with joined(comm_home, SMALL) as opened:
-        assert "mail 2" in opened.says("#yours")
+        assert "2 messages" in opened.says("#top")
         await open_mail(opened, ME)
         await opened.until(lambda: body(opened) == "first")
         await opened.pilot.press("enter")
@@ -80,8 +79,8 @@ async def test_own_mail_when_left_before_a_direct_message_was_opened_then_it_sta
         await opened.pilot.press("enter")
         await opened.until(lambda: opened.fleet.mail_of(ME).waiting == 0)
         await opened.pilot.press("escape", "escape")
-        assert "mail 0" in opened.says("#yours")
-        assert "nobody needs you" in opened.says("#counts")
+        assert "message" not in opened.says("#top")
+        assert "Nobody needs you" in opened.says("#top")
 
 
 async def test_own_mail_when_a_direct_message_comes_out_of_sight_then_it_is_told_and_a_key_or_a_click_goes_there(
@@ -95,7 +94,7 @@ async def test_own_mail_when_a_direct_message_comes_out_of_sight_then_it_is_told
         await opened.pilot.press("g")
         for key, text in (("space", "one"), ("", "two")):
             mail_to(home, ME, text)
-            await opened.until(lambda: "1 new for you below" in opened.says("#mail-title"))
+            await opened.until(lambda: "1 unread below" in opened.says("#mail-title"))
             assert body(opened) != text
             if key:
                 await opened.pilot.press(key)
@@ -103,10 +102,10 @@ async def test_own_mail_when_a_direct_message_comes_out_of_sight_then_it_is_told
                 await opened.pilot.click("#mail-title")
             await opened.until(lambda text=text: body(opened) == text)  # type: ignore[misc]  # its default binds it
             await opened.until(lambda: opened.fleet.mail_of(ME).for_person == 0, "it was shown for a second")
-            assert "new for you" not in opened.says("#mail-title")
+            assert "unread" not in opened.says("#mail-title")
             await opened.pilot.press("g")
         await opened.pilot.press("space")
-        assert "no message to you here" in opened.says("#message")
+        assert "no unread messages here" in opened.says("#message")
 
 
 async def test_own_mail_when_an_older_direct_message_is_out_of_what_is_read_at_once_then_it_is_selected(
@@ -127,7 +126,7 @@ async def test_own_mail_when_an_older_direct_message_is_out_of_what_is_read_at_o
     async with joined(comm_home, SMALL) as opened:
         await open_mail(opened, ME)
         await opened.pilot.press("G")
-        await opened.until(lambda: "1 new for you above" in opened.says("#mail-title"))
+        await opened.until(lambda: "1 unread above" in opened.says("#mail-title"))
         await opened.pilot.press("space")
         await opened.until(lambda: body(opened) == "for you alone")
 

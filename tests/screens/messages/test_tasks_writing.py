@@ -23,11 +23,6 @@ ROOMY = (200, 40)
 WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 
 
-async def act(opened: Opened, way: str, key: str, label: str) -> None:
-    """Press a key, or click it in the key line."""
-    await (opened.pilot.press(key) if way == "keys" else opened.click_key(label))
-
-
 def drafts(comm_home: Path) -> list[str]:
     """Return what is kept of what is not sent."""
     return [path.read_text() for path in (comm_home.parent / "state").rglob("drafts/*.json")]
@@ -35,7 +30,7 @@ def drafts(comm_home: Path) -> list[str]:
 
 async def refused(opened: Opened, handle: str, text: str) -> None:
     """Have a message to a handle refused, and close it."""
-    opened.lines.select(handle)
+    opened.nav.select(handle)
     await opened.pilot.press("r")
     await until_on(opened, ComposeScreen)
     await opened.pilot.press(*text, "ctrl+s")
@@ -50,7 +45,7 @@ async def test_message_when_written_anew_then_goes_to_who_was_chosen_and_says_th
 ) -> None:
     put(comm_home, anna=IDLE, bob=IDLE)
     async with joined(comm_home, ROOMY) as opened:
-        await act(opened, way, "c", "compose")
+        await opened.act(way, "c")
         await until_on(opened, ComposeScreen)
         known = opened.app.screen.query_one("#compose-known", Lines)
         await opened.until(lambda: list(known.keys) == ["anna", "bob"])
@@ -58,12 +53,12 @@ async def test_message_when_written_anew_then_goes_to_who_was_chosen_and_says_th
             await opened.pilot.press("down", "tab", "tab", *"hello", "ctrl+s")
         else:
             await opened.pilot.click(known, offset=(6, 1))
-            await opened.until(lambda: "@bob is live" in opened.screen_text())
+            await opened.until(lambda: "@bob is online" in opened.screen_text())
             await opened.pilot.click("#compose-text")
             await opened.pilot.press(*"hello")
             await opened.pilot.click("#compose-send")
         await opened.until(lambda: opened.app.screen is opened.nav)
-        assert opened.says("#message") == "filed -> @bob"
+        assert opened.says("#message") == "Delivered to @bob"
         assert [(line["from"], line["msg"]) for line in lines_of(comm_home, "bob")] == [(ME, "hello")]
         assert lines_of(comm_home, "anna") == []
         await opened.until(lambda: drafts(comm_home) == [], "nothing is left of the draft")
@@ -72,7 +67,7 @@ async def test_message_when_written_anew_then_goes_to_who_was_chosen_and_says_th
 async def test_message_when_sent_by_the_button_with_keys_alone_then_is_filed(comm_home: Path) -> None:
     put(comm_home, anna=IDLE)
     async with joined(comm_home, ROOMY) as opened:
-        opened.lines.select("anna")
+        opened.nav.select("anna")
         await opened.pilot.press("r")
         await until_on(opened, ComposeScreen)
         await opened.pilot.press(*"hi")
@@ -92,11 +87,11 @@ async def test_message_when_sent_by_the_button_with_keys_alone_then_is_filed(com
 async def test_message_when_it_cannot_be_sent_then_says_why_and_stays_as_it_is(comm_home: Path, way: str) -> None:
     put(comm_home, anna=STALE, bob=IDLE)
     async with joined(comm_home, ROOMY) as opened:
-        await act(opened, way, "c", "compose")
+        await opened.act(way, "c")
         await until_on(opened, ComposeScreen)
         for typed, said in (
-            ("", "not sent: say first to whom"),
-            ("bob", "not sent: the message is empty"),
+            ("", "Not sent: choose a recipient first"),
+            ("bob", "Not sent: the message is empty"),
             ("anna", "FAILED -> @anna: no live session holds @anna"),
         ):
             opened.app.screen.query_one("#compose-to", Input).value = typed
@@ -116,15 +111,15 @@ async def test_message_when_it_cannot_be_sent_then_says_why_and_stays_as_it_is(c
 async def test_draft_when_it_is_closed_then_is_kept_and_counted_and_taken_up_again(comm_home: Path, way: str) -> None:
     put(comm_home, anna=IDLE)
     async with joined(comm_home, ROOMY) as opened:
-        opened.lines.select("anna")
-        await act(opened, way, "r", "write")
+        opened.nav.select("anna")
+        await opened.act(way, "r", "write")
         await until_on(opened, ComposeScreen)
         await opened.pilot.press(*"half")
         await (opened.pilot.press("escape") if way == "keys" else opened.pilot.click("#compose-close"))
         await opened.until(lambda: opened.app.screen is opened.nav)
-        await opened.until(lambda: opened.says("#unsent") == "not sent 1")
+        await opened.until(lambda: "1 draft" in opened.says("#top"))
         await opened.until(lambda: ['"text": "half"' in kept for kept in drafts(comm_home)] == [True])
-        await (opened.pilot.press("u") if way == "keys" else opened.pilot.click("#unsent"))
+        await (opened.pilot.press("u") if way == "keys" else opened.click_top("draft"))
         await until_on(opened, UnsentScreen)
         if way == "keys":
             await opened.pilot.press("enter")
@@ -135,11 +130,11 @@ async def test_draft_when_it_is_closed_then_is_kept_and_counted_and_taken_up_aga
         await opened.pilot.press(*" and half")
         await (opened.pilot.press("ctrl+s") if way == "keys" else opened.pilot.click("#compose-send"))
         await until_on(opened, UnsentScreen)
-        await opened.until(lambda: "everything is sent" in opened.screen_text())
+        await opened.until(lambda: "No drafts" in opened.screen_text())
         assert [line["msg"] for line in lines_of(comm_home, "anna")] == ["half and half"]
-        await act(opened, way, "escape", "back")
+        await opened.act(way, "escape", "back")
         await opened.until(lambda: opened.app.screen is opened.nav)
-        assert opened.says("#unsent") == ""
+        assert opened.says("#top").strip() == "Nobody needs you"
 
 
 @WAYS
@@ -147,21 +142,21 @@ async def test_not_sent_when_tried_again_then_is_refused_or_filed_and_only_then_
     put(comm_home, anna=STALE)
     async with joined(comm_home, ROOMY) as opened:
         await refused(opened, "anna", "hi")
-        await (opened.pilot.press("u") if way == "keys" else opened.pilot.click("#unsent"))
+        await (opened.pilot.press("u") if way == "keys" else opened.click_top("not sent"))
         await until_on(opened, UnsentScreen)
         assert "FAILED -> @anna: no live session holds @anna" in opened.says("#letter-head")
         opened.app.desk.said = None
-        await act(opened, way, "ctrl+s", "send again")
+        await opened.act(way, "ctrl+s", "send again")
         await opened.until(lambda: opened.says("#message") == "FAILED -> @anna: no live session holds @anna")
         assert len(index(opened).keys) == 1
         put(comm_home, anna=IDLE)
-        await act(opened, way, "ctrl+s", "send again")
-        await opened.until(lambda: opened.says("#message") == "filed -> @anna")
+        await opened.act(way, "ctrl+s", "send again")
+        await opened.until(lambda: opened.says("#message") == "Delivered to @anna")
         await opened.until(lambda: not index(opened).keys)
         assert [line["msg"] for line in lines_of(comm_home, "anna")] == ["hi"]
         assert "send again" not in opened.says("#keys"), "what can do nothing is not offered"
         await opened.pilot.press("ctrl+s")
-        await opened.until(lambda: opened.says("#message") == "there is nothing that is not sent")
+        await opened.until(lambda: opened.says("#message") == "There are no drafts")
 
 
 @WAYS
@@ -172,16 +167,16 @@ async def test_not_sent_when_deleted_then_no_keeps_it_and_yes_takes_it_off_the_d
         await opened.pilot.press("u")
         await until_on(opened, UnsentScreen)
         await opened.until(lambda: len(drafts(comm_home)) == 1)
-        await act(opened, way, "D", "delete")
+        await opened.act(way, "D", "delete")
         await until_on(opened, Confirm)
         await (opened.pilot.press("escape") if way == "keys" else opened.pilot.click("#confirm-no"))
         await until_on(opened, UnsentScreen)
         assert len(drafts(comm_home)) == 1
-        await act(opened, way, "delete", "delete")
+        await opened.act(way, "delete", "delete")
         await until_on(opened, Confirm)
         await (opened.pilot.press("left", "enter") if way == "keys" else opened.pilot.click("#confirm-yes"))
         await opened.until(lambda: not drafts(comm_home))
-        await opened.until(lambda: "everything is sent" in opened.screen_text())
+        await opened.until(lambda: "No drafts" in opened.screen_text())
 
 
 @WAYS
@@ -190,13 +185,13 @@ async def test_broadcast_when_answered_no_then_nothing_is_filed_and_yes_files_a_
 ) -> None:
     put(comm_home, anna=IDLE, bob=IDLE)
     async with joined(comm_home, ROOMY) as opened:
-        await act(opened, way, "b", "to all")
+        await opened.act(way, "b")
         await until_on(opened, ComposeScreen)
         await opened.pilot.press(*"green")
         for yes in (False, True):
             await (opened.pilot.press("ctrl+s") if way == "keys" else opened.pilot.click("#compose-send"))
             await until_on(opened, Confirm)
-            assert "Send this to 2 handles?" in opened.screen_text()
+            assert "Send this to 2 agents?" in opened.screen_text()
             if way == "keys":
                 await opened.pilot.press(*(("right", "enter") if yes else ("enter",)))
             else:
@@ -205,7 +200,7 @@ async def test_broadcast_when_answered_no_then_nothing_is_filed_and_yes_files_a_
             if not yes:
                 assert lines_of(comm_home, "anna") == lines_of(comm_home, "bob") == []
         await opened.until(lambda: opened.app.screen is opened.nav)
-        assert opened.says("#message") == "Broadcast to 2 agent(s)."
+        assert opened.says("#message") == "Delivered to 2 of 2 agents."
         assert [line["msg"] for handle in ("anna", "bob") for line in lines_of(comm_home, handle)] == ["green"] * 2
         assert lines_of(comm_home, ME) == []
 
@@ -216,11 +211,11 @@ async def test_editor_when_the_terminal_cannot_be_lent_then_says_so_and_the_text
 ) -> None:
     put(comm_home, anna=IDLE)
     async with joined(comm_home, ROOMY) as opened:
-        opened.lines.select("anna")
+        opened.nav.select("anna")
         await opened.pilot.press("r")
         await until_on(opened, ComposeScreen)
         await opened.pilot.press("x")
-        await act(opened, way, "ctrl+o", "editor")
-        await opened.until(lambda: "an editor needs a terminal" in opened.screen_text())
+        await opened.act(way, "ctrl+o", "editor")
+        await opened.until(lambda: "An editor cannot be opened" in opened.screen_text())
         assert writing(opened).text == "x"
         assert list((comm_home.parent / "state").rglob("message.txt")) == []
