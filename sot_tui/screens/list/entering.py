@@ -48,7 +48,7 @@ class Entering(Cockpit):
         """What stood on the wall that the person came from."""
         self._came_from = ""
         """The line to go back to from a shell."""
-        self._left: tuple[Key, float, str, bool, list[str]] | None = None
+        self._left: tuple[Key, float, str, bool, list[str], str] | None = None
         """By which key and when a terminal was left, and how to get back there."""
         self._deaf_until = 0.0
         self._was_done = False
@@ -85,10 +85,10 @@ class Entering(Cockpit):
         elif own and left and own == left[0] and at - left[1] <= own_keys.AGAIN_SECS:
             self.go_to(left[2])
             self.enter(whole=left[3])
-            self._wall = left[4]
+            self._wall, self._came_from = left[4:]
             self.pane.view.type(own)
         elif own and self._entered and self.is_active:
-            self._left = (own, at, self._entered, self._whole, self._wall) if self.takes_keys else None
+            self._left = (own, at, self._entered, self._whole, self._wall, self._came_from) if self.takes_keys else None
             self.action_leave()
         elif self.takes_keys:
             if what is not None:

@@ -23,7 +23,7 @@ from textual.strip import Strip
 from sot_tui.wake.cells import NAMED, PLAIN
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
 
     from rich.console import Console
 
@@ -165,6 +165,18 @@ def text_of(row: Sequence[Cell]) -> tuple[str, list[int]]:
         text.append(cell.data)
         columns += [column] * len(cell.data)
     return "".join(text), columns
+
+
+def matches(row: Sequence[Cell], wanted: str) -> Iterable[tuple[int, int]]:
+    """Yield the columns where lower-case words begin and end in a row, in any letter case."""
+    text, columns = text_of(row)
+    lowered = text.lower()
+    if len(lowered) != len(text):  # a sign whose lower case is two signs; the columns would not be its own
+        lowered = text
+    at = lowered.find(wanted)
+    while at >= 0:
+        yield columns[at], columns[at + len(wanted) - 1] + 1
+        at = lowered.find(wanted, at + len(wanted))
 
 
 class UnderlineKinds(LineFilter):

@@ -19,7 +19,7 @@ from sot_tui.screens import actions, themes
 from sot_tui.screens.terminal import cells
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Sequence
 
     from textual.binding import BindingType
     from textual.strip import Strip
@@ -138,21 +138,21 @@ class TerminalPicture(Widget, can_focus=True):
             self._following.cancel()
             self._following = None
         if viewer is not None:
-            self.app.run_worker(viewer.close(), exit_on_error=False)
+            self._let_go(viewer)
         self.snapshot = None
+
+    def _let_go(self, viewer: Viewer) -> None:
+        self.app.run_worker(viewer.close(), exit_on_error=False)
 
     def show(self, screen: Screen | None) -> None:
         """Show a screen, or nothing, of which no more comes."""
         self.detach()
-        self._forget()
-        self._screen = screen
-        self.repaint()
-
-    def _forget(self) -> None:
         self._back, self._marks, self._marking, self._newest = None, None, False, None
         self._forget_kept()
         self._first = self._total = 0
         self._find(())
+        self._screen = screen
+        self.repaint()
 
     def _forget_kept(self) -> None:
         self._kept.clear()
@@ -447,7 +447,7 @@ class TerminalPicture(Widget, can_focus=True):
         wanted = words.lower()
         if wanted and self._screen is not None:
             rows = await self._all_rows()
-            self._find([hit for place, row in rows for hit in _hits(place, row, wanted)])
+            self._find([Hit(place, *hit) for place, row in rows for hit in cells.matches(row, wanted)])
         if self._hits:
             await self._show_hit(len(self._hits) - 1)
         else:
@@ -495,14 +495,3 @@ class TerminalPicture(Widget, can_focus=True):
         else:
             self.repaint()
             self.post_message(self.Changed())
-
-
-def _hits(place: int, row: Row, wanted: str) -> Iterable[Hit]:
-    text, columns = cells.text_of(row)
-    lowered = text.lower()
-    if len(lowered) != len(text):  # a sign whose lower case is two signs; the columns would not be its own
-        lowered = text
-    at = lowered.find(wanted)
-    while at >= 0:
-        yield Hit(place, columns[at], columns[at + len(wanted) - 1] + 1)
-        at = lowered.find(wanted, at + len(wanted))

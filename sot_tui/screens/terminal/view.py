@@ -36,6 +36,9 @@ class _Size(NamedTuple):
     who: str
 
 
+_Pending = deque[Key | Mouse | str | _Size]
+
+
 class TerminalView(LiveTerminal):
     """The terminal that can be typed into."""
 
@@ -59,8 +62,8 @@ class TerminalView(LiveTerminal):
     def __init__(self, client: Client, *, id: str) -> None:  # noqa: A002  (Textual's own name)
         super().__init__(client, id=id)
         self._is_typing = False
-        self._pending: deque[Key | Mouse | str | _Size] = deque()
-        self.is_sending = False
+        self._pending: _Pending = deque()
+        self._sending_to: Viewer | None = None
         self._from = Spot(0, 0)
         """Where the mark begins."""
         self._held = ""
@@ -74,8 +77,8 @@ class TerminalView(LiveTerminal):
         self._send_pending()
 
     def show(self, screen: Screen | None) -> None:
-        """Show a screen of which no more comes; what was meant for the last one goes to no other."""
-        self._pending.clear()
+        """Show a screen of which no more comes; what was meant for the last one goes to that one alone."""
+        self._pending = deque()
         self._held, self._claimed = "", None
         super().show(screen)
 
@@ -164,25 +167,36 @@ class TerminalView(LiveTerminal):
         self._pending.append(what)
         self._send_pending()
 
+    @property
+    def is_sending(self) -> bool:
+        """Tell whether something that was typed is still on its way."""
+        return self._sending_to is not None
+
     def _send_pending(self) -> None:
         if self._pending and self._viewer is not None and not self.is_sending:
-            self.is_sending = True
-            self.run_worker(self._send(), exit_on_error=False)
+            self._sending_to = self._viewer
+            self.run_worker(self._send(self._viewer, self._pending), exit_on_error=False)
 
-    async def _send(self) -> None:
+    def _let_go(self, viewer: Viewer) -> None:
+        if viewer is not self._sending_to:  # else it first gets all that was typed for it
+            super()._let_go(viewer)
+
+    async def _send(self, viewer: Viewer, pending: _Pending) -> None:
         try:
-            while self._pending and self._viewer is not None:
-                refused = await self._sent(self._viewer)
-                if refused:
+            while pending:
+                if refused := await self._sent(viewer, pending):
                     self.post_message(self.Refused(refused))
         except SotError as gone:
-            self._pending.clear()
+            pending.clear()
             self.post_message(self.Refused(gone.sentence))
         finally:
-            self.is_sending = False
+            self._sending_to = None
+            if viewer is not self._viewer:
+                await viewer.close()
+        self._send_pending()
 
-    async def _sent(self, viewer: Viewer) -> str:
-        what = self._pending.popleft()
+    async def _sent(self, viewer: Viewer, pending: _Pending) -> str:
+        what = pending.popleft()
         if isinstance(what, _Size):
             return await viewer.resize(*what)
         if isinstance(what, Mouse):
@@ -190,8 +204,8 @@ class TerminalView(LiveTerminal):
         if isinstance(what, str):
             return await viewer.paste(what)
         pressed = [what]
-        while self._pending and isinstance(self._pending[0], Key) and len(pressed) < HISTORY_AT_ONCE:
-            key = self._pending.popleft()
+        while pending and isinstance(pending[0], Key) and len(pressed) < HISTORY_AT_ONCE:
+            key = pending.popleft()
             if isinstance(key, Key):
                 pressed.append(key)
         return await viewer.keys(pressed)

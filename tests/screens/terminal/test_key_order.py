@@ -42,6 +42,27 @@ async def test_burst_when_it_crosses_terminals_a_filter_and_a_letter_then_each_g
         assert one.engine.asked_for(Send) == [Send("a-box", "nq/")]
 
 
+@pytest.mark.parametrize(("size", "key"), [((50, 20), F12), ((120, 40), "\x1b[20~")], ids=["F12", "F9"])
+async def test_keys_when_their_terminal_is_left_before_it_has_taken_them_then_it_still_gets_all(size, key):
+    async with cockpit({"a": "? make", "b": "o"}, size) as one:
+        await press(one, "j", "enter")
+        viewer, takes = one.engine.viewers["b"], asyncio.Event()
+
+        async def keys(pressed):
+            await takes.wait()
+            viewer.typed += pressed
+
+        async def close():
+            viewer.typed.append(" closed")
+
+        viewer.keys, viewer.close = keys, close
+        await burst(one, "g")
+        await burst(one, f"o!{key}")
+        takes.set()
+        await one.until(lambda: not one.nav.pane.view.is_sending)
+        assert (typed(one, "a"), typed(one, "b")) == ("", "go! closed")
+
+
 async def test_burst_when_it_opens_the_form_then_the_rest_is_its_folder():
     async with cockpit(TWO) as one:
         await burst(one, "n/srv/next")
