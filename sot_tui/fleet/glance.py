@@ -85,13 +85,14 @@ def at(fleet: Fleet, marks: Marks, now: float) -> Glance:
     """Return the list at a moment."""
     named = [(one, _short_name(fleet, one), marks.of(identity(fleet, one))) for one in rules.lines(fleet)]
     taken = Counter(mark.name or short for _, short, mark in named)
+    taken.update([_with_parent(one, short) for one, short, mark in named if taken[short] > 1 and not mark.name])
     lines = []
     for one, short, mark in named:
         state, need = rules.state_of(fleet, one, now), rules.need(fleet, one, now)
         why = need.why if need else None
         if mark.unseen and why is None and state not in _BUSY and not rules.is_set_aside(fleet, one):
             state, why = State.DONE, Why.DONE
-        name = mark.name or (short if taken[short] == 1 or state is State.YOU else _long_name(one))
+        name = mark.name or (short if taken[short] == 1 or state is State.YOU else _long_name(one, short, taken))
         project = short.casefold().replace("/", "\0")  # so that nothing comes between a repository and its worktrees
         if why is not None:
             place = (Section.NEEDS, _URGENCY[why], (need and need.since) or 0.0, project, one.handle)
@@ -126,10 +127,15 @@ def _shortened(name: str, host: str, label: str, root: str) -> str:
     return f"{inner[1]}/{name}" if inner and name.startswith(inner[2]) else name.replace("-wt-", "/", 1)
 
 
-def _long_name(one: Agent) -> str:
-    if rules.is_session(one):
-        return f"{one.label} ({one.handle[-4:]})"
-    return f"{one.label} ({os.path.basename(os.path.dirname(one.root))})" if one.label else one.handle
+def _with_parent(one: Agent, short: str) -> str:
+    """Return a name behind the folder that holds its project: a narrow list cuts off the end."""
+    return os.path.join(os.path.basename(os.path.dirname(one.root)), short)
+
+
+def _long_name(one: Agent, short: str, taken: Mapping[str, int]) -> str:
+    if taken[name := _with_parent(one, short)] == 1:
+        return name
+    return f"{short} ({one.handle[-4:]})" if one.label else one.handle
 
 
 def needs_words(count: int) -> str:
