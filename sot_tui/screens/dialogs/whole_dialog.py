@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
+from sot_tui.engine.client import Outcome, RowDialog
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.place import Place
@@ -16,7 +17,6 @@ from sot_tui.screens.widgets.bars import KeyLine, MessageLine, labelled
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.engine.client import RowDialog
     from sot_tui.screens.desk import Desk
 
 _OTHER_LINES = 4
@@ -46,6 +46,15 @@ class WholeDialog(Place[str]):
         yield show.Words(id="whole-text")
         yield MessageLine(self.desk)
         yield KeyLine(Where.WHOLE)
+
+    def on_mount(self) -> None:
+        """Let no toast hide a part of it."""
+        self.app.clear_notifications()
+
+    def tells_push(self, words: str, *, good: bool) -> bool:
+        """Say it at the foot."""
+        self.desk.say(Outcome(good, words))
+        return True
 
     def on_resize(self) -> None:
         """Fold it for the width; other lines are read from the beginning."""

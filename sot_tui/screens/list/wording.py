@@ -57,6 +57,10 @@ def ended(row: RowSeen) -> str:
     return f"Crashed{code}" if row.crashed else f"Ended{code}" if row.ended else "Not running"
 
 
+def _capital(words: str) -> str:
+    return words[:1].upper() + words[1:]
+
+
 def summary(fleet: Fleet, line: Line, now: float, *, answered: bool = False) -> str:
     """Return what stands behind the name of a line."""
     one, state = line.one, line.state
@@ -73,7 +77,7 @@ def summary(fleet: Fleet, line: Line, now: float, *, answered: bool = False) -> 
     elif state is State.DONE:
         words = rules.verdict(fleet, one, now).summary
     elif state in _OURS:
-        words = (words[:1].upper() + words[1:]).replace("new mail", "new messages")
+        words = _capital(words).replace("new mail", "new messages")
     elif state is State.WAITING and words.startswith("for "):
         words = f"Waiting {words}"
     elif state is State.WORKING and shown.doubtful:
@@ -155,7 +159,7 @@ def known(fleet: Fleet, line: Line, now: float, why: str) -> Content:
     if line.state is State.YOU:
         step = "Press enter to open your messages"
     elif line.state is State.STALE:
-        step = f"{rules.derive(fleet, line.one, now).summary}. Press x to remove it"
+        step = f"{_capital(rules.derive(fleet, line.one, now).summary)}. Press x to remove it"
     elif rules.row_of(fleet, line.one):
         step = why and f"No terminal to show: {why}"
     elif line.state is State.BLOCKED:
@@ -192,7 +196,7 @@ def ending(fleet: Fleet, line: Line, now: float) -> tuple[tuple[str, str], ...]:
             )
         )
     told.append(("Remove", "Takes it off the list." if row else "Takes it off the list until it joins again."))
-    return (*told, ("Kept", f"Its files{mail}."))
+    return (*told, ("Kept", f"Its files{', its recording' * bool(row)}{mail}."))
 
 
 def stance(fleet: Fleet) -> Content:

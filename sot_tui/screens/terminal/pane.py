@@ -1,8 +1,8 @@
 """The selected line beside the list: its card, its living terminal or what is known instead, and what it asks.
 
 A question stands once. A request that came through a door has numbers of its own, so it takes the place of the agent's
-dialog; any other is read on the very screen that is shown. The divider is thick beside it only while all of it is in
-sight.
+dialog, except in a terminal that was entered; any other is read on the very screen that is shown. The divider is thick
+beside it only while all of it is in sight.
 """
 
 from __future__ import annotations
@@ -107,7 +107,7 @@ class Pane(Horizontal):
             why = view.not_live.sentence if view.not_live else ""
             known = Content("\n").join([wording.known(fleet, line, now, why), self._messages(line, width)])
         self._put("known", known)
-        self._words["card"].say(wording.card(fleet, line, now, self._facts(), width) if line else Content(""))
+        self._words["card"].say(wording.card(fleet, line, now, self._facts(asked), width) if line else Content(""))
         if self._words["panel"].display:
             self._words["panel"].say(self._messages(line, width) if line and not known else Content(""))
         here, hits = view.found
@@ -124,10 +124,12 @@ class Pane(Horizontal):
         self._words[name].display = bool(content)
         self._words[name].say(content)
 
-    def _facts(self) -> str:
+    def _facts(self, asked: Asked) -> str:
         view, snapshot = self.view, self.view.snapshot
         if snapshot is None or not view.display:
             return "last screen" if view.not_live and view.not_live.screen else ""
+        if asked.request and view.typing:
+            return "its question is in the list"
         if view.looks_back:
             return f"{show.counted(view.looks_back, 'line')} back"
         if snapshot.lag:
@@ -139,9 +141,12 @@ class Pane(Horizontal):
     def _show_question(self, line: Line | None, width: int) -> tuple[Asked, range]:
         """Show what a line asks; return it, and the rows of the window that it stands on."""
         fleet, view, ask = self._desk.fleet, self.view, self._words["ask"]
-        asks = line is not None and line.state is State.BLOCKED and not view.typing
-        requests = rules.requests_of(fleet, line.one) if line and asks and not self.has_class("entered") else []
-        found = self._on_screen() if asks else None
+        asks = line is not None and line.state is State.BLOCKED
+        waiting = rules.requests_of(fleet, line.one) if line and asks else []
+        found = self._on_screen() if asks and (waiting or not view.typing) else None
+        # A hook may hold a request without the agent drawing anything of it.
+        undrawn = Asked(question.as_dialog(waiting[0], len(waiting) - 1), waiting[0]) if waiting and not found else None
+        requests, found = [] if self.has_class("entered") else waiting, None if view.typing else found
         there = self.has_class("entered") or view.screen_shown is not None or view.is_opening or view.is_live
         room = self.size.height - 1 - (self._words["panel"].outer_size.height if self._words["panel"].display else 0)
         dialog = question.as_dialog(requests[0], len(requests) - 1) if requests else found.dialog if found else None
@@ -159,7 +164,7 @@ class Pane(Horizontal):
                 if line and there and not view.typing
                 else Content(""),
             )
-            return Asked(), range(0)
+            return undrawn or Asked(), range(0)
         fits = len(lines) <= room
         shown = lines if fits else [*lines[: max(0, room - 1)], f"  … {len(lines) - room + 1} more lines"]
         self._put("ask", Content("\n".join(shown)))

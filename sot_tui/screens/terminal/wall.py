@@ -1,7 +1,7 @@
 """The wall: up to nine living terminals side by side. It only looks, so none of them changes its size.
 
-It shows the marked agents; without marks, those that need the person or work. A terminal keeps its place until one
-that matters more has no other.
+It shows the marked agents; with fewer than two, also those that need the person or work. A terminal keeps its place
+until one that matters more has no other.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from textual.content import Content
 
 from sot_tui.fleet import glance, state as rules
 from sot_tui.fleet.glance import Section
-from sot_tui.fleet.values import State
+from sot_tui.fleet.state import Why
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.list import wording
@@ -44,11 +44,12 @@ def chosen(desk: Desk, before: Sequence[str], room: int, kept: str) -> list[str]
     rows = ((line, rules.row_of(fleet, line.one)) for line in desk.glance.lines.values())
     sections = {glance.identity(fleet, line.one): line.place[0] for line, row in rows if row and not rules.end_of(row)}
     wanted = [key for key in sections if key in desk.marked]
-    if not wanted:
+    if len(wanted) < LEAST:
         ranked = sorted(
-            sections, key=lambda key: (not (key == kept and key in before), sections[key], key not in before)
+            (key for key in sections if key not in wanted),
+            key=lambda key: (not (key == kept and key in before), sections[key], key not in before),
         )
-        wanted = [key for key in ranked if sections[key] is not Section.QUIET or key in before]
+        wanted += [key for key in ranked if sections[key] is not Section.QUIET or key in before]
         wanted += [key for key in ranked if key not in wanted] if len(wanted) < LEAST else []
     wanted = wanted[:room]
     new = (key for key in wanted if key not in before)
@@ -108,7 +109,7 @@ class WallScreen(Place[tuple[str, list[str]]]):
             tile.display = line is not None
             view.follow(line and rules.row_of(fleet, line.one))
             if line is not None:
-                tile.set_class(line.state is State.BLOCKED, "asks").set_class(shown[at] == self.here, "here")
+                tile.set_class(line.why is Why.BLOCKED, "asks").set_class(shown[at] == self.here, "here")
                 shape, part = wording.sign(line)
                 name = show.words(f"{shape} {line.name}  ", f"b $state-{part}")
                 title = name + show.words(wording.summary(fleet, line, self.desk.now()), "$second")
