@@ -240,7 +240,8 @@ class Entering(Cockpit):
         keys = " or ".join(map(own_keys.spoken, self.desk.keys.leaving)) or "click here:"
         back = key_words(keys, f"back to the {'wall' if self._wall else 'list'}")
         rest = Content.styled(f"every other key goes to the {rules.kind_of(self.pane.view.row)}", "$faint")
-        self.piece("keys", KeyLine).show((), [(back, "screen.leave"), GAP, (rest, ""), GAP])
+        fits = back.cell_length + rest.cell_length + 4 <= self.app.size.width
+        self.piece("keys", KeyLine).show((), [(back, "screen.leave"), GAP, *[(rest, ""), GAP] * fits])
 
     def typing(self) -> Where | None:
         """Return what is typed, when a field for words has the keys."""
@@ -258,8 +259,11 @@ class Entering(Cockpit):
         self.pane.open_search()
 
     def action_copy_text(self) -> None:
-        """Copy what is marked, else what is shown."""
-        self._copy(self.pane.view.marked or self.pane.view.written)
+        """Copy what is marked, else what is shown. Textual runs an action of this name for Ctrl+C too."""
+        if self._entered:
+            self._copy(self.pane.view.marked or self.pane.view.written)
+        else:
+            super().action_copy_text()
 
     @on(TerminalView.Marked)
     def _text_marked(self, event: TerminalView.Marked) -> None:

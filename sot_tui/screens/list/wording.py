@@ -187,6 +187,7 @@ def ending(fleet: Fleet, line: Line, now: float) -> tuple[tuple[str, str], ...]:
     """Return what ends with a line, what goes with it, and what stays."""
     row, unread = rules.row_of(fleet, line.one), fleet.mail_of(line.one.handle).unread
     mail = "" if line.one.label else f" and its messages ({unread} unread)" if unread else " and its messages"
+    recording = "" if row is None else ", its recording" if mail else " and its recording"
     told = [("Now", status(fleet, line, now))]
     if row is not None and not rules.end_of(row):
         told.append(
@@ -196,7 +197,7 @@ def ending(fleet: Fleet, line: Line, now: float) -> tuple[tuple[str, str], ...]:
             )
         )
     told.append(("Remove", "Takes it off the list." if row else "Takes it off the list until it joins again."))
-    return (*told, ("Kept", f"Its files{', its recording' * bool(row)}{mail}."))
+    return (*told, ("Kept", f"Its files{recording}{mail}."))
 
 
 def stance(fleet: Fleet) -> Content:

@@ -161,7 +161,7 @@ class Pane(Horizontal):
             self._put(
                 "ask",
                 wording.below_terminal(fleet, line, self._desk.now())
-                if line and there and not view.typing
+                if line and view.screen_shown and not view.typing
                 else Content(""),
             )
             return undrawn or Asked(), range(0)
