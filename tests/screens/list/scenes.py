@@ -117,3 +117,10 @@ async def press(opened, *keys):
     await opened.pilot.press(*keys)
     await opened.pilot.pause()
     await opened.until(lambda: opened.app._keys.is_empty and not opened.nav.pane.view.is_opening)
+
+
+async def click_words(one, words, times=1):
+    await one.until(lambda: one.lines.is_still)
+    y, line = next((y, line) for y, line in enumerate(one.screen_text().split("\n")) if words in line)
+    await one.pilot.click(offset=(line.index(words), y), times=times)
+    await press(one)

@@ -8,7 +8,7 @@ from sot_tui.fleet.glance import Section
 from sot_tui.screens.list import agent_list, layout
 from sot_tui.screens.list.layout import Kind, Slot
 from sot_tui.screens.terminal import live, question
-from tests.screens.list.scenes import CROWD, DAY, Scene, cockpit, press, terminal
+from tests.screens.list.scenes import CROWD, DAY, Scene, click_words, cockpit, press, terminal
 from tests.screens.pictures import check
 
 SIZES = pytest.mark.parametrize("size", [(50, 20), (80, 24), (120, 40), (200, 60)], ids="{0[0]}x{0[1]}".format)
@@ -23,13 +23,6 @@ def no_haste(monkeypatch):
 def size_of(viewer):
     screen = viewer.terminal.snapshot(0.0)
     return screen.columns, screen.lines
-
-
-async def click_words(one, words, times=1):
-    y, line = next((y, line) for y, line in enumerate(one.screen_text().split("\n")) if words in line)
-    await one.until(lambda: one.lines.is_still)
-    await one.pilot.click(offset=(line.index(words), y), times=times)
-    await press(one)
 
 
 @SIZES
@@ -252,3 +245,39 @@ async def test_terminal_when_its_row_ends_and_runs_again_then_the_pane_follows()
         assert isinstance(one.engine.viewers.pop("a"), NotLive)
         one.engine.put("a", "* again")
         await one.until(lambda: "a says: again" in one.screen_text())
+
+
+async def test_wall_when_only_one_is_marked_then_those_who_matter_stand_beside_it():
+    async with cockpit({"a": "* Busy", "b": "o", "c": "o"}) as one:
+        await press(one, "j", "j", "plus", "w")
+        assert one.app.screen.shown == ["row:c", "row:a"]
+
+
+@pytest.mark.parametrize("joined", [True, False])
+async def test_projects_when_they_have_one_name_then_the_list_tells_them_apart_and_each_has_its_terminal(joined):
+    scene = Scene(dict.fromkeys(("1111", "2222", "3333", "4444"), "o"))
+    roots = ("/client-a/web", "/client-b/web", "/x/src/web", "/y/src/web")
+    was = scene.fleet
+    rows = {key: was.rows[key]._replace(label="web", root=root) for key, root in zip(was.rows, roots, strict=True)}
+    agents = {row.handle: was.agents[row.handle]._replace(root=row.root) for row in rows.values() if joined}
+    scene.show(was._replace(rows=rows, agents=agents))
+    alike = ("3333-box", "4444-box") if joined else ("web (3333)", "web (4444)")
+    async with cockpit(scene) as one:
+        for key, name in zip(rows, ("client-a/web", "client-b/web", *alike), strict=True):
+            assert f" {name} " in one.line_of(one.lines.selected)
+            assert f"{key} says" in one.nav.pane.view.text
+            await press(one, "j")
+
+
+@pytest.mark.parametrize("size", [(50, 20), (120, 40)], ids="{0[0]}x{0[1]}".format)
+@pytest.mark.usefixtures("one_time_zone")
+async def test_details_when_open_then_they_follow_their_agent(size, svg, txt):
+    async with cockpit({"a": "? make", "b": "o"}, size) as one:
+        await press(one, "I")
+        check(one.pilot, svg, txt)
+        one.engine.put("a", "* Going on")
+        await one.until(lambda: "Working: Going on" in one.says("#details"))
+        one.engine.show(Scene({"b": "o"}).fleet)
+        await one.until(lambda: "no longer in the list" in one.says("#details"))
+        await press(one, "I")
+        assert one.app.screen is one.nav

@@ -1,4 +1,4 @@
-"""What the screens make of the evidence: sessions of other terminals, long dialogs, a watched turn, any theme."""
+"""What the screens make of the evidence: sessions of other terminals, long dialogs, any theme."""
 
 from __future__ import annotations
 
@@ -7,12 +7,14 @@ from textual.theme import BUILTIN_THEMES
 
 from sot_tui.agents.report import Report
 from sot_tui.agents.sessions.session import Session
-from sot_tui.engine.client import AnswerDialog, ReadDialog, RowDialog
+from sot_tui.engine.client import AnswerDialog, ReadWholeDialog, RowDialog
 from sot_tui.fleet.values import RowSeen
-from sot_tui.screens.list import wording
+from sot_tui.screens.terminal import question
 from tests.screens.fleets import NOW, fleet, with_rows
-from tests.screens.list.test_nav_row_pictures import select
+from tests.screens.list.test_nav_row_pictures import no_second_try, select
 from tests.screens.pictures import SIZES, check, opened
+
+__all__ = ["no_second_try"]
 
 TALL = RowDialog(("Bash command", *(f"echo word{number}." for number in range(45)), "❯ 1. Yes", "  2. No"), ("1", "2"))
 WIDE = RowDialog(
@@ -28,7 +30,7 @@ def text(pilot):
 
 
 def asking(dialog):
-    return lambda client: client.answers.update({ReadDialog: dialog})
+    return lambda client: client.answers.update({ReadWholeDialog: dialog})
 
 
 @SIZES
@@ -36,7 +38,7 @@ def asking(dialog):
 async def test_number_when_pressed_again_and_again_then_it_answers_only_once_all_was_in_sight(
     size, dialog, monkeypatch
 ):
-    monkeypatch.setattr(wording, "READ_SECS", 0.0)
+    monkeypatch.setattr(question, "READ_SECS", 0.0)
     async with opened(size, with_rows(), laid_out=asking(dialog)) as pilot:
         await select(pilot, "MyRepo-box")
         seen, client = "", pilot.app.desk.client
@@ -54,7 +56,7 @@ async def test_number_when_held_down_then_it_answers_no_long_dialog(monkeypatch,
         await select(pilot, "MyRepo-box")
         await pilot.press("1")
         await pilot.pause()
-        monkeypatch.setattr(wording, "READ_SECS", 60.0)
+        monkeypatch.setattr(question, "READ_SECS", 3600.0)
         await pilot.press(*"11111")
         await pilot.pause()
         assert not pilot.app.desk.client.asked_for(AnswerDialog)
@@ -91,7 +93,7 @@ async def test_theme_when_it_is_any_of_textuals_then_every_sheet_has_its_colours
         for theme in BUILTIN_THEMES:
             pilot.app.theme = theme
             await pilot.pause()
-            assert "MyRepo-box" in text(pilot), theme
+            assert "MyRepo" in text(pilot), theme
 
 
 @pytest.mark.parametrize("theme", ONE_OF_EACH_KIND.values())

@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.engine.client import Broadcast, BroadcastDone, Outcome, Send
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.values import Fault, State
+from sot_tui.fleet.values import Fault
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.messages.compose import ComposeScreen
 from sot_tui.screens.show import Words
@@ -23,12 +23,12 @@ if TYPE_CHECKING:
 
     from textual.pilot import Pilot
 
-SIZE = (120, 40)
+SIZE = (200, 40)
 
 
 def line_of(pilot: Pilot[None], handle: str) -> str:
     lines = pilot.app.screen.query_one("#fleet", Lines)
-    return lines.render_line(lines.keys.index(handle)).text
+    return lines.render_line(lines.row_of(handle)).text
 
 
 def says(pilot: Pilot[None], selector: str) -> str:
@@ -38,12 +38,12 @@ def says(pilot: Pilot[None], selector: str) -> str:
 @pytest.mark.parametrize(
     ("keys", "told", "untold"),
     [
-        ((), "it waits on you", "has read it"),
-        (("m",), "its reader has not read it yet", "it waits on you"),
-        (("m", "s"), "its receiver has read it", "it waits on you"),
-        (("m", "slash", "down"), "that you have not opened", "it waits on you"),
-        (("u",), "it was refused", "it waits on you"),
-        (("l",), "held for too long", "it waits on you"),
+        ((), "waiting for your answer", "has read it"),
+        (("m",), "The agent has not read it yet", "waiting for your answer"),
+        (("m", "s"), "Not read yet.", "waiting for your answer"),
+        (("m", "slash", "down"), "that you have not opened", "waiting for your answer"),
+        (("u",), "Sending failed", "waiting for your answer"),
+        (("l",), "locked for too long", "waiting for your answer"),
     ],
 )
 async def test_help_when_asked_then_explains_the_signs_of_this_screen(
@@ -85,26 +85,24 @@ async def test_need_when_set_aside_then_its_line_looks_another(width: int) -> No
     async with app.run_test(size=(width, 40)) as pilot:
         await pilot.pause()
         line = line_of(pilot, "MyRepo-box")
-        assert "z◆" in line
-        if width > 60:
-            assert "◆ aside " in line
-            assert "blocked" not in line
+        assert "Snoozed" in line
 
 
 async def test_stale_when_it_has_unread_mail_then_its_line_says_what_to_do() -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()
-        assert "3 unread, x removes it" in line_of(pilot, "Old-laptop")
+        assert "3 unread" in line_of(pilot, "Old-laptop")
+        app.nav.select("Old-laptop")
+        assert "Press x to remove it" in says(pilot, "#known")
 
 
-async def test_header_when_nothing_was_heard_of_working_ones_then_they_are_counted_apart() -> None:
+async def test_line_when_nothing_was_heard_of_a_working_one_then_it_says_so() -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=(160, 40)) as pilot:
         await pilot.pause()
-        assert "1 working · 1 working?" in says(pilot, "#counts")
-        assert "1 working, 1 working?" in app.title
-    assert rules.counts(fleet(), NOW).by_state[State.WORKING] == 2
+        assert "Working?" in line_of(pilot, "Slow-box")
+        assert "Working?" not in line_of(pilot, "Analysis-wt-rot-box")
 
 
 async def test_selection_when_the_first_sessions_come_after_the_person_then_the_first_need_is_selected() -> None:
@@ -116,7 +114,7 @@ async def test_selection_when_the_first_sessions_come_after_the_person_then_the_
         client.show(fleet())
         await pilot.pause()
         lines = app.screen.query_one("#fleet", Lines)
-        assert lines.selected == lines.keys[0] == rules.needs_you(fleet(), NOW)[0].handle
+        assert lines.selected == lines.keys[0] == "MyRepo-box"
 
 
 async def test_broadcast_when_it_reached_some_then_it_is_no_failure_and_names_the_way_to_the_others() -> None:
@@ -134,7 +132,7 @@ async def test_broadcast_when_it_reached_some_then_it_is_no_failure_and_names_th
         said = app.desk.said
         assert said is not None
         assert said.good
-        assert said.sentence == "Broadcast to 8 of 9 agent(s). Press u for those it did not reach."
+        assert said.sentence == "Delivered to 8 of 9 agents. Press u for those it did not reach."
 
 
 async def test_ctrl_c_when_pressed_then_names_the_key_that_closes() -> None:
@@ -142,7 +140,7 @@ async def test_ctrl_c_when_pressed_then_names_the_key_that_closes() -> None:
     async with app.run_test(size=SIZE) as pilot:
         await pilot.press("ctrl+c")
         await pilot.pause()
-        assert says(pilot, "#message").startswith("q closes the dashboard")
+        assert says(pilot, "#message").startswith("Press q to close the dashboard")
 
 
 async def test_palette_when_open_then_its_emoji_is_not_shown() -> None:
@@ -158,7 +156,7 @@ async def test_fault_when_a_duty_fails_then_says_whether_the_list_is_still_true(
     app = SotApp(FakeClient(fleet(faults=(fault,))))
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()
-        assert "the list is still true" in says(pilot, "#message")
+        assert "the list may be up to two seconds late" in says(pilot, "#message")
         assert "/c/inbox" in says(pilot, "#message")
 
 
@@ -168,7 +166,7 @@ async def test_blocked_when_answered_then_quotes_the_question_and_says_that_it_w
     app = SotApp(client)
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()
-        app.screen.query_one("#fleet", Lines).select("MyRepo-box")
+        app.nav.select("MyRepo-box")
         await pilot.press("r")
         await pilot.pause()
         assert isinstance(app.screen, ComposeScreen)
@@ -177,8 +175,8 @@ async def test_blocked_when_answered_then_quotes_the_question_and_says_that_it_w
         await pilot.press(*"yes", "ctrl+s")
         await pilot.pause()
         await pilot.pause()
-        assert "you answered 0s ago · Allow Bash?" in line_of(pilot, "MyRepo-box")
+        assert "Answered · Allow Bash?" in line_of(pilot, "MyRepo-box")
         changed = {**ENTRIES, "MyRepo-box": entry(at=3, state="blocked", summary="And now?", dialog="And now?")}
         client.show(client.fleet._replace(agents=agents(changed)))
         await pilot.pause()
-        assert "you answered" not in line_of(pilot, "MyRepo-box")
+        assert "Answered" not in line_of(pilot, "MyRepo-box")

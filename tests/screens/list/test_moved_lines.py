@@ -40,11 +40,11 @@ async def test_click_when_another_line_came_under_the_pointer_then_nothing_is_cl
 ) -> None:
     client = FakeClient(fleet(agents=agents(ENTRIES | DONE)))
     app = SotApp(client)
-    async with app.run_test(size=(120, 40)) as pilot:
+    async with app.run_test(size=(200, 40)) as pilot:
         await pilot.pause()
         lines = app.screen.query_one("#fleet", Lines)
         monkeypatch.setattr(the_lines, "MOVED_SECS", 3600.0)  # however slow this machine is
-        aimed = lines.region.y + lines.keys.index("A-box" if how == "the order" else "B-box")
+        aimed = lines.region.y + lines.row_of("A-box" if how == "the order" else "B-box")
         if how == "a banner":
             await lay_out(pilot, client, lock=WEDGED)
         else:
@@ -56,7 +56,7 @@ async def test_click_when_another_line_came_under_the_pointer_then_nothing_is_cl
         assert lines.selected == before
         assert "click again" in str(app.screen.query_one("#message", Words).content)
         monkeypatch.setattr(the_lines, "MOVED_SECS", 0.0)
-        key = lines.keys[aimed - lines.region.y]
+        key = lines._at(aimed - lines.region.y)
         await pilot.click(offset=(10, aimed))
         assert lines.selected == key, "once the lines have stood for a moment, a click is a click"
 
@@ -64,12 +64,12 @@ async def test_click_when_another_line_came_under_the_pointer_then_nothing_is_cl
 async def test_click_when_lines_moved_but_not_this_one_then_it_counts() -> None:
     client = FakeClient(fleet(agents=agents(ENTRIES | DONE)))
     app = SotApp(client)
-    async with app.run_test(size=(120, 40)) as pilot:
+    async with app.run_test(size=(200, 40)) as pilot:
         await pilot.pause()
         lines = app.screen.query_one("#fleet", Lines)
         young = {"Z-box": entry(at=5, state="idle")}
         await lay_out(pilot, client, agents=agents(ENTRIES | DONE | young))
-        await pilot.click(offset=(10, lines.region.y + lines.keys.index("B-box")))
+        await pilot.click(offset=(10, lines.region.y + lines.row_of("B-box")))
         assert client.asked_for(ClearDone) == [ClearDone("B-box")]
 
 
@@ -98,10 +98,10 @@ async def test_lock_when_it_is_wedged_then_every_screen_says_so_and_leads_to_rec
         banner = app.screen.query_one("#lock-banner", Words)
         assert banner.styles.display == "none"
         await pilot.press("ctrl+r")
-        assert "nothing to recover" in str(app.screen.query_one("#message", Words).content)
+        assert "is not locked" in str(app.screen.query_one("#message", Words).content)
         await lay_out(pilot, client, lock=WEDGED)
         assert banner.display
-        assert "recover it" in str(banner.content)
+        assert "clears it" in str(banner.content)
         await (pilot.press("ctrl+r") if way == "keys" else pilot.click(banner))
         await pilot.pause()
         assert isinstance(app.screen, RecoverDialog)

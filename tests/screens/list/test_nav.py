@@ -25,7 +25,7 @@ def mail_to(home: Home, handle: str, *texts: str, sender: str = "someone") -> No
         assert isinstance(inbox.file_lines(home, handle, line), inbox.Filed)
 
 
-async def test_glance_when_opened_then_every_handle_has_shape_word_summary_and_mail(comm_home: Path) -> None:
+async def test_glance_when_opened_then_every_handle_has_shape_name_summary_and_mail(comm_home: Path) -> None:
     home = put(
         comm_home,
         asks={"state": "blocked", "dialog": "Allow Bash?", "summary": "Allow Bash?"},
@@ -38,15 +38,15 @@ async def test_glance_when_opened_then_every_handle_has_shape_word_summary_and_m
     async with joined(comm_home) as opened:
         await opened.until(lambda: opened.fleet.mail_of("busy").unread == 2)
         lines = {handle: opened.line_of(handle) for handle in ("asks", "ready", "busy", "far", "gone")}
-        assert "◆ blocked" in lines["asks"]
+        assert "◆ asks" in lines["asks"]
         assert "Allow Bash?" in lines["asks"]
-        assert "✓ done" in lines["ready"]
-        assert "● working" in lines["busy"]
-        assert " 2 " in lines["busy"]
-        assert "done, its box clears it" in lines["far"]
-        assert "╌ stale" in lines["gone"]
-        assert "2 need you" in opened.says("#counts")
-        assert "free" in opened.says("#lock")
+        assert "✓ ready" in lines["ready"]
+        assert "● busy" in lines["busy"]
+        assert " 2 unread" in lines["busy"]
+        assert "✓ far" in lines["far"]
+        assert "Offline" in lines["gone"]
+        assert "2 need you" in opened.says("#top")
+        assert not opened.says("#lock-banner")
         assert set(opened.lines.keys[:2]) == {"asks", "ready"}
 
 
@@ -54,7 +54,7 @@ async def test_click_when_it_is_the_first_or_the_second_then_clears_done_and_not
     """WRK-18: both the first click and the second count as viewing the row."""
     home = put(comm_home, aa=DONE, bb=DONE, zz=WORKING)
     async with joined(comm_home) as opened:
-        opened.lines.select("zz")
+        opened.nav.select("zz")
         await opened.pilot.pause()
         before = entry(home, "aa")
         await opened.click_line("aa")
@@ -62,9 +62,9 @@ async def test_click_when_it_is_the_first_or_the_second_then_clears_done_and_not
         wanted = {key: value for key, value in before.items() if key != "done"} | {"state": "idle"}
         assert entry(home, "aa") == wanted
         assert opened.lines.selected == "aa"
-        assert "cleared the done of @aa" in opened.says("#message")
+        await opened.until(lambda: opened.says("#message") == "Marked aa as seen")
         # The second one is on a line that is selected already, where a list of Textual's sends another message.
-        opened.lines.select("bb")
+        opened.nav.select("bb")
         await opened.pilot.pause()
         assert opened.fleet.agents["bb"].done
         await opened.click_line("bb")
@@ -81,39 +81,13 @@ async def test_click_when_the_entry_is_another_boxs_then_writes_nothing_and_says
         assert opened.fleet.agents["far"].done
 
 
-async def test_keys_when_they_move_then_clear_nothing_and_d_clears_the_selected_one(comm_home: Path) -> None:
-    home = put(comm_home, aa=DONE, bb=DONE)
-    async with joined(comm_home) as opened:
-        await opened.pilot.press("g")
-        assert opened.lines.selected == "aa"
-        await opened.pilot.press("j", "k", "down")
-        assert opened.lines.selected == "bb"
-        assert "done" in entry(home, "aa")
-        assert "done" in entry(home, "bb")
-        await opened.pilot.press("d")
-        await opened.until(lambda: not opened.fleet.agents["bb"].done, "d cleared it")
-        assert "done" in entry(home, "aa")
-        await opened.pilot.press("d")
-        await opened.until(lambda: "has no done to clear" in opened.says("#message"), "a refusal says why")
-
-
-async def test_enter_when_pressed_then_opens_the_mail_and_counts_as_viewed(comm_home: Path) -> None:
-    put(comm_home, aa=DONE, bb=DONE)
-    async with joined(comm_home) as opened:
-        opened.lines.select("aa")
-        await opened.pilot.press("enter")
-        await opened.until(lambda: isinstance(opened.app.screen, MailScreen))
-        await opened.until(lambda: not opened.fleet.agents["aa"].done)
-        assert opened.fleet.agents["bb"].done
-
-
 async def test_palette_when_opened_then_offers_what_works_here(comm_home: Path) -> None:
     put(comm_home, aa=DONE)
     async with joined(comm_home) as opened:
-        opened.lines.select("aa")
-        await opened.pilot.press("ctrl+p", *"clear")
-        await opened.until(lambda: "Clear the done of the selected handle" in opened.screen_text())
-        await opened.pilot.press("down", "enter")
+        opened.nav.select("aa")
+        await opened.pilot.press("ctrl+p", *"mark seen")
+        await opened.until(lambda: "Mark finished work as seen" in opened.screen_text())
+        await opened.pilot.press("enter")
         await opened.until(lambda: not opened.fleet.agents["aa"].done)
 
 
@@ -129,7 +103,7 @@ async def test_home_when_it_cannot_be_made_whole_then_is_shown_all_the_same(comm
 async def test_selection_when_the_order_changes_then_follows_the_handle(comm_home: Path) -> None:
     put(comm_home, aa=WORKING, mm=WORKING, zz=WORKING)
     async with joined(comm_home) as opened:
-        opened.lines.select("zz")
+        opened.nav.select("zz")
         put(comm_home, zz={"state": "blocked", "question": "which?", "summary": "which?"})
         await opened.until(lambda: opened.lines.keys[0] == "zz", "zz went to the top")
         assert opened.lines.selected == "zz"
@@ -138,8 +112,7 @@ async def test_selection_when_the_order_changes_then_follows_the_handle(comm_hom
         assert opened.lines.selected in opened.lines.keys
 
 
-async def test_double_click_when_its_line_moved_meanwhile_then_opens_what_was_hit_first(comm_home: Path) -> None:
-    """The first click clears done, so the line goes down; the second one must not open whoever came up."""
+async def test_double_click_when_the_first_clears_done_then_the_second_opens_the_same_line(comm_home: Path) -> None:
     put(comm_home, aa=DONE, bb=DONE)
     async with joined(comm_home) as opened:
         await opened.click_line("aa", times=2)
@@ -193,7 +166,7 @@ async def test_operator_when_a_dashboard_opens_then_joins_by_the_same_rules(comm
         assert own.read_text().splitlines()[0] == "operator-box"
         assert own.stat().st_mode & 0o777 == 0o600
         assert (comm_home / "inbox-lock-manager").exists()
-        assert "◇ you" in opened.screen_text()
+        assert "◇ You" in opened.screen_text()
 
 
 async def test_operator_when_the_registry_was_made_anew_then_joins_again(comm_home: Path) -> None:
@@ -234,13 +207,13 @@ async def test_operator_when_the_handle_is_a_rows_then_is_not_taken_and_says_so(
         assert entry(opened.home, "operator-box")["workspace_id"] == "ws-1"
 
 
-async def test_empty_fleet_when_opened_then_shows_the_three_commands(comm_home: Path) -> None:
+async def test_empty_fleet_when_opened_then_says_how_to_begin(comm_home: Path) -> None:
     async with joined(comm_home) as opened:
         text = opened.screen_text()
-        for command in ("sot-tui join", "sot-tui status", "sot-tui send @operator-box"):
-            assert command in text
+        assert "No agents yet. Press n to start one." in text
+        assert "sot-tui join" in opened.says("#known")
         put(comm_home, aa=WORKING)
-        await opened.until(lambda: "sot-tui join" not in opened.screen_text())
+        await opened.until(lambda: "No agents yet" not in opened.screen_text())
 
 
 async def test_empty_fleet_when_the_name_is_not_found_then_its_commands_are_shown_with_the_path(
@@ -250,7 +223,7 @@ async def test_empty_fleet_when_the_name_is_not_found_then_its_commands_are_show
     monkeypatch.setenv("PATH", "/usr/bin:/bin")
     async with joined(comm_home, size=(160, 40)) as opened:
         own = Path(sys.executable).with_name("sot-tui")
-        assert f"{own} join " in opened.screen_text()
+        assert f"{own} join" in opened.says("#known")
 
 
 @pytest.mark.parametrize(
@@ -276,9 +249,9 @@ async def test_registry_when_it_cannot_be_read_then_says_so_and_keeps_the_last_g
         # With no file there is nothing to move: the advice would end in an error of `mv`.
         help_is = f"move {path} aside" if damage is not None else "the next join makes it anew"
         assert help_is in banner.replace("\n", " ")
-        assert "the last good picture" in banner
+        assert "The list below is" in banner
         assert "aa" in opened.lines.keys
-        assert "No session has joined" not in opened.screen_text()
+        assert "No agents yet" not in opened.screen_text()
         await opened.pilot.press("d", "space")
         assert path.exists() is (damage is not None)
         assert damage is None or path.read_bytes() == damage
@@ -295,12 +268,12 @@ async def test_home_when_a_file_is_put_in_its_place_then_that_is_said_and_no_loc
         comm_home.rename(f"{comm_home}.away")
         comm_home.write_text("a file")
         try:
-            await opened.until(lambda: "registry lock unreadable for" in opened.says("#lock-banner"))
+            await opened.until(lambda: "Status updates wait for a lock." in opened.says("#lock-banner"))
             banner = opened.says("#registry-banner").replace("\n", " ")
-            assert f"{comm_home} is no folder, and has to be moved aside first — sot-tui join, " in banner
+            assert f"{comm_home} is no folder, and has to be moved aside first — run sot-tui join " in banner
             assert "registry.json" not in banner
-            assert "◆ unreadable" in opened.screen_text()
-            assert "◆ held" not in opened.screen_text()
+            assert "Address book unreadable" in opened.screen_text()
+            assert " held" not in opened.screen_text()
             await opened.pilot.press("l")
             await opened.until(lambda: "unread for" in opened.screen_text())
             assert "held" not in opened.screen_text().replace("HELD BY", "")
@@ -318,7 +291,7 @@ async def test_registry_when_unreadable_from_the_start_then_nobody_joins_and_not
     async with dashboard(comm_home) as opened:
         await opened.until(lambda: "FAILED: the registry could not be read" in opened.says("#registry-banner"))
         await opened.until(lambda: "you are not joined" in opened.says("#message"))
-        assert "there is no good picture to show" in opened.screen_text()
+        assert "Agents cannot be listed" in opened.screen_text()
         assert path.read_bytes() == b""
 
 
@@ -327,7 +300,7 @@ async def test_protocol_version_when_it_is_another_then_is_said_loudly(comm_home
     path = comm_home / "registry.json"
     async with joined(comm_home) as opened:
         path.write_text(path.read_text().replace('"protocol_version": 1', '"protocol_version": 2'))
-        await opened.until(lambda: "protocol version 2" in opened.says("#version-banner"))
+        await opened.until(lambda: "protocol version 2" in opened.says("#registry-banner"))
 
 
 async def test_duty_when_it_fails_then_is_told_and_comes_back(comm_home: Path) -> None:
@@ -343,7 +316,7 @@ async def test_duty_when_it_fails_then_is_told_and_comes_back(comm_home: Path) -
 async def test_help_when_asked_then_names_the_keys_that_work_here(comm_home: Path) -> None:
     async with joined(comm_home) as opened:
         await opened.pilot.press("question_mark")
-        assert "Clear the done of the selected handle" in opened.screen_text()
+        assert "Mark finished work as seen" in opened.screen_text()
         await opened.pilot.press("escape")
         assert opened.app.screen is opened.nav
 

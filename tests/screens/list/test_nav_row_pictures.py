@@ -1,4 +1,4 @@
-"""Pictures of rows in the nav, of the form that starts one, and of the questions about one; three sizes, two themes."""
+"""Pictures of the form that starts an agent, and of the questions before one is ended or run again."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 from sot_tui.engine.client import CreateRow, RowDone
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.spawn import Form
-from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.terminal import live
 from tests.screens.fleets import FakeClient, with_rows
 from tests.screens.pictures import EXTREMES, Size, check, opened
 
@@ -24,44 +24,26 @@ REFUSAL = (
 )
 
 
+@pytest.fixture(autouse=True)
+def no_second_try(monkeypatch):
+    """No row here has a terminal, and a picture does not depend on how long one was waited for."""
+    monkeypatch.setattr(live, "AGAIN_TIMES", 0)
+
+
 def refused(client: FakeClient) -> None:
     client.answers[CreateRow] = RowDone(good=False, sentence=REFUSAL, code="task_named_label")
 
 
 async def select(pilot: Pilot[None], key: str) -> None:
-    lines = pilot.app.screen.query_one("#fleet", Lines)
-    lines.select(key)
-    lines.repaint()
+    pilot.app.nav.select(key)
+    while pilot.app.nav.pane.view.is_opening:
+        await pilot.pause(0.03)
     await pilot.pause()
 
 
 def fill(pilot: Pilot[None], filled: Form) -> None:
     assert isinstance(pilot.app, SotApp)
     pilot.app.desk.form = filled
-
-
-@EXTREMES
-async def test_nav_with_rows(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
-    """Rows that nobody has joined from stand among the handles, none idle; what runs in each where it is wide."""
-    async with opened(size, with_rows(), theme=theme) as pilot:
-        await select(pilot, "row:ws-notes-41")
-        check(pilot, svg, txt)
-
-
-@EXTREMES
-async def test_nav_on_a_dead_row(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
-    """Its run is over, how it ended is told, and it stays."""
-    async with opened(size, with_rows(), theme=theme) as pilot:
-        await select(pilot, "row:ws-paper-52")
-        check(pilot, svg, txt)
-
-
-@EXTREMES
-async def test_nav_on_a_dialog(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
-    """The dialog as it stands on the row's screen, its options whole, and the keys that answer it."""
-    async with opened(size, with_rows(), theme=theme) as pilot:
-        await select(pilot, "MyRepo-box")
-        check(pilot, svg, txt)
 
 
 @EXTREMES

@@ -2,26 +2,34 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import signal
 from contextlib import suppress
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.engine.client import AnswerDialog, CreateRow, EndRow, Line, ReadDialog, ResumeLine, ResumeRow, RowDialog
+from sot_tui.engine.client import (
+    AnswerDialog,
+    CreateRow,
+    EndRow,
+    Line,
+    ReadWholeDialog,
+    ResumeLine,
+    ResumeRow,
+    RowDialog,
+)
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import State
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.confirm import Confirm
-from sot_tui.screens.list import wording
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.show import Words
-from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.terminal import live, question
 from tests.rows.supervised import capsules_below
-from tests.screens.fleets import DIALOG, FakeClient, with_rows
+from tests.screens.fleets import FakeClient, with_rows
+from tests.screens.list.scenes import click_words, cockpit, press
+from tests.screens.list.test_nav_row_pictures import select
 from tests.screens.real import Opened, joined
 
 if TYPE_CHECKING:
@@ -80,20 +88,20 @@ async def test_row_when_ended_run_again_and_removed_then_each_is_asked_and_done(
     async with joined(comm_home, (200, 40)) as opened:
         row = await started(opened, comm_home)
         key = rules.row_key(row)
-        opened.lines.select(key)
+        opened.nav.select(key)
         await opened.pilot.pause()
         await ask(opened, way, "x", "end")
         said = asked(opened.app)
-        assert "End row 'Api'?" in said
-        assert f"sh in {comm_home.parent}/src/Api, and what runs in its terminal" in " ".join(said.split())
-        assert "the recording of its run" in said
+        assert "End Api?" in said
+        assert f"sh in {comm_home.parent}/src/Api and all it started" in " ".join(said.split())
+        assert "its recording" in said
         await opened.pilot.press("enter")
         await opened.until(lambda: opened.app.screen is opened.nav)
         assert opened.fleet.rows[row].phase == "ready", "cancel has the focus"
         await ask(opened, way, "x", "end")
         await (opened.pilot.press("right", "enter") if way == "keys" else opened.pilot.click("#confirm-yes"))
         await opened.until(lambda: opened.fleet.rows[row].phase == "ended_no_respawn", "its end")
-        await opened.until(lambda: "ended" in opened.line_of(key) and "its run has ended" in opened.line_of(key))
+        await opened.until(lambda: "Ended by you" in opened.line_of(key))
         await ask(opened, way, "a", "run again")
         assert "/bin/sh -c 'echo up; read x'" in asked(opened.app)
         await (opened.pilot.press("enter") if way == "keys" else opened.pilot.click("#confirm-yes"))
@@ -101,28 +109,23 @@ async def test_row_when_ended_run_again_and_removed_then_each_is_asked_and_done(
         await ask(opened, way, "x", "end")
         await (opened.pilot.press("left", "enter") if way == "keys" else opened.pilot.click("#confirm-other"))
         await opened.until(lambda: not opened.fleet.rows and key not in opened.lines.keys, "it is removed")
-        assert opened.says("#message") == "row 'Api' is removed"
+        await opened.until(lambda: opened.says("#message") == "Removed Api")
 
 
 @WAYS
-async def test_dialog_when_answered_from_the_nav_then_its_row_goes_on(comm_home: Path, way: str) -> None:
+async def test_dialog_when_answered_from_the_nav_then_its_row_goes_on(comm_home, way, monkeypatch):
+    monkeypatch.setattr(question, "READ_SECS", 0)
     async with joined(comm_home, ROOMY) as opened:
         row = await started(opened, comm_home, ("/bin/sh", "-c", ASKING))
         await opened.until(lambda: "Api-box" in opened.lines.keys, "the join")
-        opened.lines.select("Api-box")
-        await opened.until(lambda: "rm -r build" in opened.says("#detail-body"), "the dialog")
-        detail = opened.says("#detail-body")
-        assert "❯ 1. Yes" in detail
-        if way == "keys":
-            await opened.pilot.press("2")
-        else:
-            line = detail.splitlines().index(next(one for one in detail.splitlines() if "answer" in one))
-            at = detail.splitlines()[line].index(" 2 ")
-            await opened.pilot.click("#detail-body", offset=(at + 1, line))
-        said = "typed 2 for you into row 'Api': Allow Bash?"
+        opened.nav.select("Api-box")
+        await opened.until(lambda: "1 2 answer" in opened.says("#keys"), "the dialog")
+        assert "rm -r build" in opened.screen_text()
+        await (opened.pilot.press("2") if way == "keys" else click_words(opened, "2 answer"))
+        said = "Answered “No” in Api: Allow Bash?"
         await opened.until(lambda: opened.says("#message") == said, "the answer")
         await opened.until(lambda: opened.fleet.agents["Api-box"].state is not State.BLOCKED, "it goes on")
-        await opened.until(lambda: "rm -r build" not in opened.says("#detail-body"))
+        await opened.until(lambda: "rm -r build" not in opened.nav.pane.view.text)
         assert opened.engine.rows is not None
         shown = await opened.engine.rows.screen(row)
         assert "chosen 2" in "".join(cell.data for cell in shown.screen.rows[0])  # type: ignore[union-attr]
@@ -133,66 +136,59 @@ async def test_dialog_when_answered_from_the_nav_then_its_row_goes_on(comm_home:
 # -- on a made fleet --------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(
-    ("key", "pressed", "words"),
-    [
-        ("Notes-box", "1", "@Notes-box has no row on this box"),
-        ("row:ws-notes-41", "1", "row 'Notes' is not blocked, so there is nothing to answer"),
-        ("Notes-box", "a", "@Notes-box has no row on this box"),
-        ("MyRepo-box", "a", "row 'MyRepo' is not over (phase: ready)"),
-        ("row:ws-notes-41", "m", "no session has joined in row 'Notes', so it has no handle and no mail"),
-        ("row:ws-notes-41", "r", "no session has joined in row 'Notes', so it has no handle and no mail"),
-        ("row:ws-notes-41", "y", "no session has joined in row 'Notes', so it has no handle and no mail"),
-        ("row:ws-notes-41", "d", "row 'Notes' has no done to clear"),
-        ("row:ws-notes-41", "z", "row 'Notes' does not need you, so there is nothing to set aside"),
-        ("Notes-box", "x", "@Notes-box is live: its own session gives it back (sot-tui leave)"),
-    ],
-)
-async def test_action_when_a_line_has_not_what_it_needs_then_says_why(key: str, pressed: str, words: str) -> None:
+REFUSALS = [
+    ("Notes-box", "1", "Notes-box is not asking anything"),
+    ("row:ws-notes-41", "1", "src/Notes is not asking anything"),
+    ("Notes-box", "a", "Notes-box was started outside this dashboard"),
+    ("MyRepo-box", "a", "MyRepo is still running"),
+    ("row:ws-notes-41", "m", "src/Notes cannot get messages until it runs sot-tui join"),
+    ("row:ws-notes-41", "r", "src/Notes cannot get messages until it runs sot-tui join"),
+    ("row:ws-notes-41", "y", "src/Notes cannot get messages until it runs sot-tui join"),
+    ("row:ws-notes-41", "d", "src/Notes has no finished work to mark as seen"),
+    ("row:ws-notes-41", "z", "src/Notes does not need you, so there is nothing to snooze"),
+    ("Notes-box", "x", "Notes-box was started outside this dashboard"),
+    ("operator-box", "x", "Select an agent first"),
+]
+
+
+async def test_action_when_a_line_has_not_what_it_needs_then_says_why():
     client = FakeClient(with_rows())
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
-        await pilot.pause()
-        app.screen.query_one("#fleet", Lines).select(key)
-        await pilot.press(pressed)
-        assert app.desk.said is not None
-        assert app.desk.said.sentence == words
-        assert isinstance(app.screen, NavScreen)
+        for key, pressed, words in REFUSALS:
+            app.desk.said = None
+            app.nav.select(key)
+            await pilot.press(pressed)
+            assert (app.desk.said.sentence, app.screen) == (words, app.nav)
         assert not client.asked_for(AnswerDialog)
 
 
-async def test_dialog_when_none_is_read_then_its_reason_is_told_and_nothing_is_typed() -> None:
+async def test_dialog_when_none_is_read_then_its_reason_is_told_and_nothing_is_typed(monkeypatch):
+    monkeypatch.setattr(live, "AGAIN_TIMES", 0)
     client = FakeClient(with_rows())
-    client.answers[ReadDialog] = RowDialog(fault="its screen shows no dialog")
+    client.answers[ReadWholeDialog] = RowDialog(fault="its screen shows no dialog")
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
-        app.screen.query_one("#fleet", Lines).select("MyRepo-box")
+        await select(pilot, "MyRepo-box")
         await pilot.press("1")
         assert app.desk.said is not None
-        assert app.desk.said.sentence == "row 'MyRepo': its screen shows no dialog"
+        assert app.desk.said.sentence == "MyRepo: its screen shows no dialog"
         assert not client.asked_for(AnswerDialog)
 
 
-async def test_dialog_when_another_took_its_place_then_a_key_waits_until_it_can_be_read(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    client = FakeClient(with_rows())
-    app = SotApp(client)
-    async with app.run_test(size=(80, 24)) as pilot:
-        await pilot.pause()
-        app.screen.query_one("#fleet", Lines).select("MyRepo-box")
-        await pilot.pause()
-        client.answers[ReadDialog] = replace(DIALOG, lines=("Push?", "❯ 1. Yes", "  2. No"), keys=("1", "2"))
-        client.show(client.fleet)
-        await pilot.pause()
-        await pilot.press("1")
-        assert app.desk.said is not None
-        assert app.desk.said.sentence == "row 'MyRepo' asks something else now; read it first"
-        monkeypatch.setattr(wording, "READ_SECS", 0.0)
-        await asyncio.sleep(0)
-        await pilot.press("1")
-        assert client.asked_for(AnswerDialog) == [AnswerDialog("ws-myrepo-9f31", "1", ("Push?", "❯ 1. Yes", "  2. No"))]
+async def test_dialog_when_another_took_its_place_then_a_key_waits_until_it_can_be_read(monkeypatch):
+    monkeypatch.setattr(question, "READ_SECS", 3600)
+    async with cockpit({"a": "? make", "b": "? make"}) as one:
+        await press(one, "j")
+        one.engine.put("b", "? git push")
+        await one.until(lambda: "git push" in one.nav.pane.view.text)
+        await press(one, "1")
+        assert "only just appeared" in one.says("#message")
+        monkeypatch.setattr(question, "READ_SECS", 0)
+        await press(one, "1")
+        (answer,) = one.engine.asked_for(AnswerDialog)
+        assert "git push" in "".join(answer.seen)
 
 
 async def test_end_when_the_run_is_over_then_only_removes() -> None:
@@ -200,7 +196,7 @@ async def test_end_when_the_run_is_over_then_only_removes() -> None:
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
-        app.screen.query_one("#fleet", Lines).select("row:ws-paper-52")
+        await select(pilot, "row:ws-paper-52")
         await pilot.press("x")
         assert not app.screen.query("#confirm-other")
         await pilot.press("right", "enter")
@@ -213,9 +209,9 @@ async def test_run_again_when_its_command_is_not_there_then_says_so_and_asks_not
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
-        app.screen.query_one("#fleet", Lines).select("row:ws-paper-52")
+        await select(pilot, "row:ws-paper-52")
         await pilot.press("a")
         assert app.desk.said is not None
-        assert app.desk.said.sentence == "row 'Paper': codex not found (searched: /bin)"
+        assert app.desk.said.sentence == "Paper: codex not found (searched: /bin)"
         assert isinstance(app.screen, NavScreen)
         assert not client.asked_for(ResumeRow)

@@ -1,15 +1,18 @@
 """A request that waits at a door, answered from the list."""
 
+from functools import partial
+
 import pytest
 
 from sot_tui.agents.doors.form import NO, STOP, WHY_NOT, YES
 from sot_tui.agents.report import Report
 from sot_tui.agents.sessions.session import Session
-from sot_tui.engine.client import AnswerNeed, Outcome, SetAway
+from sot_tui.engine.client import AnswerDialog, AnswerNeed, Key, Outcome, SetAway
 from sot_tui.engine.doors.requests import TOO_LATE
 from sot_tui.fleet.values import Request
-from sot_tui.screens.list import wording
-from tests.screens.fleets import NOW, fleet
+from sot_tui.screens.terminal import question
+from tests.screens.fleets import NOW, FakeClient, fleet
+from tests.screens.list.scenes import Scene, cockpit, press, terminal
 from tests.screens.list.test_evidence_screens import text
 from tests.screens.pictures import check, opened
 
@@ -22,7 +25,7 @@ ASKED = Request(
 
 @pytest.fixture(autouse=True)
 def _read_at_once(monkeypatch):
-    monkeypatch.setattr(wording, "READ_SECS", 0.0)
+    monkeypatch.setattr(question, "READ_SECS", 0.0)
 
 
 def asking(**changes):
@@ -31,28 +34,33 @@ def asking(**changes):
     return fleet(agents={}, mail={}, sessions={"session:claude:s": session}, requests={asked.id: asked})
 
 
+def shown_at(size):
+    """Return the keys that bring a request into sight: a narrow list has no pane."""
+    return "2" * (size[0] < 60)
+
+
 async def answers_after(pilot, *keys):
     await pilot.press(*keys)
     await pilot.pause()
     return pilot.app.desk.client.asked_for(AnswerNeed)
 
 
-@SIZES
-async def test_request_when_all_in_sight_then_a_number_answers_it(size, svg, txt):
-    async with opened(size, asking()) as pilot:
+@pytest.mark.parametrize("size", [(120, 40), (80, 24), (50, 20)], ids="{0[0]}x{0[1]}".format)
+async def test_request_of_another_terminal_when_all_in_sight_then_a_number_answers_it(size, svg, txt):
+    async with opened(size, asking(), *shown_at(size)) as pilot:
         check(pilot, svg, txt)
         assert await answers_after(pilot, "2") == [AnswerNeed(ASKED.id, (2,))]
 
 
 @SIZES
 async def test_own_words_when_refused_then_they_are_kept(size, svg, txt):
-    async with opened(size, asking(), "4") as pilot:
+    async with opened(size, asking(), *shown_at(size), "4") as pilot:
         client, answer = pilot.app.desk.client, AnswerNeed(ASKED.id, (), "no")
         client.answers[AnswerNeed] = Outcome(good=False, sentence=TOO_LATE)
         assert await answers_after(pilot, *"no", "enter") == [answer]
         check(pilot, svg, txt)
         del client.answers[AnswerNeed]
-        assert await answers_after(pilot, "escape", "4", "enter") == [answer, answer]
+        assert await answers_after(pilot, "escape", *shown_at(size), "4", "enter") == [answer, answer]
         assert not pilot.app.desk.unsent_answers
 
 
@@ -69,11 +77,11 @@ async def test_request_when_long_then_a_number_pages_until_all_was_in_sight():
 
 async def test_request_when_just_replaced_then_the_key_answers_nothing(monkeypatch):
     async with opened((80, 24), asking()) as pilot:
-        monkeypatch.setattr(wording, "READ_SECS", 3600.0)
-        pilot.app.screen._replaced = float("-inf")  # the first one was read long ago
+        monkeypatch.setattr(question, "READ_SECS", 3600.0)
+        pilot.app.screen._chosen_by_hand = True  # the first one could be answered at once
         pilot.app.desk.client.show(asking(id="77777777", lines=("command: git push",)))
-        while "git push" not in text(pilot):
-            await pilot.pause(0.05)
+        await pilot.pause()
+        assert "git push" in text(pilot)
         assert await answers_after(pilot, "1") == []
 
 
@@ -88,12 +96,82 @@ async def test_request_when_its_text_is_hostile_then_it_is_shown_and_not_obeyed(
         for shown in (in_list, text(pilot)):
             assert "[/b]" in shown
             assert not set(shown) & set("\x1b\x9b\u202e\r")
-            assert not [line for line in shown.split("\n") if line.strip(" │").startswith("1  No")]
+            assert not [line for line in shown.split("\n") if line.strip(" │▌").startswith("1  No")]
 
 
 @pytest.mark.parametrize("away", [False, True])
 async def test_away_when_its_key_is_pressed_then_the_opposite_is_said(away):
     async with opened((80, 24), asking()._replace(away=away), "A") as pilot:
         await pilot.pause()
-        assert ("press A when you are back" in text(pilot)) is away
+        assert ("Press A when you are back" in text(pilot)) is away
         assert pilot.app.desk.client.asked_for(SetAway) == [SetAway(not away)]
+
+
+# -- in a row, whose own dialog has "Yes, and don't ask again" where the request has "No" -----------------------------
+
+
+def knock(scene, **changes):
+    door = asking(**changes)
+    scene.show(scene.fleet._replace(sessions={"row:shop": door.sessions["session:claude:s"]}, requests=door.requests))
+    return scene
+
+
+def given(one):
+    """Return what reached the door, the agent's dialog and its terminal."""
+    scene = one.engine
+    return (
+        scene.asked_for(AnswerNeed)
+        + [asked.key for asked in scene.asked_for(AnswerDialog)]
+        + scene.viewers["shop"].typed
+    )
+
+
+@pytest.mark.parametrize("size", [(120, 40), (80, 24), (50, 20)], ids="{0[0]}x{0[1]}".format)
+async def test_request_in_a_row_when_a_number_is_pressed_then_it_does_what_is_shown_beside_it(size):
+    scene, at_door = Scene({}), AnswerNeed(ASKED.id, (2,))
+    scene.viewers["shop"] = terminal("", (50, 16))
+    scene.do = partial(FakeClient.do, scene)  # it goes on asking
+    scene.put("shop", "? make clean")
+    async with cockpit(knock(scene), size) as one:
+        for keys, wanted in (
+            (shown_at(size), at_door),
+            (["v"], "2"),
+            (["enter"], Key("2")),
+            (["f12", *shown_at(size)], at_door),
+        ):
+            for key in keys:
+                await press(one, key)
+            shown, hidden = (f"2  {NO}", "2. Yes, and")[:: 1 if wanted is at_door else -1]
+            await one.until(lambda shown=shown: shown in one.screen_text())
+            assert hidden not in one.screen_text()
+            scene.asked.clear()
+            scene.viewers["shop"].typed.clear()
+            await press(one, "2")
+            assert given(one) == [wanted]
+
+
+async def test_request_in_a_row_when_it_replaces_the_dialog_then_a_number_meant_for_that_answers_nothing(
+    monkeypatch, svg, txt
+):
+    monkeypatch.setattr(question, "READ_SECS", 3600.0)
+    async with cockpit({"api": "? make", "shop": "? make clean"}) as one:
+        await press(one, "j")
+        knock(one.engine)
+        await press(one)
+        check(one.pilot, svg, txt)
+        await press(one, "2")
+        await press(one, "v", "2")
+        assert given(one) == []
+
+
+async def test_request_in_a_row_when_its_agent_draws_nothing_of_it_then_an_entered_terminal_leads_to_it():
+    async with cockpit(knock(Scene({"shop": "* Busy"}), asker="tester")) as one:
+        assert "make clean" in one.says("#ask")
+        await press(one, "enter")
+        assert "its question is in the list" in one.says("#card")
+        await press(one, "f12", "v")
+        assert "1 show question" in one.says("#keys")
+        await press(one, "2")
+        assert "make clean" in one.says("#whole-text")
+        await press(one, "2")
+        assert given(one) == [AnswerNeed(ASKED.id, (2,))]

@@ -31,20 +31,15 @@ DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summ
 WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
 BLOCKED: dict[str, object] = {"state": "blocked", "dialog": "Allow Bash?", "summary": "Allow Bash?"}
 ROOMY = (200, 40)
-"""Where every key has its place in the key line."""
+"""Where the key line has room for all that is clicked there."""
 WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 SIZES = pytest.mark.parametrize("size", [(50, 20), (80, 24), (120, 40)], ids=["narrow", "medium", "wide"])
 
 
 async def choose(opened: Opened, handle: str) -> None:
     """Select a handle without a click, which would count as a view."""
-    opened.lines.select(handle)
+    opened.nav.select(handle)
     await opened.pilot.pause()
-
-
-async def act(opened: Opened, way: str, key: str, label: str) -> None:
-    """Press a key, or click it in the key line."""
-    await (opened.pilot.press(key) if way == "keys" else opened.click_key(label))
 
 
 async def refused(opened: Opened, key: str, label: str) -> None:
@@ -72,10 +67,11 @@ async def test_detail_when_a_handle_is_selected_then_says_why_as_explain_does(co
     put(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING, gone=STALE, plain={})
     async with joined(comm_home, ROOMY) as opened:
         for handle in opened.lines.keys:
-            await opened.click_line(handle) if handle != "ready" else await choose(opened, handle)
-            assert opened.lines.selected == handle
+            await choose(opened, handle)
+            await opened.pilot.press("I")
             why = dict(explanation.explain(opened.fleet, opened.fleet.agents[handle], opened.engine.now()))["why"]
-            assert f"why {ageless(why)}" in ageless(opened.says("#detail-body")), handle
+            assert f"Why {ageless(why)}" in ageless(opened.says("#details")), handle
+            await opened.pilot.press("escape")
 
 
 @pytest.mark.parametrize(
@@ -99,7 +95,7 @@ async def test_selection_when_moved_by_keys_then_is_in_sight_and_nothing_is_view
             await opened.pilot.press(key)
             at = range(len(lines.keys))[wanted if isinstance(wanted, int) else lines.size.height - 1]
             assert lines.selected == lines.keys[at], key
-            assert 0 <= at - lines.scroll_offset.y < lines.size.height
+            assert 0 <= lines.row_of(lines.selected) < lines.size.height
         assert all(entry(home, f"h{number:02}").get("done") for number in range(40))
 
 
@@ -114,8 +110,8 @@ async def test_click_when_the_screen_has_this_width_then_clears_done_and_shows_t
     async with joined(comm_home, size) as opened:
         await opened.click_line("bb")
         await opened.until(lambda: "done" not in entry(home, "bb"), "it is viewed")
-        assert opened.says("#message") == "cleared the done of @bb"
-        assert "the other one" in opened.says("#detail-body")
+        await opened.until(lambda: opened.says("#message") == "Marked bb as seen")
+        assert "the other one" in (opened.says("#known") if size[0] >= 60 else opened.screen_text())
         assert entry(home, "aa")["done"] is True
 
 
@@ -126,13 +122,13 @@ async def test_done_when_cleared_by_its_key_then_only_there_and_where_there_is_n
     home = put(comm_home, aa=DONE, bb=DONE, busy=WORKING)
     async with joined(comm_home, ROOMY) as opened:
         await choose(opened, "bb")
-        await act(opened, way, "d", "clear done")
+        await opened.act(way, "d", "mark seen")
         await opened.until(lambda: "done" not in entry(home, "bb"))
-        assert opened.says("#message") == "cleared the done of @bb"
+        await opened.until(lambda: opened.says("#message") == "Marked bb as seen")
         assert entry(home, "aa")["done"] is True
         await choose(opened, "busy")
-        await refused(opened, "d", "clear done")
-        await opened.until(lambda: opened.says("#message") == "@busy has no done to clear")
+        await refused(opened, "d", "mark seen")
+        await opened.until(lambda: opened.says("#message") == "busy has no finished work to mark as seen")
 
 
 @pytest.mark.parametrize("how", ["enter", "m", "the key line", "a double click"])
@@ -145,7 +141,7 @@ async def test_mail_when_opened_then_its_done_is_viewed_and_another_boxs_is_not(
             if how == "a double click":
                 await opened.click_line(handle, times=2)
             else:
-                await act(opened, "mouse" if how == "the key line" else "keys", how, "mail")
+                await opened.act("mouse" if how == "the key line" else "keys", how, "messages")
             await until_on(opened, MailScreen)
             screen = opened.app.screen
             assert isinstance(screen, MailScreen)
@@ -165,16 +161,16 @@ async def test_next_when_asked_then_goes_round_who_needs_a_person_and_views_nobo
         needed = list(opened.lines.keys[:2])
         seen = []
         for _ in range(3):
-            await act(opened, way, "space", "next")
+            await opened.act(way, "space", "next need")
             await opened.pilot.pause()
             seen.append(opened.lines.selected)
         assert set(needed) == {"asks", "ready"}
         assert seen == [*needed, needed[0]]
         assert entry(home, "ready")["done"] is True
         put(comm_home, asks=WORKING, ready=WORKING)
-        await opened.until(lambda: "nobody needs you" in opened.says("#counts"))
-        await refused(opened, "space", "next")
-        await opened.until(lambda: opened.says("#message") == "nobody needs you")
+        await opened.until(lambda: "Nobody needs you" in opened.says("#top"))
+        await refused(opened, "space", "next need")
+        await opened.until(lambda: opened.says("#message") == "Nobody needs you")
 
 
 @WAYS
@@ -182,16 +178,17 @@ async def test_aside_when_asked_then_is_kept_and_taken_back_and_says_why_not(com
     home = put(comm_home, asks=BLOCKED, busy=WORKING)
     async with joined(comm_home, ROOMY) as opened:
         await choose(opened, "asks")
-        await act(opened, way, "z", "aside")
+        await opened.act(way, "z", "snooze")
         await opened.until(lambda: list(set_aside.read(home, os.environ).by_handle) == ["asks"])
-        await opened.until(lambda: "nobody needs you" in opened.says("#counts"))
-        assert opened.says("#message") == "set @asks aside until something changes"
-        await act(opened, way, "z", "aside")
+        await opened.until(lambda: "Nobody needs you" in opened.says("#top"))
+        await opened.until(lambda: opened.says("#message") == "Snoozed asks until something changes")
+        await opened.act(way, "z", "snooze")
         await opened.until(lambda: not set_aside.read(home, os.environ).by_handle)
-        await opened.until(lambda: "1 needs you" in opened.says("#counts"))
+        await opened.until(lambda: "1 needs you" in opened.says("#top"))
+        await opened.until(lambda: opened.says("#message") == "asks needs you again")
         await choose(opened, "busy")
-        await refused(opened, "z", "aside")
-        why = "@busy does not need you, so there is nothing to set aside"
+        await refused(opened, "z", "snooze")
+        why = "busy does not need you, so there is nothing to snooze"
         await opened.until(lambda: opened.says("#message") == why)
 
 
@@ -227,23 +224,24 @@ async def test_remove_when_answered_then_no_leaves_all_and_yes_takes_the_entry_a
         await choose(opened, "gone")
         before = (comm_home / "registry.json").read_bytes()
         for no in ("escape", "enter") if way == "keys" else ("#confirm-no",):
-            await act(opened, way, "x", "end")
+            await opened.act(way, "x", "end")
             await until_on(opened, Confirm)
+            assert all(words in opened.screen_text() for words in ("Remove gone?", "off the list", "its messages"))
             assert opened.app.focused is opened.app.screen.query_one("#confirm-no", Button)
             await (opened.pilot.press(no) if way == "keys" else opened.pilot.click(no))
             await opened.until(lambda: opened.app.screen is opened.nav)
             assert (comm_home / "registry.json").read_bytes() == before
-        await act(opened, way, "x", "end")
+        await opened.act(way, "x", "end")
         await until_on(opened, Confirm)
         await (opened.pilot.press("right", "enter") if way == "keys" else opened.pilot.click("#confirm-yes"))
         await opened.until(lambda: not is_listed(home, "gone"))
         await opened.until(lambda: "gone" not in opened.lines.keys)
-        assert opened.says("#message").startswith("Removed @gone from the registry")
+        await opened.until(lambda: opened.says("#message") == "Removed gone")
         assert is_listed(home, "busy")
         assert inbox.read_text() == "x\n"
         await choose(opened, "busy")
         await refused(opened, "x", "end")
-        why = "@busy is live: its own session gives it back (sot-tui leave)"
+        why = "busy was started outside this dashboard"
         await opened.until(lambda: opened.says("#message") == why)
 
 
@@ -255,19 +253,19 @@ async def test_copy_when_asked_then_the_handle_goes_to_the_clipboard_and_it_is_s
     put(comm_home, busy=WORKING)
     async with joined(comm_home, ROOMY) as opened:
         await choose(opened, "busy")
-        await act(opened, way, "y", "copy")
-        said = "copied busy, if the terminal lets programs copy (OSC 52)"
+        await opened.act(way, "y")
+        said = "Copied busy (if your terminal allows it)"
         await opened.until(lambda: opened.says("#message") == said)
         assert opened.app.clipboard == "busy"
 
 
 LEADING = [
-    pytest.param("r", "write", ComposeScreen, "write to @busy", id="write"),
-    pytest.param("c", "compose", ComposeScreen, "tab takes the marked handle", id="compose"),
-    pytest.param("b", "to all", ComposeScreen, "to every other handle: 1, all live", id="to-all"),
-    pytest.param("l", "locks", LocksScreen, "no inbox lock is held", id="locks"),
-    pytest.param("e", "events", EventsScreen, "joined as @operator-box", id="events"),
-    pytest.param("u", "not sent", UnsentScreen, "everything is sent", id="not-sent"),
+    pytest.param("r", "write", ComposeScreen, "Write to @busy", id="write"),
+    pytest.param("c", "", ComposeScreen, "the selected address", id="compose"),
+    pytest.param("b", "", ComposeScreen, "To 1 agent, all online", id="to-all"),
+    pytest.param("l", "", LocksScreen, "No inbox is locked", id="locks"),
+    pytest.param("e", "", EventsScreen, "joined as @operator-box", id="events"),
+    pytest.param("u", "", UnsentScreen, "No drafts", id="not-sent"),
 ]
 
 
@@ -279,13 +277,13 @@ async def test_screen_when_it_is_opened_then_shows_what_it_is_for_and_leads_back
     put(comm_home, busy=WORKING)
     async with joined(comm_home, ROOMY) as opened:
         await choose(opened, "busy")
-        await act(opened, way, key, label)
+        await opened.act(way, key, label)
         await until_on(opened, kind)
         await opened.until(lambda: words in opened.screen_text(), words)
         if way == "mouse" and kind is ComposeScreen:
             await opened.pilot.click("#compose-close")
         else:
-            await act(opened, way, "escape", "back")
+            await opened.act(way, "escape", "back")
         await opened.until(lambda: opened.app.screen is opened.nav)
         assert opened.lines.selected == "busy"
         assert opened.app.desk.drafts.unsent() == [], "nothing was written, so nothing is kept"
@@ -295,11 +293,11 @@ async def test_palette_when_used_by_the_mouse_alone_then_does_what_is_clicked(co
     home = put(comm_home, asks=BLOCKED, ready=DONE)
     async with joined(comm_home, ROOMY) as opened:
         await choose(opened, "ready")
-        await opened.click_key("palette")
+        await opened.act("mouse", "ctrl+p")
         await opened.until(lambda: isinstance(opened.app.screen, CommandPalette))
-        await opened.until(lambda: "clear done  (d)" in opened.screen_text())
+        await opened.until(lambda: "mark seen  (d)" in opened.screen_text())
         rows = opened.screen_text().split("\n")
-        y = next(at for at, row in enumerate(rows) if "clear done  (d)" in row)
-        await opened.pilot.click(offset=(rows[y].index("clear done") + 2, y))
+        y = next(at for at, row in enumerate(rows) if "mark seen  (d)" in row)
+        await opened.pilot.click(offset=(rows[y].index("mark seen") + 2, y))
         await opened.until(lambda: opened.app.screen is opened.nav, "it is closed")
         await opened.until(lambda: "done" not in entry(home, "ready"), "it was done")

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 pytestmark = pytest.mark.usefixtures("one_time_zone")
-TO_IT = ("end", "up", "up", "up", "up", "up")
+TO_IT = ("slash", *"r-l", "enter")
 SHOWN = FarScreen(("$ make test", "412 passed in 31.2s", "\x1b[31mnot red\x1b[0m [b]not bold[/b]", "", "$ "))
 SILENT = FarScreen(fault="the daemon on laptop did not answer at ssh:laptop: Connection timed out")
 
