@@ -36,6 +36,7 @@ from sot_tui.engine.rows import making, origin
 from sot_tui.engine.rows.dialogs import Dialogs
 from sot_tui.engine.rows.row import LATCHED, Phase, Refused, Wanted
 from sot_tui.session import spawning
+from sot_tui.work import adding
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -65,7 +66,7 @@ class RowCommands:
             return row_refusal(command, fleet.stance_why or "the rows of this box are not known yet")
         match command:
             case CreateRow():
-                return await self._made(rows, command)
+                return await (self._in_worktree if command.worktree else self._made)(rows, command)
             case OpenShell():
                 async with self._opening:
                     return await self._shell(rows, command)
@@ -94,6 +95,14 @@ class RowCommands:
                 return await self._dialogs.answer(rows, command)
             case _:
                 raise TypeError(f"no such command: {command!r}")
+
+    async def _in_worktree(self, rows: Rows, asked: CreateRow) -> RowDone:
+        added = await self._in_thread(partial(making.worktree, self._home, self._environ, asked))
+        if isinstance(added, Refused):
+            return RowDone(good=False, sentence=added.sentence, code=added.code)
+        if not added.marked:
+            self._noted(f"{added.path}: {adding.UNMARKED}")
+        return replace(await self._made(rows, replace(asked, root=added.path)), worktree=added.path)
 
     async def _made(self, rows: Rows, asked: CreateRow) -> RowDone:
         tries = len(names.TIERS)  # a spawn at the same moment may be first to a handle
@@ -142,7 +151,8 @@ class RowCommands:
         def listed() -> Folders:
             theirs = origin.of_process(self._home, asked.asker).get("PATH", "")  # agents are looked for there too
             path = f"{theirs}:{self._environ.get('PATH', os.defpath)}"
-            return making.folders({**self._environ, "PATH": path}, fleet, asked.prefix)
+            found = making.folders({**self._environ, "PATH": path}, fleet, asked.prefix)
+            return making.with_project(self._home, self._environ, found, asked.prefix)
 
         try:
             async with asyncio.timeout(making.LIST_SECS):

@@ -18,6 +18,8 @@ class RowDone:
     """The id of the row that was made."""
     code: str = ""
     """What kind of refusal it was, as the wire calls it (docs/wire.md)."""
+    worktree: str = ""
+    """The folder in the worktree that was made; it stays even if the row was refused."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,6 +46,8 @@ class CreateRow(FromProcess, Command[RowDone]):
     command: tuple[str, ...] = ()
     size: tuple[int, int] | None = None
     """Columns and lines that its terminal starts with."""
+    worktree: str = ""
+    """The short name of a worktree to make first, and to start in."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,6 +105,9 @@ class Folders:
     """Why there is no folder; empty when there is."""
     agents: tuple[tuple[str, str], ...] = ()
     """Key and name of the agents that are installed here, or described by the person."""
+    project: str = ""
+    """The root of the project, if what was typed is a folder."""
+    in_git: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,12 +15,14 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import own_files
 from sot_tui.agents.table import expanded
 from sot_tui.base.disk import Disk
+from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import FOLDERS_LIMIT, CreateRow, Folders
 from sot_tui.engine.rows import launch, start_checks
 from sot_tui.engine.rows.row import Refused, Wanted
 from sot_tui.session import identity, spawning
 from sot_tui.session.holders import Holders
+from sot_tui.work import adding
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -57,6 +59,19 @@ def plan(home: Home, environ: Mapping[str, str], asked: CreateRow) -> spawning.P
     return spawning.Plan(project, host, label, handle, spawning.subfolder(project, folder))
 
 
+def worktree(home: Home, environ: Mapping[str, str], asked: CreateRow) -> adding.Added | Refused:
+    """Make the worktree that is asked for; its path leads to the same subfolder, if it has that."""
+    folder = expanded(asked.root.strip(), environ)
+    if refused := start_checks.no_folder(folder):
+        return refused
+    below = os.path.realpath(folder).removeprefix(identity.project_of(home, {}, folder).folder)
+    try:
+        added = adding.add(folder, asked.worktree)
+    except SotError as error:
+        return Refused("no_worktree", error.sentence)
+    return added._replace(path=added.path + below) if os.path.isdir(added.path + below) else added
+
+
 def wanted(planned: spawning.Plan, asked: CreateRow) -> Wanted:
     """Return what the rows are asked to make."""
     return Wanted(
@@ -86,6 +101,15 @@ def folders(environ: Mapping[str, str], fleet: Fleet, prefix: str) -> Folders:
     except OSError as error:
         return replace(known, fault=f"{parent or '/'}: {error.strerror}")
     return replace(known, names=tuple(f"{parent}/{name}" for name in found[:FOLDERS_LIMIT]))
+
+
+def with_project(home: Home, environ: Mapping[str, str], found: Folders, prefix: str) -> Folders:
+    """Add the project that a typed folder belongs to. This runs at each key, so it starts no git."""
+    folder = expanded(prefix.strip(), environ)
+    if start_checks.no_folder(folder):
+        return found
+    project = identity.project_of(home, {}, folder)
+    return replace(found, project=project.root, in_git=os.path.lexists(f"{project.folder}/.git"))
 
 
 def _below(parent: str, begun: str) -> Iterable[str]:

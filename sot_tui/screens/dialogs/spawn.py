@@ -1,16 +1,14 @@
-"""The form of a new row: a folder, an agent, a label, an account or a command, and a first task.
+"""The form "Start an agent": a folder, an agent with its account or command, where, a first task and a name.
 
-The engine rules on all of it; a refusal stands in the form in its own words, the field that it is about has the keys,
-and the form is kept, also when it is closed. What is typed in the folder's field is completed from the disk, in a
-thread; with nothing typed the recent projects are listed. An account is asked for where there is more than one. The
-first task is mail like any other: a draft that is sent once a session has joined in the row.
+A refusal stands in the form, the field that it is about has the keys, and the form is kept, also when it is closed.
+The folder is completed from the disk, in a thread; until one is typed the recent projects are listed. No worktree is
+made that the form did not show. The first task is a draft that is sent once a session has joined in the row.
 """
 
 from __future__ import annotations
 
-import os
-from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, NamedTuple
+from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from textual import on, work
 from textual.containers import Horizontal, Vertical
@@ -18,10 +16,12 @@ from textual.content import Content
 from textual.widgets import Button, Input, TextArea
 
 from sot_tui.agents import catalog
-from sot_tui.base.typed import command as command_words, path
-from sot_tui.engine.client import CreateRow, Folders, ListFolders, Outcome
+from sot_tui.engine.client import CreateRow, Folders, ListFolders
+from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
+from sot_tui.screens.dialogs.spawn_form import HERE, TAKEN, WORKTREE, Form, Missing, full_path, refusal
+from sot_tui.screens.list.entering import OPENING
 from sot_tui.screens.messages.compose import Writing
 from sot_tui.screens.place import Dialog
 from sot_tui.screens.widgets.bars import KeyLine
@@ -29,9 +29,11 @@ from sot_tui.screens.widgets.complete import Completion
 from sot_tui.screens.widgets.field import Field
 from sot_tui.screens.widgets.lines import Lines, Piece
 from sot_tui.screens.widgets.pick import Option, Pick
+from sot_tui.work.worktrees import BRANCHES
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
+    from textual.widget import Widget
 
     from sot_tui.screens.desk import Desk
 
@@ -43,76 +45,14 @@ AGENTS = (
 _KNOWN_LINES = 6
 _LOW_KNOWN_LINES = 3
 """Folders that are listed at once, and where the window is low."""
-_FIELDS = ("folder", "label", "account", "command")
-_ABOUT = {
-    "no_such_path": "folder",
-    "not_a_directory": "folder",
-    "duplicate_root": "folder",
-    "state_root_inside_project": "folder",
-    "handle_in_use": "folder",
-    "task_named_label": "label",
-    "label_in_use": "label",
-    "bad_agent": "agent",
-    "unsupported_agent_on_this_host": "agent",
-    "unknown_account": "account",
-}
-"""Which field a refusal is about, by its kind; what is about none leaves the keys where they are."""
-_TAKEN = " · esc: its line opens it by enter and ends it by x; for one more beside it: sot-tui worktree-new"
-_WAYS_OUT = {"label_in_use": _TAKEN, "duplicate_root": _TAKEN}
-"""What a person can do here about a refusal, behind the daemon's own words."""
-_NO_TASK = "a shell reads no mail: leave the first task empty, or choose an agent"
+_FIELDS = ("folder", "account", "command", "branch", "name")
+_ORDER = ("folder", "agent", "account", "command", "where", "branch", "task", "name")
+_WHERES = (Option(HERE, "this folder"), Option(WORKTREE, "a new worktree"))
 
 
-def _folder(text: str) -> str:
-    """Return the full path of a typed folder. The daemon has another working folder, so it cannot do this."""
-    try:
-        found = path(text, os.environ, os.getcwd())
-    except OSError:  # the working folder is gone
-        found = path(text, os.environ)
-    return os.path.normpath(found) if text.strip() in {".", ".."} else found.replace("/./", "/")
-
-
-class Missing(NamedTuple):
-    """Why nobody can be asked for a row yet."""
-
-    field: str
-    """The field that it is about."""
-    words: str
-
-
-@dataclass(slots=True)
-class Form:
-    """What a person has filled in."""
-
-    folder: str = ""
-    agent: str = catalog.DEFAULT.key
-    label: str = ""
-    account: str = ""
-    command: str = ""
-    task: str = ""
-
-    def wish(self) -> CreateRow | Missing:
-        """Return the row that is asked for, or why nobody can be asked."""
-        command: tuple[str, ...] = ()
-        if not self.folder.strip():
-            return Missing("folder", "not started: say first in which folder")
-        if self.agent == "command":
-            try:
-                command = tuple(command_words(self.command, os.environ))
-            except ValueError as error:
-                return Missing("command", f"not started: the command cannot be taken apart: {error}")
-            if not command:
-                return Missing("command", "not started: say first which command")
-        if self.agent == "none" and self.task.strip():
-            return Missing("task", f"not started: {_NO_TASK}")
-        return CreateRow(
-            self.label.strip(),
-            _folder(self.folder).rstrip("/") or "/",
-            "none" if self.agent == "command" else self.agent,
-            task=self.task,
-            account=self.account.strip() if catalog.table_of(self.agent).accounts else "",
-            command=command,
-        )
+def _line(name: str, *pieces: Widget, label: bool = True) -> Horizontal:
+    words = show.Words(Content(name.capitalize() if label else ""), classes="spawn-label")
+    return Horizontal(words, *pieces, classes="spawn-line", id=f"spawn-{name}-line")
 
 
 class SpawnScreen(Dialog[str]):
@@ -124,7 +64,8 @@ class SpawnScreen(Dialog[str]):
     def __init__(self, desk: Desk, folder: str, size: tuple[int, int]) -> None:
         super().__init__(desk)
         self._form = desk.form = desk.form or Form()
-        self._folder, self._terminal = folder, size
+        self._form.prefill(folder)
+        self._terminal = size
         self._folders = Folders()
         self._listed: str | None = None
         """What stood in the folder's field when those folders were asked for."""
@@ -137,33 +78,22 @@ class SpawnScreen(Dialog[str]):
         """Lay out the fields, the result, and the buttons."""
         form = self._form
         with Vertical(id="spawn"):
-            yield show.Words(Content.styled("start a row", "b"), id="spawn-title")
-            with Horizontal(classes="spawn-line"):
-                yield show.Words(Content("folder"), classes="spawn-label")
-                yield Field(form.folder, "/ or ~ …", id="spawn-folder", compact=True)
-            with Horizontal(classes="spawn-line", id="spawn-known-line"):
-                yield show.Words(classes="spawn-label")
-                yield Lines(self._paint_known, id="spawn-known")
-            with Horizontal(classes="spawn-line"):
-                yield show.Words(Content("agent"), classes="spawn-label")
-                yield Pick(AGENTS, form.agent, self._agent_chosen, self._go_on, id="spawn-agent")
-            with Horizontal(classes="spawn-line", id="spawn-account-line"):
-                yield show.Words(Content("account"), classes="spawn-label")
-                yield Field(form.account, "default", id="spawn-account", compact=True)
-            with Horizontal(classes="spawn-line", id="spawn-accounts-line"):
-                yield show.Words(classes="spawn-label")
-                yield Lines(self._paint_known, id="spawn-accounts")
-            with Horizontal(classes="spawn-line", id="spawn-command-line"):
-                yield show.Words(Content("command"), classes="spawn-label")
-                yield Field(form.command, "a program and its arguments", id="spawn-command", compact=True)
-            with Horizontal(classes="spawn-line"):
-                yield show.Words(Content("label"), classes="spawn-label")
-                yield Field(form.label, "the repository's name", id="spawn-label", compact=True)
+            yield show.Words(Content.styled("Start an agent", "b"), id="spawn-title")
+            yield _line("folder", Field(form.folder, "/ or ~ …", id="spawn-folder", compact=True))
+            yield _line("known", Lines(self._paint_known, id="spawn-known"), label=False)
+            yield _line("agent", Pick(AGENTS, form.agent, self._agent_chosen, self._go_on, id="spawn-agent"))
+            yield _line("account", Field(form.account, "default", id="spawn-account", compact=True))
+            yield _line("accounts", Lines(self._paint_known, id="spawn-accounts"), label=False)
+            yield _line("command", Field(form.command, "A program and its arguments", id="spawn-command", compact=True))
+            yield _line("where", Pick(_WHERES, HERE, self._where_chosen, self._go_on, id="spawn-where"))
+            prefix = show.Words(Content(BRANCHES), id="spawn-prefix")
+            yield _line("branch", prefix, Field(form.branch, id="spawn-branch", compact=True))
             yield Writing(form.task, id="spawn-task", show_line_numbers=False)
+            yield _line("name", Field(form.name, "Optional; only you see it", id="spawn-name", compact=True))
             yield show.Words(id="spawn-result")
             with Horizontal(id="spawn-buttons"):
                 yield Button(Content("Start"), id="spawn-start", variant="primary", compact=True)
-                yield Button(Content("Close, keep the form"), id="spawn-close", compact=True)
+                yield Button(Content("Close"), id="spawn-close", compact=True)
             yield KeyLine(Where.SPAWN)
 
     def on_mount(self) -> None:
@@ -184,8 +114,9 @@ class SpawnScreen(Dialog[str]):
             self._account_taken,
             self.piece("spawn-accounts-line", Horizontal),
         )
-        self.piece("spawn-task", Writing).border_title = Content("first task, as mail")
+        self.piece("spawn-task", Writing).border_title = Content("First task (optional)")
         self.set_focus(folder)
+        folder.select_all()
         self._show_fields()
         self._show_result()
         self._list(folder.value)
@@ -198,7 +129,7 @@ class SpawnScreen(Dialog[str]):
 
     @work(group="folders", exclusive=True, exit_on_error=False)
     async def _list(self, typed: str) -> None:
-        self._folders = await self.desk.client.do(ListFolders(_folder(typed)))
+        self._folders = await self.desk.client.do(ListFolders(full_path(typed)))
         self._listed = typed
         if self.is_open:
             self.piece("spawn-agent", Pick).add(Option(*agent) for agent in self._folders.agents)
@@ -211,7 +142,9 @@ class SpawnScreen(Dialog[str]):
     def _known(self) -> tuple[str, ...]:
         """Return the folders that what stands in the field may mean."""
         typed = self.piece("spawn-folder", Field).value.strip()
-        found = self._folders.names if typed else self._folders.recent
+        found = self._folders.names
+        if typed in {"", self._form.prefilled}:
+            found = tuple(dict.fromkeys(filter(None, (typed, *self._folders.recent))))
         return () if found == (typed.rstrip("/"),) else found
 
     def _show_known(self) -> None:
@@ -240,10 +173,16 @@ class SpawnScreen(Dialog[str]):
             case "tab":
                 self.action_complete()
             case _:
-                if not self.piece("spawn-folder", Field).value.strip():
+                if self._form.folder.strip() in {"", self._form.prefilled} and not self._keeps_folder():
                     self._known_folders.take()
                 self._go_on()
         return True
+
+    def _keeps_folder(self) -> bool:
+        """Tell whether the prefilled folder has the keys, and no other is marked."""
+        field, marked = self.piece("spawn-folder", Field), self.piece("spawn-known", Lines).selected
+        is_first = marked == field.value or self._listed != field.value
+        return field.has_focus and field.value == self._form.prefilled and is_first
 
     @property
     def _completion(self) -> Completion:
@@ -261,6 +200,9 @@ class SpawnScreen(Dialog[str]):
     def action_complete(self) -> None:
         """Take the marked one, as soon as it is known; where there is none, go to the next field."""
         folder = self.piece("spawn-folder", Field)
+        if self._keeps_folder():
+            self._go_on()
+            return
         self._completes = folder.value if folder.has_focus and self._listed != folder.value else ""
         if not self._completes:
             self._complete()
@@ -297,8 +239,10 @@ class SpawnScreen(Dialog[str]):
 
     @on(Input.Changed, "#spawn-folder")
     def _folder_changed(self, event: Input.Changed) -> None:
-        self._form.folder = event.value
-        self._say_fault("")
+        if event.value != self._form.folder:
+            self._form.folder = event.value
+            self._say_fault("")
+        self._show_fields()
         self._list(event.value)
 
     def on_descendant_focus(self) -> None:
@@ -317,8 +261,8 @@ class SpawnScreen(Dialog[str]):
 
     def _go_on(self) -> None:
         """Give the keys to the field behind the one that has them, also when it is shown only now."""
-        own = [name for name in ("account", "command") if self.piece(f"spawn-{name}-line", Horizontal).display]
-        order = [f"spawn-{name}" for name in ("folder", "agent", *own, "label", "task")]
+        shown = (name for name in _ORDER if name == "task" or self.piece(f"spawn-{name}-line", Horizontal).display)
+        order = [f"spawn-{name}" for name in shown]
         at = order.index(self.focused.id) if self.focused is not None and self.focused.id in order else -1
         if at + 1 < len(order):
             self.set_focus(self.query_one(f"#{order[at + 1]}"))
@@ -330,6 +274,24 @@ class SpawnScreen(Dialog[str]):
         self._say_fault("")
         self._show_fields()
 
+    def _where_chosen(self, where: str) -> None:
+        self._form.where = where
+        self._show_fields()
+        self._say_fault("")
+
+    def _taken_by(self) -> str:
+        """Return who works in the typed folder already. Only a row is in the way of a shell or a command."""
+        fleet, project = self.desk.fleet, self._folders.project
+        for line in self.desk.glance.lines.values() if project and self._listed == self._form.folder else ():
+            if row := rules.row_of(fleet, line.one):
+                root = "" if row.beside else row.root
+            else:
+                counts = self._form.agent not in {"none", "command"} and line.one.handle != fleet.operator
+                root = line.one.root if counts and rules.is_here(fleet, line.one) else ""
+            if root == project:
+                return line.name
+        return ""
+
     def _show_fields(self) -> None:
         """Show the fields that this agent has, that of the account where there is more than one to choose from."""
         chooses = len(self._folders.accounts) > 1 or bool(self._form.account)
@@ -337,10 +299,21 @@ class SpawnScreen(Dialog[str]):
             bool(catalog.table_of(self._form.agent).accounts) and chooses
         )
         self.piece("spawn-command-line", Horizontal).display = self._form.agent == "command"
+        if self._starting:  # the new agent itself takes the folder
+            return
+        where = self._form.where or (WORKTREE if self._folders.in_git and self._taken_by() else HERE)
+        self.piece("spawn-where", Pick).preset(where)
+        self.piece("spawn-branch-line", Horizontal).display = where == WORKTREE
+        self.piece("spawn-branch", Field).placeholder = self._form.proposed_branch(self.desk.fleet)
 
-    @on(Input.Changed, "#spawn-label")
-    def _label_changed(self, event: Input.Changed) -> None:
-        self._form.label = event.value
+    @on(Input.Changed, "#spawn-name")
+    def _name_changed(self, event: Input.Changed) -> None:
+        self._form.name = event.value
+        self._show_fields()
+
+    @on(Input.Changed, "#spawn-branch")
+    def _branch_changed(self, event: Input.Changed) -> None:
+        self._form.branch = event.value
 
     @on(Input.Changed, "#spawn-account")
     def _account_changed(self, event: Input.Changed) -> None:
@@ -354,6 +327,7 @@ class SpawnScreen(Dialog[str]):
     @on(TextArea.Changed, "#spawn-task")
     def _task_changed(self, event: TextArea.Changed) -> None:
         self._form.task = event.text_area.text
+        self._show_fields()
 
     # -- starting ------------------------------------------------------------------------------------------------------
 
@@ -370,13 +344,15 @@ class SpawnScreen(Dialog[str]):
     def _show_result(self) -> None:
         result = self.piece("spawn-result", show.Words)
         listing = self._folders.fault if self.piece("spawn-folder", Field).has_focus else ""
+        if name := self._taken_by():
+            listing = f"This folder is in use by {name}"
         result.display = self._starting or bool(self._fault or listing)
         if self._starting:
-            result.say(Content.styled("starting …", "$faint"))
+            result.say(Content.styled("Starting …", "$faint"))
         elif self._fault:
             result.say(show.words(self._fault, "b $error"))
         else:
-            result.say(show.words(listing, "$warning"))
+            result.say(show.words(listing, "$second"))
 
     @on(Button.Pressed, "#spawn-start")
     async def _start_pressed(self) -> None:
@@ -395,29 +371,48 @@ class SpawnScreen(Dialog[str]):
         if isinstance(wish, Missing):
             self._refuse(wish.words, wish.field)
             return
+        if self.piece("spawn-where", Pick).chosen == WORKTREE:
+            if self._listed == self._form.folder and self._folders.project and not self._folders.in_git:
+                self._refuse("A worktree needs a git repository, and this folder is not in one", "where")
+                return
+            branch = "-".join(self._form.branch.split()).removeprefix(BRANCHES)
+            wish = replace(wish, worktree=branch or self.piece("spawn-branch", Field).placeholder)
         self._starting = True
         self._say_fault("")
         # A worker of the app: a row that was made must not lose its first task because this window was closed.
-        self.app.run_worker(self._start(replace(wish, size=self._terminal)), group="spawn", exit_on_error=False)
+        self.app.run_worker(self._start(replace(wish, size=self._terminal)), group=OPENING, exit_on_error=False)
 
     async def _start(self, wish: CreateRow) -> None:
         try:
             done = await self.desk.client.do(wish)
+            if done.good:
+                await self._started(done.row, done.worktree or wish.root, wish.task)
+                return
+            if done.code in TAKEN:
+                self._listed, self._folders = self._form.folder, await self.desk.client.do(ListFolders(wish.root))
         finally:
             self._starting = False
-        if done.good:
-            self.desk.form = Form(agent=self._form.agent)  # whoever starts one more wants its like
-            await self.desk.listed(done.row)
-            await self._keep_task(done.row, wish.task)
-            self.desk.say(Outcome(done.good, done.sentence))
-            if self.is_open:
-                self.dismiss(done.row)
-        elif self.is_open:
-            about = _ABOUT.get(done.code, "")
-            words = done.sentence + _WAYS_OUT.get(done.code, "")
-            self._refuse(words, "command" if about == "agent" and wish.command else about)
+        field, words = refusal(done, wish, self._taken_by(), in_git=self._folders.in_git)
+        if done.worktree:  # the next try starts there, and makes no second one
+            self._form.folder, self._form.where, self._form.branch = done.worktree, "", ""
+        if self.is_open:
+            self.piece("spawn-folder", Field).value = self._form.folder
+            self._show_fields()
+            self._refuse(words, field)
         else:
-            self.desk.say(Outcome(done.good, done.sentence))
+            self.desk.refuse(words)
+
+    async def _started(self, row: str, folder: str, task: str) -> None:
+        desk, key = self.desk, rules.row_key(row)
+        desk.form = Form(agent=self._form.agent)  # whoever starts one more wants its like
+        if name := self._form.name.strip():
+            desk.mark(key, name=name)
+        await desk.listed(row)
+        await self._keep_task(row, task)
+        line = desk.line(key)
+        desk.tell(f"Started {line.name if line else 'an agent'} in {folder}")
+        if self.is_open:
+            self.dismiss(row)
 
     async def _keep_task(self, row: str, task: str) -> None:
         """Keep the first task as a draft; it is sent once a session has joined in the row."""

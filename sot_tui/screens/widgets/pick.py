@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 
 from textual.content import Content
@@ -14,6 +15,7 @@ if TYPE_CHECKING:
     from textual.events import Key
 
 
+_GAP = "   "
 _STEPS = {"left": -1, "right": 1, "space": 1}
 
 
@@ -57,6 +59,13 @@ class Pick(show.Words, can_focus=True):
         """Show which one is chosen."""
         self._tell()
 
+    on_resize = on_mount
+
+    def preset(self, key: str) -> None:
+        """Show another one as chosen, without calling `changed`."""
+        self.chosen = key
+        self._tell()
+
     def add(self, options: Iterable[Option]) -> None:
         """Offer these too, behind those that are there."""
         keys = {option.key for option in self._options}
@@ -83,15 +92,17 @@ class Pick(show.Words, can_focus=True):
 
     def _choose(self, key: str) -> None:
         if key != self.chosen:
-            self.chosen = key
-            self._tell()
+            self.preset(key)
             self._changed(key)
 
     def _tell(self) -> None:
-        told = []
+        lines: list[Content] = []
         for option in self._options:
             mark, style = ("●", "b") if option.key == self.chosen else ("○", "$second")
-            # A key is a plain name; a blank of fixed width keeps a mark at its word when the line is broken.
-            words = f"{mark}\u00a0{option.word}".replace(" ", "\u00a0")
-            told.append(show.ours(f"[@click=choose('{option.key}')][{style}]$words[/][/]", words=words))
-        self.say(Content("   ").join(told))
+            one = show.ours(f"[@click=choose('{option.key}')][{style}]$words[/][/]", words=f"{mark} {option.word}")
+            # Textual would break a line at any blank, even at a no-break one.
+            if lines and lines[-1].cell_length + len(_GAP) + one.cell_length <= (self.size.width or inf):
+                lines[-1] += Content(_GAP) + one
+            else:
+                lines.append(one)
+        self.say(Content("\n").join(lines))

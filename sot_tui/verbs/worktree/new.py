@@ -10,7 +10,7 @@ import os
 
 from sot_tui.agents import catalog
 from sot_tui.base import options
-from sot_tui.base.errors import Exit, Refused, SotError
+from sot_tui.base.errors import Exit, SotError
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import home_here
@@ -19,8 +19,7 @@ from sot_tui.session.holders import Holders
 from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
 from sot_tui.verbs.spawn import told
 from sot_tui.wire import endpoints
-from sot_tui.work import git, worktrees
-from sot_tui.work.worktrees import Mark
+from sot_tui.work import adding, worktrees
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
@@ -57,9 +56,12 @@ def main(argv: list[str]) -> int:
     if here.refusal:
         return failed(f"{_SAYS} {here.refusal}")
     try:
-        path = _made(words[0], values.get("--base", ""))
+        path, base, marked = adding.add(identity.working_folder(), words[0], values.get("--base", ""))
     except SotError as error:
         return failed(f"{_SAYS} {error.sentence}")
+    if not marked:
+        tell(f"{_SAYS} {adding.UNMARKED}")
+    answer(f"made {path} on {worktrees.branch(words[0])}, from {base}")
     may_start = here.name or here.row.endswith(rows.SIDE_SHELL)
     if not given.has(_NO_ROW) and may_start and endpoints.of_this_box(home, os.environ).endpoint:
         return _row(home, here, path, values)
@@ -77,37 +79,3 @@ def _row(home: Home, here: Context, path: str, values: dict[str, str]) -> Exit:
     if code != Exit.OK:
         tell(f"{_SAYS} the worktree stands; sot-tui spawn {path} asks again")
     return code
-
-
-def _made(shortname: str, said: str) -> str:
-    """Make the worktree, and return where it lies; raises Refused when nothing was made."""
-    repo = git.repository(identity.working_folder())
-    path, branch = worktrees.place(repo.project, shortname), worktrees.branch(shortname)
-    base = said or repo.main.branch or repo.main.head
-    start = git.run(repo.main.path, "rev-parse", "--verify", "--quiet", f"{git.as_ref(base)}^{{commit}}")
-    if not start.ok:
-        raise Refused(f"there is no branch {base} to start from; nothing was made")
-    commit = start.out.decode("ascii").strip()
-    if os.path.lexists(path):
-        raise Refused(f"{path} is there already; nothing was made")
-    if git.run(repo.main.path, "rev-parse", "--verify", "--quiet", f"refs/heads/{branch}").ok:
-        raise Refused(f"there is a branch {branch} already, which may hold work; nothing was made")
-    made = git.run(
-        repo.main.path, "worktree", "add", "--quiet", "--no-track", "-b", branch, path, commit, bound=git.WRITE_S
-    )
-    if not made.ok:
-        raise Refused(made.why)
-    if not _marked(path, Mark("" if base == commit else base, commit)):
-        tell(f"{_SAYS} the worktree could not be marked as ours, so worktree-clean will leave it to you")
-    answer(f"made {path} on {branch}, from {base}")
-    return path
-
-
-def _marked(path: str, mark: Mark) -> bool:
-    folder = git.git_folder(path)
-    try:
-        with open(f"{folder}/{worktrees.MARK}", "x", encoding="utf-8") as file:
-            file.write(worktrees.mark_text(mark))
-    except OSError:
-        return False
-    return bool(folder)

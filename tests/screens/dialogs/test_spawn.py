@@ -1,4 +1,4 @@
-"""A new row: the form is filled by keys and by clicks, refused in the daemon's words, kept, and its task is mail."""
+"""A new row: the form is filled by keys and by clicks, refused in plain words, kept, and its task is mail."""
 
 from __future__ import annotations
 
@@ -6,10 +6,12 @@ import asyncio
 import json
 import os
 import signal
+import subprocess
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
 import pytest
+from textual.events import Key
 from textual.widgets import Input, TextArea
 
 from sot_tui.engine.client import CreateRow, Folders, KeepDraft, ListFolders, Outcome, RowDone, Send
@@ -23,6 +25,7 @@ from sot_tui.screens.widgets.lines import Lines
 from sot_tui.screens.widgets.pick import Pick
 from tests.rows.supervised import capsules_below
 from tests.screens.fleets import ROWS, FakeClient, agents, entry, fleet, with_rows
+from tests.screens.list.scenes import cockpit, press
 from tests.screens.real import Opened, joined
 
 if TYPE_CHECKING:
@@ -98,15 +101,14 @@ async def test_new_when_filled_by_keys_then_its_row_runs_and_is_selected(comm_ho
         row = await until_started(opened)
         assert opened.fleet.rows[row].root == str(folder)
         await opened.until(lambda: opened.fleet.rows[row].phase == "ready")
-        await opened.until(lambda: "shell" in opened.line_of(f"row:{row}"))
-        assert opened.says("#message") == f"started row 'Api' in {folder}"
+        assert opened.app.desk.said.sentence == f"Started Api in {folder}"
 
 
 async def test_new_when_filled_by_clicks_then_its_row_runs(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     folder = project(comm_home)
     monkeypatch.setenv("SHELL", "/bin/sh")
     async with joined(comm_home, ROOMY) as opened:
-        await opened.click_key("new")
+        await opened.click_key("new agent")
         await until_open(opened)
         form(opened).query_one("#spawn-folder", Input).value = f"{folder.parent}/A"
         known = form(opened).query_one("#spawn-known", Lines)
@@ -121,36 +123,74 @@ async def test_new_when_filled_by_clicks_then_its_row_runs(comm_home: Path, monk
         assert opened.fleet.rows[row].agent == "none"
 
 
-async def test_new_when_refused_then_says_the_daemons_words_and_keeps_the_form(comm_home: Path) -> None:
-    folder = project(comm_home)
+async def test_new_when_the_folder_is_taken_then_a_worktree_is_proposed_and_each_refusal_keeps_the_form(comm_home):
+    folder, tree = comm_home.parent / "Api", comm_home.parent / "worktrees/Api-wt-fix-login"
+    folder.mkdir()
+    for words in ("init", "commit --allow-empty -m first", "branch wt/2"):
+        git = ["git", "-c", "user.name=a", "-c", "user.email=a@b", *words.split()]
+        await asyncio.to_thread(subprocess.run, git, cwd=folder, check=True, capture_output=True)
     async with joined(comm_home, ROOMY) as opened:
-        opened.app.desk.form = Form(str(folder), "command", "fix the login", command=SHELL)
-        await opened.pilot.press("n")
-        await until_open(opened)
-        await opened.pilot.press("ctrl+s")
-        words = (
-            "REFUSING the label 'fix the login': a row is named after its repository ('Api'), never after its task; "
-            "say the task as the first task"
-        )
-        await opened.until(lambda: opened.says("#spawn-result") == words, "the refusal")
-        await opened.pilot.press("escape")
-        await opened.until(lambda: opened.app.screen is opened.nav)
-        assert not opened.fleet.rows
-        await opened.pilot.press("n")
-        await until_open(opened)
-        label = form(opened).query_one("#spawn-label Input, Input#spawn-label", Input)
-        assert label.value == "fix the login"
-        label.value = "api"
-        await opened.pilot.press("ctrl+s")
-        await until_started(opened, "api")
+
+        async def refused(words, field, *keys):
+            await opened.pilot.press(*keys, "ctrl+s")
+            await opened.until(lambda: words in opened.says("#spawn-result"), words)
+            assert opened.app.focused.id == f"spawn-{field}"
+
+        await opened.until(lambda: opened.engine.rows)
+        opened.app.desk.form = Form(str(folder), "command", command=SHELL)
+        await opened.pilot.press("n", "ctrl+s")
+        await until_started(opened)
         assert left(opened) == Form(agent="command")
         await opened.pilot.press("n")
+        await opened.until(lambda: opened.says("#spawn-result") == "This folder is in use by Api")
+        assert "● a new worktree" in opened.says("#spawn-where")
+        await refused("Start in a new worktree", "where", "enter", "enter", *"nope", "enter", "left")
+        await refused("there is a branch wt/2 already", "branch", "right")
+        await refused("a branch name has up to", "branch", *"../x")
+        assert not tree.parent.exists()
+        await refused("nope was not found", "command", "ctrl+u", "enter", "tab", *"Fix login")
+        await opened.pilot.press("escape", "n")
         await until_open(opened)
-        assert form(opened).query_one("#spawn-folder", Input).value == ""
-        form(opened).query_one("#spawn-folder", Input).value = str(folder)
-        form(opened).query_one("#spawn-command", Input).value = SHELL
-        await opened.pilot.press("ctrl+s")
-        await opened.until(lambda: "is in use (capsule row, phase '" in opened.says("#spawn-result"), "no second row")
+        assert form(opened).query_one("#spawn-folder").value == str(tree)
+        await opened.pilot.press("enter", "enter", *"cat", "ctrl+s")
+        await until_started(opened, tree.name)
+        assert opened.app.desk.said.sentence == f"Started Fix login in {tree}"
+        assert list(tree.parent.iterdir()) == [tree]
+        assert (folder / ".git/worktrees" / tree.name / "sot-tui-worktree").exists()
+
+
+async def test_folder_when_the_form_opens_then_is_the_selected_project_above_the_recent_ones():
+    async with cockpit({"a": "o", "b": "o"}, (50, 20)) as opened:
+        opened.engine.answers[ListFolders] = Folders(recent=("/old",), agents=(("copilot", "GitHub Copilot CLI"),))
+        for keys, folder in (
+            ("n tab", "/src/a"),
+            ("j n enter", "/src/b"),
+            ("G n", os.getcwd()),
+            ("n down enter", "/old/"),
+        ):
+            await press(opened, *keys.split())
+            assert left(opened).folder == folder
+            assert all(name in opened.screen_text() for name in ("○ GitHub Copilot CLI", "○ a command", "^s start"))
+            await press(opened, "escape")
+
+
+async def test_keys_when_typed_behind_the_start_then_wait_for_the_new_agent(monkeypatch):
+    monkeypatch.setattr("sot_tui.screens.key_queue.WAIT_SECS", 600)
+    async with cockpit({"a": "o"}) as opened:
+        scene, go = opened.engine, asyncio.Event()
+
+        async def made(_):
+            await go.wait()
+            scene.put("new", "o")
+            return RowDone(good=True, sentence="", row="new")
+
+        scene.answers[CreateRow] = made
+        for key in ("n", "/", "ctrl+s", "enter", "x"):
+            opened.app.post_message(Key(key, key if len(key) == 1 else None))
+        await opened.until(lambda: scene.asked_for(CreateRow))
+        go.set()
+        await opened.until(lambda: "new" in scene.viewers and scene.viewers["new"].typed)
+        assert (scene.asked_for(CreateRow)[0].root, scene.viewers["a"].typed) == ("/", [])
 
 
 JOINS = "/bin/sh -c 'read go < {gate}; sot-tui join; read x'"
@@ -167,7 +207,7 @@ async def test_first_task_when_a_session_joins_then_is_filed_and_until_then_is_n
         await until_open(opened)
         await opened.pilot.press("ctrl+s")
         row = await until_started(opened)
-        await opened.until(lambda: opened.says("#unsent") == "not sent 1")
+        await opened.until(opened.app.desk.drafts.unsent)
         state = comm_home.parent / "state"
         (kept,) = [path for path in state.rglob("*") if path.is_file() and b"fails for new users" in path.read_bytes()]
         inbox = comm_home / "inbox" / "Api-box.jsonl"
@@ -187,46 +227,24 @@ async def test_first_task_when_a_session_joins_then_is_filed_and_until_then_is_n
 
 
 @pytest.mark.parametrize(
-    ("filled", "words"),
+    ("filled", "field", "words"),
     [
-        (Form(), "not started: say first in which folder"),
-        (Form("/a", "command"), "not started: say first which command"),
-        (Form("/a", "command", command="a 'b"), "not started: the command cannot be taken apart: No closing quotation"),
-        (
-            Form("/a", "none", task="x"),
-            "not started: a shell reads no mail: leave the first task empty, or choose an agent",
-        ),
+        (Form(" "), "folder", "Choose a folder first"),
+        (Form("/a", "command"), "command", "Type the command to run"),
+        (Form("/a", "command", command="a 'b"), "command", "Check the command: No closing quotation"),
+        (Form("/a", "none", task="x"), "task", "A shell cannot take a task. Leave it empty, or choose an agent"),
+        (Form("/a", where="worktree"), "where", "A worktree needs a git repository, and this folder is not in one"),
     ],
 )
-async def test_new_when_nobody_can_be_asked_then_says_what_is_missing(filled: Form, words: str) -> None:
+async def test_new_when_nobody_can_be_asked_then_says_what_is_missing(filled, field, words):
     client = FakeClient(with_rows())
+    client.answers[ListFolders] = Folders(project="/a")
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         app.desk.form = filled
-        await pilot.press("n", "ctrl+s")
-        assert str(app.screen.query_one("#spawn-result").content) == words  # type: ignore[attr-defined]
+        await pilot.press("n", "enter", "ctrl+s")
+        assert (str(app.screen.query_one("#spawn-result").content), app.focused.id) == (words, f"spawn-{field}")
         assert not client.asked_for(CreateRow)
-
-
-@pytest.mark.parametrize(
-    ("filled", "field"),
-    [
-        (Form(), "folder"),
-        (Form("/a", "command"), "command"),
-        (Form("/a", "command", command="a 'b"), "command"),
-        (Form("/a", "none", task="x"), "task"),
-    ],
-)
-async def test_new_when_nobody_can_be_asked_then_the_field_that_it_is_about_has_the_keys(
-    filled: Form, field: str
-) -> None:
-    app = SotApp(FakeClient(with_rows()))
-    async with app.run_test(size=(80, 24)) as pilot:
-        app.desk.form = filled
-        await pilot.press("n")
-        app.screen.query_one("#spawn-label").focus()
-        await pilot.press("ctrl+s")
-        assert app.focused is app.screen.query_one(f"#spawn-{field}")
 
 
 @pytest.mark.parametrize(
@@ -234,8 +252,6 @@ async def test_new_when_nobody_can_be_asked_then_the_field_that_it_is_about_has_
     [
         ("no_such_path", Form("/a"), "folder"),
         ("duplicate_root", Form("/a"), "folder"),
-        ("task_named_label", Form("/a"), "label"),
-        ("label_in_use", Form("/a"), "label"),
         ("unknown_account", Form("/a", account="wrok"), "account"),
         ("unsupported_agent_on_this_host", Form("/a"), "agent"),
         ("unsupported_agent_on_this_host", Form("/a", "command", command="vmi"), "command"),
@@ -336,7 +352,7 @@ async def test_account_when_there_are_several_then_one_is_chosen_as_a_folder_is(
         assert form_left.account == "work"
         assert not form(opened).query_one("#spawn-accounts-line").display
         await opened.pilot.press("tab")
-        assert form(opened).focused is form(opened).query_one("#spawn-label")
+        assert form(opened).focused is form(opened).query_one("#spawn-where")
 
 
 async def test_account_when_there_is_only_one_then_none_is_asked_for() -> None:
@@ -354,7 +370,7 @@ async def test_account_when_there_is_only_one_then_none_is_asked_for() -> None:
     ("filled", "wish"),
     [
         (Form("/a/", task="t"), CreateRow("", "/a", "claude", task="t")),
-        (Form("/", "codex", " api ", "work"), CreateRow("api", "/", "codex")),
+        (Form("/", "codex", " api ", "work"), CreateRow("", "/", "codex")),
         (Form("/a", "claude", account="work"), CreateRow("", "/a", "claude", account="work")),
         (Form("/a", "none", command="vi"), CreateRow("", "/a", "none")),
         (Form("/a", "command", command="vi 'a b'"), CreateRow("", "/a", "none", command=("vi", "a b"))),
@@ -373,7 +389,7 @@ async def test_new_when_its_folder_cannot_be_listed_then_says_why_and_can_be_sta
         await pilot.press("n", "slash", "x")
         assert str(app.screen.query_one("#spawn-result").content) == "/x: Permission denied"  # type: ignore[attr-defined]
         await pilot.press("ctrl+s")
-        assert client.asked_for(CreateRow) == [CreateRow("", "/x", "claude")]
+        assert client.asked_for(CreateRow) == [CreateRow("", "/x", "claude", size=app.nav.terminal_size())]
         assert isinstance(app.screen, NavScreen)
 
 
@@ -389,7 +405,7 @@ async def test_first_task_when_the_row_is_over_before_anybody_joined_then_stays_
         client.show(client.fleet._replace(rows=ROWS | {"ws-fit-63": over}))
         await pilot.pause()
         (draft,) = app.desk.drafts.unsent()
-        assert draft.refused == "not sent: its row is over, and no session has joined in it"
+        assert draft.refused == "Not sent: the agent ended before it could get messages"
         assert not client.asked_for(Send)
 
 
