@@ -33,6 +33,11 @@ def settings_file(environ: Mapping[str, str]) -> str:
     return f"{config_folder(environ)}/tui.toml"
 
 
+def topic_file(environ: Mapping[str, str]) -> str:
+    """Return the path of the file with the address for pushes, which counts where no variable names one."""
+    return f"{config_folder(environ)}/ntfy-url"
+
+
 def topology_file(environ: Mapping[str, str]) -> str:
     """Return the path of the file that lists the boxes: `$SOT_HOSTS`, else `hosts.toml` beside the settings."""
     return typed.path(environ.get("SOT_HOSTS", ""), environ) or f"{config_folder(environ)}/hosts.toml"

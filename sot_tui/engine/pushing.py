@@ -22,7 +22,17 @@ from sot_tui.engine.executors import Executor
 from sot_tui.engine.rows import launch
 from sot_tui.fleet.values import MailCount
 from sot_tui.hooks import hook_entries, settings as hook_settings
-from sot_tui.notify import decision_log, delivery, engine_pushes, quiet_queue, sender, server, settings, unhooked_needs
+from sot_tui.notify import (
+    decision_log,
+    delivery,
+    engine_pushes,
+    quiet_queue,
+    running_senders,
+    sender,
+    server,
+    settings,
+    unhooked_needs,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -157,6 +167,7 @@ class Pusher:
         """Push what is new in the fleet, and the digest after quiet hours; `changed` says when to look."""
         while True:
             changed.clear()
+            await self._works.run(self._follow_topic)
             for words in await self._works.run(self._open):
                 self._told(words, False)
             await self._works.run(partial(self._take_in, self._fleet()))
@@ -172,6 +183,12 @@ class Pusher:
                 self._told(pause.sentence(now), False)
             well()
             await until(changed, self._tick_s)
+
+    def _follow_topic(self) -> None:
+        """Take up an address that was changed at a dashboard."""
+        kept = settings.kept_topic(self._home, self._environ)
+        if kept and (found := running_senders.engines_target(self._home, self._environ, self._what)):
+            self._sender.turn_to(self._home, self._base, found)
 
     async def _under_way(self, work: Callable[[], str | None]) -> str | None:
         """Send something; a push that is under way when the engine ends has its first attempt."""

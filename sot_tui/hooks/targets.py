@@ -73,9 +73,28 @@ def _equip(home: Home, main: Target, target: Target) -> None:
     was_changed = any(name.endswith("Z.bak") for name in home.disk.listdir(target.folder))
     if was_changed or hook_entries.uninstalled(own) != own or hook_entries.uninstalled(model) == model:
         return
-    refuse_cache(main.environ)
-    agent, program = main.table.key, settings.program(main.environ)
-    notify = hook_entries.uninstalled(model, only_notify=True) != model
+    install(home, target, notify=hook_entries.uninstalled(model, only_notify=True) != model)
+
+
+def present(environ: Mapping[str, str]) -> list[Target]:
+    """Return the targets of all agents that have a folder here."""
+    return [one for table in catalog.HOOKED.values() for one in of(table, environ) if os.path.isdir(one.folder)]
+
+
+def lacks_hooks(home: Home, target: Target, *, notify: bool) -> bool:
+    """Tell whether a hook is missing, or cannot be seen to be there."""
+    try:
+        there = settings.read(home, target.path).settings
+        return bool(hook_entries.missing(there, target.table.key, settings.program(target.environ), notify=notify))
+    except SotError:
+        return True
+
+
+def install(home: Home, target: Target, *, notify: bool) -> None:
+    """Add skills and hooks; raises SotError. Beside settings that cannot be read nothing is written."""
+    refuse_cache(target.environ)
+    settings.read(home, target.path)
+    agent, program = target.table.key, settings.program(target.environ)
     for name, path in target.files().items():
         skills.install(home, path, name)
     settings.change(home, target.path, lambda was: hook_entries.installed(was, agent, program, notify=notify))

@@ -70,6 +70,12 @@ class Sender:
         """Return a sender that pauses together with all others that use the state folder `base`."""
         return cls(target, host, home.clock, PauseFile(home, base, target))
 
+    def turn_to(self, home: Home, base: str, target: Target) -> None:
+        """Send to another topic from now on; the pause of the last one does not hold for it."""
+        with self._lock:
+            if target != self._target:
+                self._target, self._shared, self._pause = target, PauseFile(home, base, target), Pause()
+
     def send(self, notice: Notice) -> Sent:
         """Send one push and return what came of it; it never raises and takes at most 11 seconds."""
         deadline = self._clock.monotonic() + TOTAL_SECS

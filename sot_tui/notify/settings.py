@@ -34,10 +34,28 @@ class Target(NamedTuple):
 
 def target(home: Home, environ: Mapping[str, str]) -> Target | None:
     """Return who gets the pushes, or None when nobody is configured or pushes are switched off."""
-    url = _secret(home, environ, "STEWARD_NTFY_URL")
+    url = _secret(home, environ, "STEWARD_NTFY_URL") or kept_topic(home, environ)
     if not url or is_disabled(environ):
         return None
     return Target(url, _secret(home, environ, "STEWARD_NTFY_TOKEN"))
+
+
+def kept_topic(home: Home, environ: Mapping[str, str]) -> str:
+    """Return the address that the dashboard has saved, where it counts."""
+    return "" if overruled_by(environ) else _in_file(home, paths.topic_file(environ))
+
+
+def overruled_by(environ: Mapping[str, str]) -> str:
+    """Return the variable that keeps a saved address from counting. For a row its daemon decides, which may be off."""
+    names = ("STEWARD_NTFY_URL", "STEWARD_NTFY_URL_FILE", "SOT_WORKSPACE_ID")
+    return next((name for name in names if environ.get(name)), "")
+
+
+def keep_topic(home: Home, environ: Mapping[str, str], url: str) -> None:
+    """Save an address for this account alone; raises OSError."""
+    path = paths.topic_file(environ)
+    paths.make_folder(home.disk, os.path.dirname(path))
+    home.disk.replace(f"{path}.tmp.{home.procs.pid()}", path, f"{url}\n".encode(), 0o600)
 
 
 def is_disabled(environ: Mapping[str, str]) -> bool:
@@ -52,7 +70,7 @@ def doubts(home: Home, environ: Mapping[str, str]) -> tuple[str, ...]:
         for name in ("STEWARD_NTFY_URL", "STEWARD_NTFY_TOKEN")
         if not environ.get(name) and environ.get(f"{name}_FILE") and not _secret(home, environ, name)
     ]
-    url = _secret(home, environ, "STEWARD_NTFY_URL")
+    url = _secret(home, environ, "STEWARD_NTFY_URL") or kept_topic(home, environ)
     scheme, _, rest = url.partition("://")
     if url and (scheme.lower() not in {"http", "https"} or not rest.strip("/")):
         found.append("STEWARD_NTFY_URL is no http or https address, so nothing can be sent")
@@ -104,7 +122,11 @@ def _secret(home: Home, environ: Mapping[str, str], name: str) -> str:
     path = environ.get(f"{name}_FILE", "")
     if not path or "\0" in path:
         return ""
+    return _in_file(home, typed.path(path, environ))
+
+
+def _in_file(home: Home, path: str) -> str:
     try:
-        return typed.bare(saved.text(home.disk.read_up_to(typed.path(path, environ), SECRET_BYTES)))
+        return typed.bare(saved.text(home.disk.read_up_to(path, SECRET_BYTES)))
     except (OSError, ValueError):
         return ""

@@ -284,6 +284,8 @@ def sender(disk: Disk, one: Service, text: str) -> Sender:
     if path:
         # A specifier of systemd's own is not resolved here.
         return Sender.HAS if not path.startswith("/") or _holds_something(disk, path) else Sender.UNREADABLE
+    if _holds_something(disk, paths.topic_file({"HOME": paths.home_folder(os.environ), **names})):
+        return Sender.HAS
     return Sender.PERHAPS if more else Sender.NONE
 
 

@@ -188,22 +188,16 @@ def _test(home: Home) -> int:
     if target is None:
         tell("sot-tui notify: no ntfy URL configured: set STEWARD_NTFY_URL, or STEWARD_NTFY_URL_FILE to a file with it")
         return Exit.FAILED
-    from sot_tui.notify import decision_log, engine_pushes  # noqa: PLC0415  (a hook does not need it here)
-    from sot_tui.notify.decide import INFO, Notice  # noqa: PLC0415
-    from sot_tui.notify.sender import Sender  # noqa: PLC0415
+    from sot_tui.notify import trying  # noqa: PLC0415  (a hook does not need it)
 
-    host = settings.host(home)
-    notice = Notice(f"sot-tui · {host}", "A push for a test.", INFO)
-    sender = Sender.sharing(home, settings.state_base(os.environ), target, host)
-    sent = sender.send(notice)
-    came = "" if sent.delivered else decision_log.NOT_SENT
-    if not decision_log.append_own(home, settings.state_base(os.environ), engine_pushes.TEST, notice, came):
+    sent, logged, limited = trying.push(home, os.environ, target)
+    if not logged:
         tell("sot-tui notify: the decision log could not be written")
     if sent.delivered:
         say(f"delivered: the server answered {sent.status}\n")
         return Exit.OK
     tell(f"sot-tui notify: not delivered: {f'the server answered {sent.status}' if sent.status else 'no answer'}")
-    if limited := sender.pause().sentence(home.clock.now()):
+    if limited:
         tell(f"sot-tui notify: {limited}")
     return Exit.FAILED
 

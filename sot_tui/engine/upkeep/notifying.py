@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import What
 from sot_tui.engine.core import LEAVE_SECS
+from sot_tui.engine.duties import until
 from sot_tui.engine.fold import (
     Happened,
 )
@@ -31,6 +32,8 @@ class Notifying:
         self._core, self._home, self._environ = core, core.home, core.environ
         self._looked, self._window = looked, window
         self._pusher: Pusher | None = None
+        self._decided = asyncio.Event()
+        """Set by each decision: somebody has a topic, so there may be one for this engine now."""
         self.decisions = asyncio.Event()
         """Set once what the notifier decides is followed: what it decides from then on is told."""
 
@@ -46,8 +49,9 @@ class Notifying:
 
         what = "dashboard" if self._window else "daemon"
         target = partial(running_senders.engines_target, self._home, self._environ, what)
-        while (found := await self._core.run("desk", target)) is None:  # noqa: ASYNC110  (of files nobody tells of)
-            await asyncio.sleep(SENDER_SECS)
+        while (found := await self._core.run("desk", target)) is None:
+            await until(self._decided, SENDER_SECS)
+            self._decided.clear()
         from sot_tui.engine.pushing import Pusher  # noqa: PLC0415  (most people push nothing)
 
         if self._pusher is None:
@@ -75,6 +79,7 @@ class Notifying:
         try:
             while True:
                 for one in await self._core.run("log", following.news):
+                    self._decided.set()
                     # By its own moment it is known again in the log of another engine.
                     now = self._home.clock.now()
                     at = None if one.at is None or one.at > now else one.at

@@ -1,0 +1,188 @@
+"""Hooks and pushes: offered once where they are missing, and set up by one key after a question.
+
+Both belong to the account of this window, so no engine is asked. Nothing is written or sent before the person agrees.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from asyncio import to_thread
+from typing import TYPE_CHECKING
+
+from textual import on
+from textual.widgets import Input
+
+from sot_tui.base import paths, typed
+from sot_tui.base.errors import SotError
+from sot_tui.engine.client import Outcome
+from sot_tui.fleet.own_marks import SCREEN
+from sot_tui.fleet.values import Stance
+from sot_tui.hooks import switches, targets
+from sot_tui.notify import settings
+from sot_tui.screens import show
+from sot_tui.screens.dialogs.confirm import Confirm
+from sot_tui.screens.widgets.field import Field
+
+if TYPE_CHECKING:
+    from textual.app import App
+
+    from sot_tui.comm.home import Home
+    from sot_tui.hooks.targets import Target
+    from sot_tui.screens.desk import Desk
+
+SERVER = "https://ntfy.sh"
+_ADDRESS = re.compile(r"https?://[^\s/]+/\S+")
+_OFFERS = {"hooks": "H to add hooks", "pushes": "P for pushes to your phone"}
+"""Together they fit one line of 50 columns."""
+
+
+async def offer(desk: Desk, home: Home) -> None:
+    """Offer what is missing and was never offered, unless something else has the message line."""
+    new = [name for name in _OFFERS if not desk.marks.text(name)]
+    missing = await to_thread(lambda: [name for name in new if _is_missing(home, name)])
+    if missing and desk.fleet.stance is Stance.HOST and not (desk.said or desk.fleet.faults):
+        desk.offers = {name: _OFFERS[name] for name in missing}
+        desk.mark(SCREEN, **dict.fromkeys(missing, "offered"))
+
+
+def _is_missing(home: Home, name: str) -> bool:
+    if name == "hooks":
+        return bool(_lacking(home, notify=False))
+    return not (_why_no_pushes() or settings.target(home, os.environ))
+
+
+def _lacking(home: Home, *, notify: bool) -> list[Target]:
+    return [one for one in targets.present(os.environ) if targets.lacks_hooks(home, one, notify=notify)]
+
+
+def _short(path: str) -> str:
+    home = paths.home_folder(os.environ)
+    return "~" + path.removeprefix(home) if path.startswith(f"{home}/") else path
+
+
+def _names(found: list[Target]) -> str:
+    return ", ".join(dict.fromkeys(one.table.name for one in found))
+
+
+async def hooks(app: App[object], desk: Desk, home: Home) -> None:
+    """Ask whether to add the hooks; a worker does the rest, so that keys wait for the question alone."""
+    notify = await to_thread(settings.target, home, os.environ) is not None
+    lacking = await to_thread(_lacking, home, notify=notify)
+    if not lacking:
+        if names := _names(await to_thread(targets.present, os.environ)):
+            desk.tell(f"Hooks are already set up for {names}")
+        else:
+            desk.refuse("No agent has settings on this machine yet. Run one once, then press H")
+        return
+    lines = (
+        ("Why", "Agents report their status, notice messages, and can be answered from here."),
+        ("Adds", f"Hooks and two skills in {', '.join(_short(one.folder) for one in lacking)}"),
+        ("Keeps", "Your settings, and a backup of them."),
+        ("Undo", "sot-tui hooks uninstall"),
+    )
+
+    async def add() -> None:
+        _report(desk, "hooks", await to_thread(_install, home, lacking, notify=notify))
+
+    def answered(yes: int | None) -> None:
+        if yes:
+            app.run_worker(add(), exit_on_error=False)
+
+    app.push_screen(Confirm(desk, f"Add hooks to {_names(lacking)}?", lines, "Add hooks"), answered)
+
+
+def _install(home: Home, found: list[Target], *, notify: bool) -> Outcome:
+    done, faults = [], []
+    for one in found:
+        try:
+            targets.install(home, one, notify=notify)
+        except SotError as error:
+            faults.append(f"{one.table.name}: {error.sentence}")
+        else:
+            done.append(one)
+            faults += [f"But {off.why}; next: {off.step}" for off in switches.off(home, one.environ, one.table)]
+    added = [f"Added hooks to {_names(done)}. Restart running agents to use them"] if done else []
+    steps = dict.fromkeys(one.table.after_install for one in done if one.table.after_install)
+    return Outcome(not faults, ". ".join((*added, *faults, *steps)))
+
+
+def _report(desk: Desk, name: str, outcome: Outcome) -> None:
+    if outcome.good:
+        desk.offers.pop(name, None)
+    desk.say(outcome)
+
+
+def _why_no_pushes() -> str:
+    if settings.is_disabled(os.environ):
+        return "Pushes are turned off here by STEWARD_NTFY_DISABLED"
+    name = settings.overruled_by(os.environ)
+    if name == "SOT_WORKSPACE_ID":
+        return "Set up pushes from a dashboard outside an agent's terminal"
+    return name and f"Pushes are already set up by {name}. To try them, run sot-tui notify test"
+
+
+class Pushes(Confirm):
+    """The question, with an address that can be changed."""
+
+    DEFAULT_CSS = "Pushes Field#address { background: $foreground 10%; margin: 0 0 1 0; }"
+
+    def __init__(self, desk: Desk, kept: str, lacking: list[Target]) -> None:
+        also = f"; hooks and skills for {_names(lacking)}" if lacking else ""
+        lines = (
+            ("Phone", "Subscribe to this address in the ntfy app. Anyone who knows it can read along."),
+            ("Sends", "A test now; then your agents' questions, results and messages."),
+            ("Saves", f"The address in {_short(paths.topic_file(os.environ))}{also}."),
+        )
+        question = "Pushes are on. Change or test them?" if kept else "Send pushes to your phone?"
+        super().__init__(desk, question, lines, "Save and test")
+        self.address = kept or f"{SERVER}/sot-{os.urandom(10).hex()}"
+
+    def on_mount(self) -> None:
+        """Put the address below the question."""
+        self.mount(Field(self.address, id="address", compact=True), after="#confirm-question")
+
+    @on(Input.Changed)
+    def _changed(self, event: Input.Changed) -> None:
+        self.address = typed.bare(event.value)
+        self.query_one("#confirm-yes").disabled = wrong = not _ADDRESS.fullmatch(self.address)
+        words = "Type an address like https://server/topic" if wrong else self._question
+        self.put("confirm-question", show.words(words, "b"))
+
+    @on(Input.Submitted)
+    def _submitted(self) -> None:
+        self.set_focus(self.query_one("#confirm-yes"))
+
+
+async def pushes(app: App[object], desk: Desk, home: Home) -> None:
+    """Ask whether to save an address for pushes, as `hooks` does."""
+    if why := _why_no_pushes():
+        desk.tell(why)
+        return
+    lacking = [one for one in await to_thread(_lacking, home, notify=True) if one.table.push_hooks]
+    kept = await to_thread(settings.kept_topic, home, os.environ)
+    dialog = Pushes(desk, kept, lacking)
+
+    async def save() -> None:
+        desk.tell("Sending a test push …")
+        _report(desk, "pushes", await to_thread(_save, home, dialog.address, lacking))
+
+    def answered(yes: int | None) -> None:
+        if yes:
+            app.run_worker(save(), exit_on_error=False)
+
+    app.push_screen(dialog, answered)
+
+
+def _save(home: Home, address: str, lacking: list[Target]) -> Outcome:
+    from sot_tui.notify import trying  # noqa: PLC0415  (most people push nothing)
+
+    try:
+        settings.keep_topic(home, os.environ, address)
+    except OSError as error:
+        return Outcome(good=False, sentence=f"Could not save {paths.topic_file(os.environ)}: {error.strerror}")
+    hooked = _install(home, lacking, notify=True)
+    sent, _, _ = trying.push(home, os.environ, settings.target(home, os.environ) or settings.Target(address, ""))
+    why = f"the server answered {sent.status}" if sent.status else "the server did not answer"
+    words = "Pushes are on, and a test was sent" if sent.delivered else f"Saved, but {why}. Press P to try again"
+    return Outcome(sent.delivered and hooked.good, ". ".join(filter(None, (words, hooked.sentence))))

@@ -1,0 +1,96 @@
+"""Hooks and pushes: offered once, asked about first, and then really set up."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from sot_tui.base import paths
+from sot_tui.base.clock import stamp
+from sot_tui.comm import frames, inbox
+from sot_tui.comm.home import home_here
+from sot_tui.notify import running_senders, settings
+from sot_tui.screens.dialogs import set_up
+from sot_tui.verbs import hooks
+from tests.notify import ntfy
+from tests.screens.list.scenes import cockpit, press
+from tests.screens.real import joined
+
+
+@pytest.fixture(autouse=True)
+def topic(monkeypatch):
+    with ntfy.serving() as server:
+        monkeypatch.setattr(set_up, "SERVER", server.url)
+        yield server
+
+
+@pytest.fixture
+def claude():
+    (Path.home() / ".claude").mkdir()
+    return Path.home() / ".claude"
+
+
+async def answer(opened, key, *keys):
+    opened.app.desk.home = home_here()
+    await opened.pilot.press(key)
+    await opened.until(lambda: opened.says("#confirm-lines"))
+    assert "…" not in opened.says("#confirm-lines").partition("Saves")[0]
+    await press(opened, *keys)
+    await opened.until(lambda: all(one.is_finished for one in opened.app.workers))
+
+
+@pytest.mark.usefixtures("claude")
+@pytest.mark.parametrize(("who", "piece"), [({}, "#known"), ({"a": "o"}, "#message")])
+async def test_offer_when_nothing_is_set_up_then_is_made_once_and_moves_nothing(who, piece):
+    async with cockpit(who, (50, 20)) as opened:
+        desk, was = opened.app.desk, opened.nav.query_one("#cockpit").region
+        await set_up.offer(desk, home_here())
+        await opened.until(lambda: "Press H to add hooks, P for pushes to your phone" in opened.says(piece))
+        assert (opened.screen_text().count("Press H"), opened.nav.query_one("#cockpit").region) == (1, was)
+        desk.offers = {}
+        await set_up.offer(desk, home_here())
+        assert not desk.offers
+
+
+async def test_hooks_when_agreed_to_then_are_those_of_the_command_and_broken_settings_stay(claude):
+    broken = Path.home() / ".gemini/settings.json"
+    broken.parent.mkdir()
+    broken.write_text("{")
+    async with cockpit({}, (50, 20)) as opened:
+        await answer(opened, "H", "enter")
+        assert not list(claude.iterdir())
+        await answer(opened, "H", "right", "enter")
+        assert "Added hooks to Claude Code." in opened.says("#message")
+        assert "is left alone" in opened.says("#message")
+    assert hooks.main(["status", "--agent", "claude"]) == 0
+    assert [one.read_text() for one in broken.parent.iterdir()] == ["{"]
+
+
+@pytest.mark.usefixtures("claude")
+async def test_pushes_when_agreed_to_then_the_running_engine_and_the_hooks_use_the_topic(comm_home, topic):
+    kept = Path(paths.topic_file(os.environ))
+    async with joined(comm_home, (50, 20)) as opened:
+        await opened.until(opened.engine.decisions.is_set)
+        await answer(opened, "P", "shift+tab", "x", "enter", "enter", "escape")
+        assert (kept.exists(), topic.got) == (False, [])
+        await answer(opened, "P", "right", "enter")
+        assert (kept.stat().st_mode & 0o777, topic.bodies) == (0o600, ["A push for a test."])
+        assert hooks.main(["status", "--notify"]) == 0
+        await opened.until(lambda: os.path.exists(settings.socket_path(os.environ)), "the engine serves the hooks")
+        await answer(opened, "P", "shift+tab", "end", "z", "enter", "enter")
+        await opened.until(lambda: running_senders.all_here(opened.home, os.environ)[0].sends.value == "as here")
+        inbox.file_lines(
+            opened.home, "operator-box", frames.frame("a-box", "operator-box", "", "Hello", stamp(opened.engine.now()))
+        )
+        await opened.until(lambda: "Hello" in topic.bodies[-1], "the engine's own push")
+        assert topic.got[-1].path == topic.got[0].path + "z"
+        opened.app.desk.said = None
+        await set_up.offer(opened.app.desk, opened.home)
+        assert not opened.app.desk.offers
+
+
+@pytest.mark.parametrize("name", ["STEWARD_NTFY_DISABLED", "STEWARD_NTFY_URL_FILE", "SOT_WORKSPACE_ID"])
+def test_saved_topic_when_the_environment_decides_then_does_not_count(name, topic):
+    settings.keep_topic(home_here(), os.environ, topic.url)
+    assert settings.target(home_here(), os.environ).url == topic.url
+    assert settings.target(home_here(), {**os.environ, name: "true"}) is None
