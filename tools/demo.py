@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Eight sessions and three rows at work, and the dashboard on them: `make demo`.
+"""Twelve pretend agents in real terminals, and the dashboard on them: `make demo`.
 
-    tools/demo.py                           open the dashboard on eight sessions that join, work, ask, finish and mail
+    tools/demo.py                           open the dashboard on agents that work, ask, finish, crash and write
     tools/demo.py --headless 60             the same for so many seconds without the dashboard
-    tools/demo.py --lock-after 5            when one of them dies holding the registry lock (20 seconds)
+    tools/demo.py --lock-after 5            when a process dies holding the registry lock (20 seconds after you join)
 
 Everything lies in one temporary folder: comm home, state root, runtime folder, settings, HOME and the projects. Nothing
 of the person's own is read or written, and at the end, whatever ends it, the processes are gone and so is the folder.
@@ -14,6 +14,7 @@ from __future__ import annotations
 import argparse
 import asyncio
 import fcntl
+import json
 import os
 import shutil
 import signal
@@ -23,35 +24,55 @@ import tempfile
 import time
 from contextlib import suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
+
+from demo_session import CAST, YOU, dead_lock_stands, has_joined
 
 from sot_tui.base import paths
-from sot_tui.base.clock import stamp
-from sot_tui.base.proof import own_record
-from sot_tui.comm import mounts, registry
+from sot_tui.base.errors import SotError
+from sot_tui.base.proof import SystemProcs, own_record
+from sot_tui.comm import mounts, registry_lock
 from sot_tui.comm.home import Home, ensure_home
-from sot_tui.engine import operator
 from sot_tui.engine.client import CreateRow
 from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone
 from sot_tui.engine.service import Engine
+from sot_tui.screens.list import layout
+from sot_tui.work import adding, git
 
-SESSIONS = ("MyRepo", "Docs", "Analysis-wt-rot", "Backend", "Frontend", "Notes", "Paper", "Importer")
-ROWS = ("Parser", "Deploy", "Builder")
-"""Those that run in rows: the second one asks for a permission, the third joins nobody."""
-MORTAL = "Importer"
-"""The one that dies with the lock, and is started anew when that is cleared."""
-ELSEWHERE = {"Paper": "laptop"}
-"""Sessions that say they run on another box."""
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
 BOX = "box"
 BASES = ("/tmp", "/dev/shm")  # noqa: S108  (a folder of its own is made below one of them)
 """Where the folder may lie: the first on which this box proves a death, else the first."""
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 LOOK_SECS = 0.2
-ROW_SECS = 10.0
+STANDS_SECS = 3.0
+"""A dead lock that goes sooner fell to a write that was under way, and is planted again."""
+ROW_SECS = 60.0
 """How long the demo's own engine may take until it runs rows; it takes a fraction of that."""
 GENTLE_SECS = 3.0
-"""How long a process is given to end by itself before it is told to, and then before it is killed."""
-_ANOTHERS = ("SOT_", "COMM_", "CLAUDE", "CODEX", "XDG_")
-"""What would make a session of the demo behave as the one it was started from, or use the person's folders."""
+"""How long a process is given to end by itself before it is killed."""
+_ANOTHERS = ("SOT_", "COMM_", "CLAUDE", "CODEX", "COPILOT", "GEMINI", "STEWARD_", "GIT_", "ZDOTDIR", "HISTFILE", "XDG_")
+"""What would make a session of the demo behave as the one it was started from, or use the person's own."""
+
+
+class BoxProcs(SystemProcs):
+    """This machine under the name that it has in the demo."""
+
+    def host_name(self) -> str:
+        """Return that name."""
+        return BOX
+
+
+def _die_with_the_lock(folder: Path) -> None:
+    home = Home(f"{folder}/comm", procs=BoxProcs())
+    with open(folder / "turn", "rb") as turn:
+        fcntl.flock(turn, fcntl.LOCK_EX)
+        held = registry_lock.take(home, registry_lock.Wait.RULED)
+        if isinstance(held, registry_lock.Held):
+            (folder / "fallen").write_text(f"{home.lock}\n{held.record.line}", encoding="utf-8")
+        os._exit(0)
 
 
 class Demo:
@@ -61,7 +82,6 @@ class Demo:
         self.told: list[int] = []
         """The signals that asked for the end."""
         self._die_after = die_after
-        self._sessions: dict[str, subprocess.Popen[bytes]] = {}
         self._dashboard: subprocess.Popen[bytes] | None = None
         self._alive = -1
         """The file whose lock tells the rows that the demo goes on; the system lets it go with this process."""
@@ -81,8 +101,9 @@ class Demo:
             path = self.folder / below
             path.mkdir(mode=0o700)
             os.environ[name] = str(path)
-        for name in ("self", "src", *(f"src/{session}" for session in (*SESSIONS, *ROWS))):
-            (self.folder / name).mkdir()
+        os.environ["STEWARD_NTFY_DISABLED"] = "true"
+        (self.folder / "home/.claude").mkdir()
+        script = Path(__file__).resolve().with_name("demo_session.py")
         (self.folder / "turn").touch()
         self._alive = os.open(self.folder / "alive", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         fcntl.flock(self._alive, fcntl.LOCK_EX)
@@ -90,19 +111,26 @@ class Demo:
         settings = self.folder / _FOLDERS["XDG_CONFIG_HOME"] / "sot"
         settings.mkdir()
         (settings / "tui.toml").write_text('on_leave = "never"\n', encoding="utf-8")
+        (settings / "agents").mkdir()
+        start = json.dumps(["-I", "-X", "utf8", str(script), str(self.folder)], ensure_ascii=False)
+        program = json.dumps(sys.executable, ensure_ascii=False)
+        (settings / "agents/claude.toml").write_text(f"program = {program}\nstart = {start}\n", encoding="utf-8")
         os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ.get('PATH', os.defpath)}"
         ensure_home(self.home)
-        fault = mounts.record_lock_manager(self.home, named_hub=True).fault
-        if not fault:
-            registry.replace(self.home, self._with_an_old_entry, registry.Wait.RULED)
-        return fault
+        return mounts.record_lock_manager(self.home, named_hub=True).fault
 
-    def _with_an_old_entry(self, book: registry.Registry) -> bool:
-        """Add what a session leaves behind that ended without saying so."""
-        seen = stamp(self.home.clock.now() - 7200)
-        old = {"host": "laptop", "workspace_id": "", "repo": "Old", "root": "/home/you/Old", "expertise": []}
-        book.agents["Old-laptop"] = old | {"status": "idle", "joined": seen, "last_seen": seen}
-        return True
+    def _project(self, name: str) -> str:
+        """Make a repository, or a worktree of one that came before; without git, a plain folder."""
+        repo, _, branch = name.partition("-wt-")
+        source = self.folder / "home/src"
+        if branch:
+            with suppress(SotError):
+                return adding.add(str(source / repo), branch).path
+        (source / name).mkdir(parents=True)
+        (source / name / "README.md").write_text(f"# {name}\n", encoding="utf-8")
+        for words in ("init", "symbolic-ref HEAD refs/heads/main", "add .", "commit -m Start"):
+            git.run(str(source / name), "-c", "user.name=Demo", "-c", "user.email=demo@example.com", *words.split())
+        return str(source / name)
 
     def proves_deaths(self) -> bool:
         """Tell whether a dead holder's lock can be cleared here; where it cannot, nobody dies."""
@@ -110,34 +138,18 @@ class Demo:
 
     # -- the processes -----------------------------------------------------------------------------------------------
 
-    def start_sessions(self) -> None:
-        """Start all of them; without a proof of death the mortal one lives on."""
-        for name in SESSIONS:
-            self._start(name)
-
-    def _start(self, name: str) -> None:
-        die_after = self._die_after if self.proves_deaths() else 1e9
-        host = ELSEWHERE.get(name, BOX)
-        private = {"SOT_COMM_SELF_FILE": f"{self.folder}/self/{name}.txt", "PWD": f"{self.folder}/src/{name}"}
-        self._sessions[name] = subprocess.Popen(
-            [sys.executable, str(Path(__file__).with_name("demo_session.py")), name, str(self.folder), str(die_after)],
-            cwd=self.folder / "src" / name,
-            env=os.environ | private | {"SOT_SELF_HOST": host, "SOT_COMM_TEST_HOST": host},
-            stdin=subprocess.PIPE,  # it ends when this end is closed, be it by the death of this process
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.DEVNULL,
-            start_new_session=True,
-        )
-
     async def start_rows(self) -> str:
         """Start the rows by an engine of our own, which the dashboard's takes them over from; return why not."""
+        columns, lines = os.get_terminal_size() if os.isatty(1) else (120, 40)
+        size = layout.shape(columns, lines, len(CAST), 0).terminal(columns, lines - 3)
         async with Engine(self.home, os.environ, window=False) as engine:
             until = time.monotonic() + ROW_SECS
             while engine.rows is None and time.monotonic() < until:  # noqa: ASYNC110  (a fact of another task)
                 await asyncio.sleep(LOOK_SECS / 10)
-            for name in ROWS:
-                words = (sys.executable, str(Path(__file__).with_name("demo_session.py")), name, str(self.folder), "0")
-                done = await engine.do(CreateRow("", str(self.folder / "src" / name), "none", command=words))
+            for name in CAST:
+                if self.told:
+                    break
+                done = await engine.do(CreateRow("", self._project(name), size=size))
                 if not done.good:
                     return done.sentence
         return ""
@@ -151,41 +163,50 @@ class Demo:
 
     def start_dashboard(self) -> subprocess.Popen[bytes]:
         """Open the dashboard on this terminal, as a person would."""
-        self._dashboard = subprocess.Popen([sys.executable, "-m", "sot_tui"], cwd=self.folder / "home")
+        self._dashboard = subprocess.Popen([sys.executable, "-m", "sot_tui"], cwd=self.folder / "home/src")
         return self._dashboard
 
-    def look_after(self) -> None:
-        """Start the mortal session anew, once the lock that it died with is another's or nobody's."""
-        dead = self._sessions[MORTAL]
-        if dead.poll() is None:
-            return
-        try:
-            stands = (self.folder / "fallen").read_bytes() == Path(self.home.lock).read_bytes()
-        except OSError:
-            stands = False
-        if not stands:
-            self._start(MORTAL)
+    async def run(self, goes_on: Callable[[], bool]) -> None:
+        """Wait for the end, and meanwhile plant one dead lock; the person's own join would clear an earlier one."""
+
+        async def rest(seconds: float) -> bool:
+            until = time.monotonic() + seconds
+            while goes_on() and not self.told:
+                if time.monotonic() >= until:
+                    return True
+                await asyncio.sleep(LOOK_SECS)
+            return False
+
+        while not has_joined(self.folder, YOU) and await rest(LOOK_SECS):
+            pass
+        pause = self._die_after
+        while self.proves_deaths() and await rest(pause) and not dead_lock_stands(self.folder):
+            dying = await asyncio.create_subprocess_exec(sys.executable, __file__, "--die-in", str(self.folder))
+            await dying.wait()
+            pause = STANDS_SECS
+        await rest(float("inf"))
+
+    async def run_headless(self, seconds: float) -> None:
+        """Do a dashboard's duties for so long."""
+        async with Engine(self.home, os.environ):
+            print(f"comm home: {self.home.path}", flush=True)
+            until = time.monotonic() + seconds
+            await self.run(lambda: time.monotonic() < until)
 
     def end(self) -> None:
         """End every process, and remove everything."""
         for number in SIGNALS:
             signal.signal(number, signal.SIG_IGN)
-        for process in self._sessions.values():
-            if process.stdin is not None:
-                process.stdin.close()
         if self._dashboard is not None and self._dashboard.poll() is None:
             self._dashboard.terminate()
         if self._alive >= 0:
             os.close(self._alive)
         asyncio.run(self._end_rows())
-        processes = [*self._sessions.values(), *([self._dashboard] if self._dashboard else [])]
-        for ask_again in (subprocess.Popen.terminate, subprocess.Popen.kill, None):
-            until = time.monotonic() + GENTLE_SECS
-            while time.monotonic() < until and any(process.poll() is None for process in processes):
-                time.sleep(LOOK_SECS / 10)
-            for process in processes:
-                if process.poll() is None and ask_again is not None:
-                    ask_again(process)
+        if self._dashboard is not None:
+            with suppress(subprocess.TimeoutExpired):
+                self._dashboard.wait(GENTLE_SECS)
+            self._dashboard.kill()
+            self._dashboard.wait()
         asyncio.run(self._end_rows())  # one that was just starting did not listen yet
         shutil.rmtree(self.folder, ignore_errors=True)
 
@@ -223,27 +244,17 @@ def _own_folder() -> Path:
 
 
 def _play(demo: Demo, headless: float | None) -> int:
-    fault = demo.set_up()
-    if fault:
-        print(f"there can be no demo here: {fault}", file=sys.stderr)
-        return 1
-    fault = asyncio.run(demo.start_rows())
-    if fault:
-        print(f"the demo goes on without its rows: {fault}", file=sys.stderr)
-    demo.start_sessions()
     if headless is None:
+        print("Starting twelve demo agents …", flush=True)
+    if fault := demo.set_up() or asyncio.run(demo.start_rows()):
+        print(f"The demo cannot run here: {fault}", file=sys.stderr)
+        return 1
+    if headless is not None:
+        asyncio.run(demo.run_headless(headless))
+    elif not demo.told:
         dashboard = demo.start_dashboard()
-        while dashboard.poll() is None and not demo.told:
-            time.sleep(LOOK_SECS)
-            demo.look_after()
+        asyncio.run(demo.run(lambda: dashboard.poll() is None))
         return dashboard.returncode or 0
-    person = operator.operator_of(demo.home, os.environ, "")
-    print(f"comm home: {demo.home.path}", flush=True)
-    operator.join(demo.home, os.environ, person)
-    until = time.monotonic() + headless
-    while time.monotonic() < until and not demo.told:
-        time.sleep(LOOK_SECS)
-        demo.look_after()
     return 0
 
 
@@ -252,7 +263,10 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").partition("\n")[0])
     parser.add_argument("--headless", type=float, metavar="SECONDS", help="open no dashboard, and end after so long")
     parser.add_argument("--lock-after", type=float, default=20.0, metavar="SECONDS", help="when one dies with the lock")
+    parser.add_argument("--die-in", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args()
+    if options.die_in:
+        _die_with_the_lock(options.die_in)
     if options.headless is None and not (os.isatty(0) and os.isatty(1)):
         print("the demo needs a terminal; --headless SECONDS runs it without one", file=sys.stderr)
         return 2
@@ -262,7 +276,7 @@ def main() -> int:
     finally:
         demo.end()
     with suppress(OSError):  # a terminal that was closed takes no word any more
-        print("the demo is over; its rows and all it made are gone", flush=True)
+        print("The demo is over. Its agents and files are gone.", flush=True)
     return 128 + demo.told[0] if demo.told else code
 
 
