@@ -8,7 +8,7 @@
 
 Each is the real app on a real comm home with a real engine, driven by its keys. The home is made for it below a folder
 of its own that is gone afterwards, on a clock that stands still and a box that is a table, so the bytes are the same on
-every machine. A picture names no host: a page that shows it fetches nothing.
+every machine. The terminals are those of a scene of the tests. A page that shows a picture fetches nothing.
 """
 
 from __future__ import annotations
@@ -36,24 +36,27 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import RecoverDialog
 from sot_tui.screens.messages.mail import MailScreen
 from sot_tui.screens.widgets.lines import Lines
+from tests.screens.fleets import NOW
+from tests.screens.list.scenes import DAY, Scene
 from tests.seams import JumpingClock, MountedDisk
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Mapping
+    from collections.abc import AsyncIterator, Callable
 
     from textual.pilot import Pilot
     from textual.widget import Widget
 
+    from sot_tui.engine.client import NotLive, Viewer
+    from sot_tui.fleet.values import Fleet
+
 PICTURES = Path(__file__).parents[1] / "docs" / "pictures"
 BOX = "box"
 ME = "operator-box"
-SIZE = (100, 26)
-"""Columns and lines: the widest layout, at the width of a page of text still to be read."""
-TALL = (100, 31)
-"""The same, with room for a whole message below its list."""
+SIZE = (120, 30)
+"""Columns and lines: the narrowest window with the terminal beside the list."""
 NEVER_SECS = 1e6
 """Seconds between two looks and two stamps: nothing but what a picture asks for happens while it is taken."""
-DEADLINE_SECS = 30.0
+DEADLINE_SECS = 120.0
 """How long a fact is waited for; it comes in a fraction of that."""
 FONTS = 'ui-monospace, "SF Mono", Menlo, "DejaVu Sans Mono", Consolas, "Liberation Mono", monospace'
 """What a picture is set in, wherever it is looked at."""
@@ -71,43 +74,8 @@ LIGHT_FRAME = (
 _FONT_FACE = re.compile(r"\s*@font-face \{.*?\}", re.DOTALL)
 _NUMBER = re.compile(r"terminal-\d+")
 _MADE_BY = re.compile(r"\s*<!--.*?-->", re.DOTALL)
-_SAID_BY_OTHERS = ("SOT_", "COMM_", "CLAUDE", "CODEX", "XDG_", "TEXTUAL")
+_SAID_BY_OTHERS = ("SOT_", "COMM_", "CLAUDE", "CODEX", "COPILOT", "STEWARD_", "XDG_", "TEXTUAL")
 """What would make a picture that of the person's own sessions, folders or tastes."""
-
-
-class Session(NamedTuple):
-    """One entry of the registry, with ages in seconds."""
-
-    handle: str
-    since: float
-    seen: float = 8
-    host: str = BOX
-    facts: Mapping[str, object] = {}
-
-
-SESSIONS = (
-    Session("MyRepo-box", 372, facts={"state": "blocked", "summary": "Allow Bash?", "dialog": "Allow Bash?"}),
-    Session(
-        "Docs-box",
-        190,
-        facts={"state": "done", "done": True, "summary": "rebuilt the reference pages", "note": "as asked"},
-    ),
-    Session(
-        "Analysis-wt-rot-box",
-        8,
-        facts={"state": "working", "summary": "fitting the rotation model · 4/9", "floor": "user"},
-    ),
-    Session(
-        "Frontend-box", 47, facts={"state": "working", "summary": "moving forms to the new schema", "floor": "machine"}
-    ),
-    Session(
-        "Importer-box", 840, facts={"state": "working", "summary": "importing the night's data", "floor": "machine"}
-    ),
-    Session("Backend-box", 1270, facts={"state": "waiting", "summary": "for CI", "waiting": "for CI"}),
-    Session("Paper-laptop", 410, host="laptop", facts={"state": "done", "done": True, "summary": "figure 3 is final"}),
-    Session("Notes-box", 4000, facts={"state": "idle", "summary": ""}),
-    Session("Old-laptop", 7300, seen=7300, host="laptop", facts={"state": "idle", "summary": ""}),
-)
 
 
 class Message(NamedTuple):
@@ -122,20 +90,17 @@ class Message(NamedTuple):
 
 SCHEMA = (
     "Schema v3 is on main.\n\nPlease look at the migration before noon: it drops the column "
-    "`legacy_id`, and two readers still use it.\n\n> which readers?\n\n- Analysis, in `fit/load.py`\n- Paper, "
-    "in the figures\n\nI can keep the column for one more release if you say so."
+    "`legacy_id`, and two readers still use it.\n\n> which readers?\n\n- shop, in `cart/load.py`\n- mobile, "
+    "in the order list\n\nI can keep the column for one more release if you say so."
 )
 READ = (
-    Message("Docs-box", ME, "Which version do the reference pages describe, 2 or 3?", 86_000),
-    Message("Analysis-wt-rot-box", ME, "The rotation fit converges, chi² = 1.03", 8_000),
-    Message("Frontend-box", "", "Going down for CI, back in ten minutes", 1_500, Kind.BROADCAST),
+    Message("docs-box", ME, "Which version do the reference pages describe, 2 or 3?", 86_000),
+    Message("parser-box", ME, "Tokens are read twice as fast now", 8_000),
+    Message("shop-box", "", "Going down for CI, back in ten minutes", 1_500, Kind.BROADCAST),
 )
 UNREAD = (
-    Message("Backend-box", ME, SCHEMA, 240),
-    Message("MyRepo-box", ME, "Which branch shall I release, main or next?", 130),
-    Message("Docs-box", "MyRepo-box", "numbers please", 540),
-    Message("Backend-box", "MyRepo-box", "schema v3 is on main", 250),
-    Message("MyRepo-box", "Analysis-wt-rot-box", "the plots of the rotation model are in figures/", 95),
+    Message("billing-box", ME, SCHEMA, 240),
+    Message("mobile-box", ME, "Which branch shall I release, main or next?", 130),
 )
 
 
@@ -181,7 +146,8 @@ class Stage:
     """One comm home, and the box it lies on."""
 
     def __init__(self, folder: Path) -> None:
-        self.clock = JumpingClock()
+        self.clock = JumpingClock(NOW)
+        self.scene = Scene(DAY)
         self.home = Home(f"{folder}/comm", MountedDisk(), self.clock, Box())
         ensure_home(self.home)
         registry.replace(self.home, self._fill, registry.Wait.RULED)
@@ -195,12 +161,14 @@ class Stage:
 
     def _fill(self, book: registry.Registry) -> bool:
         now = self.clock.now()
-        for one in SESSIONS:
-            repo = one.handle.rpartition("-")[0]
-            entry: dict[str, object] = {"host": one.host, "workspace_id": "", "repo": repo, "status": "idle"}
-            entry |= {"root": f"/home/you/src/{repo}", "joined": stamp(now - 90_000)}
-            entry |= {"last_seen": stamp(now - one.seen), "status_at": stamp(now - one.since)}
-            book.agents[one.handle] = entry | dict(one.facts)
+        for name, does in DAY.items():
+            entry: dict[str, object] = {"host": BOX, "workspace_id": "", "repo": name, "root": f"/src/{name}"}
+            entry |= {"joined": stamp(now - 90_000), "last_seen": stamp(now - 8), "status_at": stamp(now - 372)}
+            facts: dict[str, dict[str, object]] = {
+                "+": {"state": "done", "done": True, "note": does[2:]},
+                "~": {"state": "waiting", "waiting": does[2:]},
+            }
+            book.agents[f"{name}-{BOX}"] = entry | facts.get(does[0], {"state": "idle"})
         return True
 
     def _file(self, message: Message) -> None:
@@ -213,6 +181,24 @@ class Stage:
         """Have a process of this box take the registry lock and die, so many seconds ago."""
         registry_lock.take(self.home._replace(procs=Mortal()), registry_lock.Wait.RULED)
         os.utime(self.home.lock, (self.clock.now() - age, self.clock.now() - age))
+
+
+class Staged(Engine):
+    """A real engine that shows the scene's rows."""
+
+    def __init__(self, stage: Stage) -> None:
+        self._scene = stage.scene
+        super().__init__(stage.home, os.environ, tick_s=NEVER_SECS, stamp_s=NEVER_SECS)
+
+    @property
+    def fleet(self) -> Fleet:
+        """Return the newest fleet, with those rows."""
+        return super().fleet._replace(rows=self._scene.fleet.rows)
+
+    async def viewer(self, row: str) -> Viewer | NotLive:
+        """Return a terminal of the scene."""
+        found: Viewer | NotLive = self._scene.viewers[row]
+        return found
 
 
 class Shot:
@@ -257,13 +243,14 @@ async def dashboard(size: tuple[int, int], theme: str) -> AsyncIterator[Shot]:
     try:
         _live_in(folder)
         stage = Stage(folder)
-        async with Engine(stage.home, os.environ, tick_s=NEVER_SECS, stamp_s=NEVER_SECS) as engine:
+        async with Staged(stage) as engine:
+            async with asyncio.timeout(DEADLINE_SECS):  # all is known before the first frame, so no line has moved
+                while ME not in engine.fleet.agents or engine.fleet.mail.keys() != engine.fleet.agents.keys():  # noqa: ASYNC110
+                    await asyncio.sleep(0.02)
             app = SotApp(engine, theme=theme)
             app.animation_level = "none"
             async with app.run_test(size=size) as pilot:
                 shot = Shot(stage, engine, pilot)
-                await shot.until(lambda: ME in engine.fleet.agents, "the join")
-                await shot.until(lambda: engine.fleet.mail.keys() == engine.fleet.agents.keys(), "the counts of mail")
                 yield shot
     finally:
         shutil.rmtree(folder, ignore_errors=True)
@@ -290,13 +277,14 @@ def _live_in(folder: Path) -> None:
 
 
 async def nav(shot: Shot) -> None:
-    """Who needs me, who works, who is done: the one that is blocked is selected, and why is told."""
-    await shot.until(lambda: "numbers please" in shot.text, "the last messages of the selected one")
+    """Who needs me, who works, who is done: the first who asks is selected, with its terminal."""
+    await shot.until(lambda: "1 2 3 answer" in shot.text, "the question")
 
 
 def _shows(shot: Shot, words: str) -> bool:
     """Tell whether the open message has these words."""
-    return words in shot.text.partition("known")[2]
+    letter = shot.piece("#letter-text")
+    return words in "".join(line.text for line in letter.render_lines(letter.size.region))
 
 
 async def mail(shot: Shot) -> None:
@@ -305,14 +293,14 @@ async def mail(shot: Shot) -> None:
     await shot.pilot.press("m")
     await shot.until(lambda: isinstance(shot.pilot.app.screen, MailScreen), "the mail")
     index, letter = shot.piece("#index"), shot.piece("#letter-text")
-    for words in ("reference pages describe", "chi²", "ten minutes"):
+    for words in ("reference pages describe", "twice as fast", "ten minutes"):
         await shot.until(partial(_shows, shot, words), words)
         await shot.pilot.press("enter")
         await shot.until(lambda: letter.has_focus, "the letter")
         await shot.pilot.press("escape")
         await shot.until(lambda: index.has_focus, "the index")
         await shot.pilot.press("j")
-    await shot.until(lambda: "if you say so" in shot.text, "the message")
+    await shot.until(lambda: "I can keep" in shot.text, "the message")
 
 
 async def recover(shot: Shot) -> None:
@@ -327,7 +315,7 @@ async def recover(shot: Shot) -> None:
 TAKEN = {
     "nav": (nav, SIZE, "sot-dark"),
     "nav-light": (nav, SIZE, "sot-light"),
-    "mail": (mail, TALL, "sot-dark"),
+    "mail": (mail, SIZE, "sot-dark"),
     "recover": (recover, SIZE, "sot-dark"),
 }
 
