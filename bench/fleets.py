@@ -7,7 +7,7 @@ import sys
 import time
 from typing import TYPE_CHECKING
 
-from bench.pane import Pane
+from bench.pane import SIZE, Pane
 from sot_tui.base.clock import stamp
 from sot_tui.comm import cursor, frames, mounts, registry
 from sot_tui.comm.home import Home, ensure_home
@@ -52,9 +52,9 @@ class Fleet:
         said |= {"HOME": str(self.folder / "home"), "XDG_CONFIG_HOME": str(self.folder / "config")}
         return said | {"XDG_STATE_HOME": str(self.folder / "state"), "XDG_RUNTIME_DIR": str(self.folder / "run")}
 
-    def dashboard(self) -> Pane:
+    def dashboard(self, size: tuple[int, int] = SIZE) -> Pane:
         """Open the dashboard, as a person does."""
-        return Pane([COMMAND], self.environ, str(self.folder / "home"))
+        return Pane([COMMAND], self.environ, str(self.folder / "home"), size)
 
     def change(self, said: dict[str, dict[str, Any]]) -> None:
         """Change some entries in one write; a None takes a key out."""
@@ -94,6 +94,11 @@ class Fleet:
         _put(self.home.inbox(handle), line * LINES_EACH)
         if read:
             _put(self.home.cursor(handle), cursor.text(LINES_EACH, line[:-1]).encode("ascii"))
+
+
+def on_screen(handle: str) -> str:
+    """Return what the list calls a handle."""
+    return handle.removesuffix("-box")
 
 
 def _put(path: str, data: bytes) -> None:

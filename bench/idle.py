@@ -61,8 +61,8 @@ def figures(folder: Path) -> Iterator[Figure]:
         name = f"idle, {_HANDLES} handles"
         yield Figure(
             f"{name}, of a core",
-            partial(_share, pane),
-            partial(_share, bare),
+            partial(share, pane),
+            partial(share, bare),
             1,
             "<= 1 %",
             rounds=_ROUNDS,
@@ -73,7 +73,7 @@ def figures(folder: Path) -> Iterator[Figure]:
         )
 
 
-def _share(pane: Pane) -> float:
+def share(pane: Pane) -> float:
     """Return the share of a core that all threads of a program took over a while."""
     pane.drain(0.1)
     pane.forget()

@@ -14,7 +14,7 @@ from itertools import count, cycle
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.fleets import Fleet
+from bench.fleets import Fleet, on_screen
 from bench.measure import BARE_TEXTUAL, Figure
 from bench.pane import Pane
 from sot_tui.comm import registry
@@ -86,8 +86,8 @@ def figures(folder: Path) -> Iterator[Figure]:
 
 
 def _path(fleet: Fleet) -> Iterator[tuple[bytes, str]]:
-    """Return the keys to press for ever, each with the handle that is selected then: those who work are on top."""
-    working = fleet.handles[1::5][: _STEPS + 1]
+    """Return the keys to press for ever, each with the handle that is selected then: who works or waits is on top."""
+    working = sorted(fleet.handles[1::5] + fleet.handles[3::5])[: _STEPS + 1]
     down = [(b"j", handle) for handle in working[1:]]
     up = [(b"k", handle) for handle in reversed(working[:-1])]
     return cycle(down + up)
@@ -98,7 +98,7 @@ def _key_round(pane: Pane, path: Iterator[tuple[bytes, str]]) -> float:
     pane.forget()
     began = time.perf_counter()
     pane.press(key)
-    return pane.until(rf"▌ ● working\S* +{handle}") - began
+    return pane.until(f"▌[●◌] {on_screen(handle)}") - began
 
 
 def _bare_round(bare: Pane, numbers: Iterator[int]) -> float:

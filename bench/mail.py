@@ -39,7 +39,7 @@ def figures(folder: Path) -> Iterator[Figure]:
         file.write(frames.frame("writer", huge, "w", "a short one", now))
         file.write(frames.frame("writer", huge, "w", "a huge one " + "x" * _HUGE_BYTES, now))
     with fleet.dashboard() as pane:
-        pane.until("▌ ● working")
+        pane.until("▌● Project")
         pane.drain(5.0)
         newest, first = rf"number {_LINES}\.", r"number 1\."
         back = partial(_press, pane, b"\x1b")

@@ -14,7 +14,7 @@ from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING
 
-from bench.fleets import BLOCKED, IDLE, Fleet
+from bench.fleets import BLOCKED, IDLE, Fleet, on_screen
 from bench.measure import Figure
 from bench.pane import Pane
 from sot_tui.base.clock import stamp
@@ -38,6 +38,8 @@ for _ in watch(sys.argv[1], step=20, debounce=50, recursive=False):
 
 _TARGETS_MS = {100: 80, 1000: 300}
 _ROUNDS = 100
+_SIZE = (119, 40)
+"""The list has the whole width here, and with it room for the count of messages."""
 _SETTLE_SECS = (0.08, 0.16)
 """Pause before each round, at random, so that no round falls in step with a tick or a step of the watcher."""
 _FIRST_COUNT = 100
@@ -68,7 +70,7 @@ def figures(folder: Path) -> Iterator[Figure]:
         for handles, target in _TARGETS_MS.items():
             disk = _Timed()
             fleet = Fleet(folder / str(handles), handles, disk)
-            with fleet.dashboard() as pane:
+            with fleet.dashboard(_SIZE) as pane:
                 pane.until("Project-")
                 pane.drain(3.0)
                 said = f"p99 <= {target} ms"
@@ -92,7 +94,7 @@ def _state_round(fleet: Fleet, disk: _Timed, pane: Pane, numbers: Iterator[int])
     asks, goes_on = (fleet.handles[at % len(fleet.handles)] for at in (number * 7, (number - 1) * 7))
     fleet.change({goes_on: IDLE, asks: BLOCKED | {"summary": f"asks-{number:05}", "status_at": stamp(time.time())}})
     renamed = disk.at
-    return pane.until(f"{asks}  asks-{number:05}") - renamed
+    return pane.until(f"{on_screen(asks)} +asks-{number:05}") - renamed
 
 
 def _with_mail(fleet: Fleet) -> Iterator[int]:
@@ -117,7 +119,7 @@ def _mail_round(fleet: Fleet, disk: _Timed, pane: Pane, counts: Iterator[int]) -
     number = next(counts)
     _file(fleet)
     written = disk.at
-    return pane.until(f"{fleet.handles[-1]}  which\\? +{number} ") - written
+    return pane.until(f"{on_screen(fleet.handles[-1])} +which\\? +{number} unread") - written
 
 
 def _bare(folder: Path) -> Pane:

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from types import TracebackType
 
-ROWS, COLUMNS = 40, 120
+SIZE = (120, 40)
 DEADLINE_SECS = 60.0
 """How long a text is waited for; what never comes is a fault of the bench."""
 _CHUNK = 1 << 16
@@ -30,9 +30,11 @@ _CONTROL = re.compile(rb"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(?:\x07|\x1b\
 class Pane:
     """One program and its terminal; both end with the context."""
 
-    def __init__(self, command: Sequence[str], environ: Mapping[str, str], cwd: str) -> None:
+    def __init__(
+        self, command: Sequence[str], environ: Mapping[str, str], cwd: str, size: tuple[int, int] = SIZE
+    ) -> None:
         self.began = time.perf_counter()
-        self._process = PtyProcess.spawn(list(command), cwd=cwd, env=dict(environ), dimensions=(ROWS, COLUMNS))
+        self._process = PtyProcess.spawn(list(command), cwd=cwd, env=dict(environ), dimensions=(size[1], size[0]))
         self._sent = b""
 
     def __enter__(self) -> Self:

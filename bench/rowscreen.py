@@ -132,7 +132,7 @@ def _out(pane: Pane) -> float:
     pane.forget()
     began = time.perf_counter()
     pane.press(_LEAVE)
-    found = pane.until("esc: all")
+    found = pane.until("enter type")
     pane.drain(0.2)
     return found - began
 
@@ -161,7 +161,7 @@ def _pastes(folder: Path) -> Iterator[Figure]:
 
 
 class _Rowed:
-    """A dashboard on a row that runs a command, with its screen open."""
+    """A dashboard on a row that runs a command, whose terminal has the keys."""
 
     def __init__(self, folder: Path, *command: str, sign: str = "ready") -> None:
         folder.mkdir()
@@ -216,13 +216,12 @@ def _stay(config: Path) -> None:
 
 
 def _open(pane: Pane, label: str, sign: str) -> None:
-    """Open a row's screen, as a person does who looks for it by its name."""
+    """Go into a row's terminal, as a person does who looks for it by its name."""
     pane.drain(3.0)
     pane.press(f"/{label}\r".encode())
-    pane.drain(0.5)
-    pane.forget()
-    pane.press(b"\r")
     pane.until(sign)
+    pane.press(b"\r")
+    pane.until("every other key")
     pane.drain(1.0)
 
 

@@ -39,7 +39,7 @@ def figures(folder: Path) -> Iterator[Figure]:
     bare = partial(_until_shown, fleet, [sys.executable, str(script)], "ready")
     ours = partial(_until_shown, fleet, None)
     name = f"exec to the first frame, {_HANDLES} handles"
-    yield Figure(name, partial(ours, " sot "), bare, 1, "<= 1.4", rounds=_ROUNDS, peer=BARE_TEXTUAL)
+    yield Figure(name, partial(ours, "quit"), bare, 1, "<= 1.4", rounds=_ROUNDS, peer=BARE_TEXTUAL)
     yield Figure(
         f"exec to the {_HANDLES} handles in the nav",
         partial(ours, "Project-"),
