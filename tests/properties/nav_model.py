@@ -30,12 +30,11 @@ SHAPES = {
     "you": "◇",
     "stale": "╌",
 }
-RANKS = ("blocked", "working", "waiting", "done", "idle", "no signal", "you", "stale")
-"""The sort order of the sessions that do not need the person."""
+WORDS = {"blocked": "Asking", "done": "Finished", "working": "Working", "waiting": "Waiting", "idle": "Idle"}
+"""What a line says that has no words of its own."""
+NEEDS, WORKING, QUIET = range(3)
 UNLISTED = "FAILED: the registry could not be read; nothing was listed"
 """WRI-17: the message for an unreadable registry."""
-COMMANDS = ("sot-tui join", "sot-tui status", "sot-tui send")
-"""The three commands suggested while the comm home is empty."""
 
 _STAMP = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ")
 
@@ -59,9 +58,9 @@ def age(since: float | None, now: float) -> str:
     return next((f"{left // size}{unit}" for size, unit in sizes if left >= size), f"{left}s")
 
 
-def cut(text: str, cells: int) -> str:
-    """Return a text as a column of so many cells shows it."""
-    return text if len(text) <= cells else text[: cells - 1].rstrip() + "…"
+def is_cut_of(shown: str, text: str) -> bool:
+    """Tell whether a column shows a text: all of it, or its beginning and that there is more."""
+    return shown == text.rstrip() or (shown.endswith("…") and len(shown) > 4 and text.startswith(shown[:-1]))
 
 
 def by_the_table(entry: dict[str, Any]) -> tuple[str, str]:
@@ -155,18 +154,12 @@ class Lock(NamedTuple):
 
 
 class Line(NamedTuple):
-    """What one line must say."""
+    """What the line of one handle says."""
 
-    handle: str
     state: str
-    word: str
     summary: str | None
-    """None where the model leaves it open."""
-    only_begins: bool
-    """More may stand behind the summary."""
-    mail: str
-    age: str
-    host: str
+    """None where the words are the screen's own choice."""
+    since: float | None
 
 
 @dataclass
@@ -186,6 +179,7 @@ class World:
     lock: Lock | None = None
     aside: dict[str, tuple[object, ...]] = field(default_factory=dict)
     selected: str | None = None
+    places: dict[str, tuple] = field(default_factory=dict)
 
     def box(self, handle: str) -> Mailbox:
         return self.boxes.setdefault(handle, Mailbox())
@@ -232,34 +226,42 @@ class World:
         """Tell whether the fact `done` is set: what a view of it here clears."""
         return self.value(handle, "done") not in (None, False)
 
+    def name(self, handle: str) -> str:
+        if handle == self.operator:
+            return "You"
+        return handle.removesuffix(f"-{self.host}").replace("-wt-", "/") if self.is_here(handle) else handle
+
     def line(self, handle: str) -> Line:
         unread, oldest = self.counted.get(handle, (0, ""))
-        mail = "!" if self.box(handle).broken else str(unread) if unread else "·"
-        host = self.value(handle, "host")
-        host = host if isinstance(host, str) and host else "–"
+        messages = "messages" if unread > 1 else "message"
         state, summary = self.said(handle)
-
-        def shown(state: str, word: str, summary: str | None, since: float | None, *, begins: bool = False) -> Line:
-            return Line(handle, state, word, summary, begins, mail, age(since, self.now), host)
-
         if handle == self.operator:
-            words = f"{unread} message{'s' if unread > 1 else ''} for you" if unread else None
-            return shown("you", "you", words, moment(oldest))
+            return Line("you", f"{unread} {messages} for you" if unread else "No new messages", moment(oldest))
         if not isinstance(self.entries[handle], dict):
-            return shown("no signal", "no signal", None, None)
+            return Line("no signal", None, None)
         if not self.is_live(handle):
-            seen = self.since(handle, "last_seen")
-            words = "never seen" if seen is None else f"last seen {age(seen, self.now)} ago"
-            words = f"{unread} unread, x removes it · {words}" if unread else words
-            return shown("stale", "stale", words, seen, begins=True)
+            words = f"Offline, {unread} unread {messages}" if unread else "Offline"
+            return Line("stale", words, self.since(handle, "last_seen"))
         since = self.since(handle, "status_at")
         if state == "no signal":
-            return shown(state, state, None, self.since(handle, "joined"))
+            return Line(state, None, self.since(handle, "joined"))
         if state == "working" and (since is None or self.now - since >= DOUBT_SECS):
-            return shown(state, "working?", summary, since)
-        if state == "done" and not self.is_here(handle):
-            return shown(state, state, "done, its box clears it", since, begins=True)
-        return shown(state, state, summary, since)
+            summary = f"Working? {summary}"
+        if state == "waiting" and summary.startswith("for "):
+            summary = f"Waiting {summary}"
+        return Line(state, summary or WORDS[state], since)
+
+    def tail(self, handle: str, *, narrow: bool) -> list[str]:
+        """Return what ends a line: its mail and its age. A narrow list keeps only what matters."""
+        unread, since, section = self.counted[handle][0], self.line(handle).since, self.place(handle)[0]
+        told = []
+        if self.box(handle).broken:
+            told.append("!" if narrow else "inbox unreadable")
+        elif unread and not narrow and handle != self.operator:
+            told.append(f"{unread} unread")
+        if since is not None and (not narrow or section == NEEDS or (section == WORKING and self.now - since >= 3600)):
+            told.append(age(since, self.now))
+        return told
 
     # -- who needs the person ----------------------------------------------------------------------------------------
 
@@ -274,41 +276,34 @@ class World:
         """Tell whether the person set aside what a handle says now."""
         return self.aside.get(handle) == self.facts_of_need(handle)
 
-    def need_of(self, handle: str) -> tuple[float, str] | None:
-        """Return since when a handle needs the person, whatever was set aside, with the handle; else None."""
+    def need_of(self, handle: str) -> tuple[int, float] | None:
+        """Return the rank of a handle's need and since when it stands, whatever was set aside; else None."""
         state, _ = self.said(handle)
         unread, oldest = self.counted.get(handle, (0, ""))
-        since: float | None
         if handle == self.operator:
-            if not unread:
-                return None
-            since = moment(oldest)
-        elif state == "blocked" or (state == "done" and self.is_done(handle) and self.is_here(handle)):
-            since = self.since(handle, "status_at")
-        elif unread and not self.is_live(handle):
-            since = self.since(handle, "last_seen")
-        else:
-            return None
-        return (since or 0.0, handle)
+            return (3, moment(oldest) or 0.0) if unread else None
+        if state == "blocked" or (state == "done" and self.is_done(handle) and self.is_here(handle)):
+            return int(state == "done"), self.since(handle, "status_at") or 0.0
+        return (2, self.since(handle, "last_seen") or 0.0) if unread and not self.is_live(handle) else None
 
-    def needs(self) -> list[str]:
-        """Return who needs the person, oldest first; an unknown age may be any."""
-        found = []
-        for handle in self.entries:
-            needed = self.need_of(handle)
-            if needed is not None and not self.is_aside(handle):
-                found.append(needed)
-        return [handle for _, handle in sorted(found)]
+    def place(self, handle: str) -> tuple:
+        """Return what a line is sorted by: needs by rank and age, all others by project, the person last."""
+        project = (self.name(handle).lower().split("/"), handle)
+        if (need := self.need_of(handle)) and not self.is_aside(handle):
+            return NEEDS, need, project
+        return WORKING if self.line(handle).state in ("working", "waiting") else QUIET, handle == self.operator, project
+
+    def take_places(self) -> None:
+        """Put each line where it belongs; a need under the cursor stays where it is."""
+        was, self.places = self.places, {handle: self.place(handle) for handle in self.entries}
+        if self.selected in was.keys() & self.places.keys() and was[self.selected][0] == NEEDS:
+            self.places[self.selected] = was[self.selected]
 
     def order(self) -> list[str]:
-        needs = self.needs()
-        rest = [handle for handle in self.entries if handle not in needs]
-        rest.sort(key=lambda handle: (RANKS.index(self.line(handle).state), handle.lower(), handle))
-        return needs + rest
+        return sorted(self.places, key=self.places.get)
 
-    def by_state(self) -> dict[str, int]:
-        states = [self.line(handle).state for handle in self.entries]
-        return {state: states.count(state) for state in RANKS}
+    def needs(self) -> list[str]:
+        return [handle for handle in self.entries if self.place(handle)[0] == NEEDS]
 
     # -- the lock ----------------------------------------------------------------------------------------------------
 
@@ -322,5 +317,5 @@ class World:
         return self.lock is not None and self.held_s() >= WEDGED_SECS
 
     def needs_told(self) -> int:
-        """Return the number of the header: everybody who needs the person, and a wedged lock."""
-        return len(self.needs()) + self.is_wedged()
+        """Return the number of the top bar; the person's own messages are counted apart."""
+        return len(set(self.needs()) - {self.operator})

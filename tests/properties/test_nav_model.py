@@ -29,6 +29,7 @@ from sot_tui.comm import mounts
 from sot_tui.comm.home import Home
 from sot_tui.engine.service import Engine
 from sot_tui.screens.app import SotApp
+from sot_tui.screens.list import agent_list
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.messages import letters
 from sot_tui.screens.messages.mail import MailScreen
@@ -38,6 +39,7 @@ from sot_tui.screens.widgets.lines import Lines
 from tests.properties import nav_model as model
 from tests.properties.nav_model import Lock, World, stamp
 from tests.screens.pilot import patient_pilot  # noqa: F401  (a fixture)
+from tests.screens.real import DEADLINE_SECS
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -55,8 +57,6 @@ EVENTS = 90
 RICH_SEEDS = (9, 21)
 """Runs in which much happens: a far `done`, one blocked and gone, an old `working`, ages that nobody knows, a clear."""
 SIZE = (100, 30)
-DEADLINE_SECS = 60.0
-"""How long a rest may take before it is a fault; it takes a twentieth of a second."""
 MOST_HANDLES = 24
 MORE_OBJECTS = 1.4
 """How many times as many objects there may be at the end of the hour as after its first quarter.
@@ -81,10 +81,6 @@ TEXTS = [
     "",
     "a line that is longer than any column has room for it " * 4,
 ]
-TOLD = ("working", "done", "stale", "waiting", "idle", "no signal")
-"""The states that the header counts, in its order."""
-ROOMY_CELLS = 140
-"""From this width on the header has room for all it counts, in words."""
 
 
 class OurClock:
@@ -390,11 +386,18 @@ class Play:
 
     # -- time, and the window ----------------------------------------------------------------------------------------
 
+    def tick(self) -> None:
+        """Let screen and model see the new time before anything else happens: it may make a need, which then stays."""
+        self.world.now = self.clock.at
+        self.world.take_places()
+        self.app._time_passed()
+
     def time(self) -> str:
         """Have time pass; most sessions say that they are alive when it was long."""
         secs = self.random.choice([1.0, 2.0, 5.0, 30.0, 61.0, 200.0, 310.0, 310.0, 650.0])
         self.clock.at += secs
         self.clock.mono += secs
+        self.tick()
         if secs > 100 and self.world.readable and self.random.random() < 0.6:
             self.is_seen()
         return f"{secs:g} s pass"
@@ -405,7 +408,7 @@ class Play:
         return f"the clock steps by {secs:g} s"
 
     async def resize(self) -> str:
-        self.size = (self.random.choice([45, 59, 60, 80, 99, 100, 140]), self.random.choice([16, 20, 24, 40]))
+        self.size = (self.random.choice([45, 59, 60, 80, 119, 120, 200]), self.random.choice([16, 20, 24, 40]))
         await self.pilot.resize_terminal(*self.size)
         return f"the window is {self.size}"
 
@@ -432,27 +435,23 @@ class Play:
 
     async def jumps(self) -> str:
         """Press the key that goes to the next one who needs the person."""
-        needs, at = self.world.needs(), -1
-        if self.world.selected in needs:
-            at = needs.index(self.world.selected)
-        if needs:
-            self.world.selected = needs[(at + 1) % len(needs)]
+        order, needs = self.world.order(), self.world.needs()
+        at = order.index(self.world.selected) + 1
+        self.world.selected = next((one for one in order[at:] + order[:at] if one in needs), self.world.selected)
         await self.pilot.press("space")
         return f"space: {self.world.selected} is selected"
 
     async def clicks(self) -> str:
         """Click a line: it is selected, and its `done` is cleared."""
         await self.settles()
-        height = min(self.lines.size.height, self.nav.size.height - self.lines.region.y)
-        top = self.lines.scroll_offset.y
-        seen = self.lines.keys[top : top + height]
+        seen = list(filter(None, self.lines._rows))
         if not seen:
             return "there is no line to click"
         finished = [handle for handle in seen if self.world.is_done(handle)]
         handle = self.random.choice(finished if finished and self.random.random() < 0.7 else seen)
         self.world.selected = handle
         self.view(handle)
-        await self.pilot.click(self.lines, offset=(6, self.lines.keys.index(handle) - top))
+        await self.pilot.click(self.lines, offset=(6, self.lines.row_of(handle)))
         return f"a click on {handle}"
 
     async def clears(self) -> str:
@@ -548,6 +547,7 @@ class Play:
         self.clock.mono += secs
         self.elapsed += secs
         self.clock.at = max(self.clock.at, BEGAN)  # so that no stamp is older than the first
+        self.tick()
         kinds: list[tuple[int, Callable[[], Any]]] = [
             (8 if len(self.world.entries) < MOST_HANDLES else 0, self.joins),
             (2 if len(self.world.entries) < MOST_HANDLES else 9, self.leaves),
@@ -587,6 +587,7 @@ class Play:
         if self.world.selected not in self.world.entries:
             await self.until(lambda: self.lines.selected in self.world.entries, "another one is selected")
             self.world.selected = self.lines.selected
+        self.world.take_places()
         await self.until(lambda: not self.wrong(), "the nav says it")
         if self.random.random() < 0.2:
             await self.looks(2)
@@ -639,96 +640,53 @@ class Play:
         return "\n".join(wrong)
 
     def wrong_lines(self, order: list[str]) -> list[str]:
+        world, rows = self.world, self.lines._rows
+        seen = [handle for handle in dict.fromkeys(rows) if handle]
+        if world.selected not in seen or seen != [handle for handle in order if handle in seen]:
+            return [f"in sight: {seen}"]
         wrong = []
-        top, cells = self.lines.scroll_offset.y, self.nav._columns
-        for y in range(min(self.lines.size.height, len(order) - top)):
-            line = self.world.line(order[top + y])
-            text = self.lines.render_line(y).text
-            bar, text = text[:2], text[2:]
-            shape, text = text[:2], text[2:]
-            word, text = text[: cells.state].rstrip(), text[cells.state :]
-            handle, text = text[: cells.handle].rstrip(), text[cells.handle :]
-            summary = ""
-            if cells.state:
-                summary, text = text[2 : cells.summary + 2].rstrip(), text[cells.summary + 2 :]
-            mail, aged, host = (
-                text[: cells.mail].strip(),
-                text[cells.mail : cells.mail + 6].strip(),
-                text[cells.mail + 6 + (cells.agent + 2 if cells.agent else 0) :].strip(),
-            )
-            want: list[tuple[str, object, object]] = [
-                ("bar", bar[0], "▌" if line.handle == self.world.selected else " "),
-                ("aside", bar[1], "z" if self.world.is_aside(line.handle) else " "),
-                ("shape", shape, model.SHAPES[line.state] + " "),
-                ("handle", handle, model.cut(line.handle, cells.handle)),
-                ("mail", mail, line.mail),
-                ("age", aged, line.age),
-            ]
-            if cells.state:
-                want.append(("word", word, "aside" if self.world.is_aside(line.handle) else line.word))
-                if line.summary is not None and not line.only_begins:
-                    want.append(("summary", summary, model.cut(line.summary, cells.summary).rstrip()))
-                elif line.summary is not None:
-                    begun = summary.removesuffix("…")
-                    cut = begun != summary and len(summary) >= cells.summary - 1 and line.summary.startswith(begun)
-                    want.append(
-                        ("summary", summary, summary if cut or begun.startswith(line.summary) else line.summary)
-                    )
-            if cells.host:
-                want.append(("host", host, model.cut(line.host, cells.host)))
-            wrong += [f"{line.handle}: {name} {got!r}, want {wanted!r}" for name, got, wanted in want if got != wanted]
+        for handle in seen:
+            line, tail = world.line(handle), world.tail(handle, narrow=self.lines.size.width < 60)
+            first, *second = (self.lines.render_line(y).text for y, key in enumerate(rows) if key == handle)
+            begin = f"{'▌' if handle == world.selected else ' '}{model.SHAPES[line.state]} "
+            found = re.fullmatch(rf"{re.escape(begin)}(\S+) *(.*?) *{' +'.join(tail)} *", first)
+            words = "Snoozed · " * world.is_aside(handle) + (line.summary or "")
+            if not (
+                found
+                and model.is_cut_of(found[1], world.name(handle))
+                and (line.summary is None or model.is_cut_of(second[0][1:].strip() if second else found[2], words))
+            ):
+                wrong.append(f"{handle}: {first!r} {second}, want {begin!r} {words!r} {tail}")
         return wrong
 
     def wrong_header(self) -> list[str]:
-        world, wrong = self.world, []
-        told = self.says("#counts").split(" · ")
-        needs = world.needs_told()
-        first = f"{needs} need{'s' if needs == 1 else ''} you" if needs else "nobody needs you"
-        if told[0] != first:
-            wrong.append(f"header {told[0]!r}, want {first!r}")
-        states = world.by_state()
-        doubted = sum(world.line(handle).word == "working?" for handle in world.entries)
-        sure = {**states, "working": states["working"] - doubted}
-        spelled = [f"{sure[state]} {state}" for state in TOLD if sure[state]]
-        if doubted:
-            spelled.insert(bool(sure["working"]), f"{doubted} working?")
-        if self.size[0] >= ROOMY_CELLS and told[1:] != spelled:
-            wrong.append(f"header {told}, want {states}")
-        for token in told[1:]:
-            for state in TOLD:
-                drawn = token.startswith(model.SHAPES[state])
-                count = states[state] if drawn else sure[state]
-                if (drawn or token.endswith(f" {state}")) and str(count) not in token.split():
-                    wrong.append(f"header {token!r}, want {count}")
-        unread = world.counted.get(world.operator, (0, ""))[0]
-        if self.says("#yours") != f"mail {unread}":
-            wrong.append(f"header {self.says('#yours')!r}, want mail {unread}")
-        lock = "● free" if world.lock is None else "◐ held"
-        if world.is_wedged():
-            lock = f"◆ held {model.age(0, world.held_s())}"
-        if self.says("#lock").removeprefix("registry ") != lock:
-            wrong.append(f"header {self.says('#lock')!r}, want {lock!r}")
-        return wrong
+        world = self.world
+        needs, unread = world.needs_told(), world.counted.get(world.operator, (0, ""))[0]
+        want = [f"{needs} need{'s' * (needs == 1)} you"] if needs else ["Nobody needs you"] * world.readable
+        want += ["Address book unreadable"] * (not world.readable)
+        want += [f"{unread} message{'s' * (unread > 1)}"] * bool(unread)
+        told = re.split("  +", self.says("#top").strip())
+        wrong = [] if told == want else [f"top bar {told}, want {want}"]
+        sections = [place[0] for handle, place in world.places.items() if handle != world.operator]
+        counts = {f"{sections.count(model.WORKING)} working", f"{sections.count(model.QUIET)} quiet"}
+        texts = (self.lines.render_line(y).text.strip() for y, key in enumerate(self.lines._rows) if key is None)
+        headings = {text for text in texts if re.fullmatch(r"\d+ \w+", text)}
+        return wrong if headings <= counts else [*wrong, f"headings {headings}, want {counts}"]
 
     def wrong_banners(self) -> list[str]:
         world, wrong = self.world, []
         banner = self.says("#lock-banner")
-        if bool(banner) != world.is_wedged():
+        if ("wait for" in banner) != world.is_wedged():
             wrong.append(f"lock banner {banner!r}")
-        elif world.lock is not None and banner and ("recover it" in banner) != world.lock.dead:
+        elif world.is_wedged() and ("clears it" in banner) != world.lock.dead:
             wrong.append(f"lock banner {banner!r}, dead: {world.lock.dead}")
         if (model.UNLISTED in self.says("#registry-banner")) != (not world.readable):
             wrong.append(f"registry banner {self.says('#registry-banner')!r}")
-        empty = self.says("#empty")
-        nobody = not self.sessions()
-        if bool(empty) != nobody or (nobody and world.readable and not all(words in empty for words in model.COMMANDS)):
-            wrong.append(f"empty {empty!r}")
-        if (
-            world.selected is not None
-            and self.size[0] >= 60
-            and f"── {world.selected} ─" not in self.says("#detail-title")
-        ):
-            wrong.append(f"detail of {self.says('#detail-title')!r}")
+        nobody = not self.sessions() and not world.needs()
+        if ("No agents yet" in self.says("#known")) != (nobody and world.readable):
+            wrong.append(f"empty {self.says('#known')!r}")
+        if not nobody and self.size[0] >= 60 and not self.says("#card").startswith(f"{world.name(world.selected)} "):
+            wrong.append(f"card {self.says('#card')!r}")
         return wrong
 
     def wrong_disk(self) -> list[str]:
@@ -766,7 +724,7 @@ async def played(folder: Path, seed: int) -> AsyncIterator[Play]:
                 await play.until(lambda: play.world.operator in engine.fleet.agents, "the person has joined")
                 play.proves = sys.platform == "linux" and mounts.proves_fresh_reads(play.home)
                 play.world.entries = json.loads((folder / "registry.json").read_bytes())["agents"]
-                await pilot.press("home")
+                play.nav.select(play.world.operator)
                 play.world.selected = play.world.operator
                 await play.rest()
                 yield play
@@ -781,6 +739,7 @@ def _nobody_stays_on_a_message(monkeypatch: pytest.MonkeyPatch) -> None:
     """In an hour that passes within seconds, whoever closes their mail at once has opened nothing."""
     monkeypatch.setattr(letters, "OPENED_SECS", float("inf"))
     monkeypatch.setattr(lines, "MOVED_SECS", 0.0)  # and a click comes as soon as the lines have moved
+    monkeypatch.setattr(agent_list, "STILL_SECS", 0.0)
 
 
 @pytest.mark.parametrize("seed", RICH_SEEDS)

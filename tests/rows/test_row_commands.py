@@ -212,14 +212,12 @@ async def test_answer_when_the_very_dialog_stands_then_its_key_is_typed_and_the_
         dialog = await asked(engine, row)
         assert dialog == RowDialog(("Allow Bash?", "", "  rm -r build", "", "❯ 1. Yes", "  2. No"), ("1", "2"))
         other = await engine.do(AnswerDialog(row, "1", ("Allow Edit?", *dialog.lines[1:])))
-        assert other == Outcome(
-            good=False, sentence="row 'api': its screen no longer shows that dialog; nothing was typed"
-        )
+        assert other == Outcome(good=False, sentence="api: that question is no longer on its screen; nothing was typed")
         beyond = await engine.do(AnswerDialog(row, "3", dialog.lines))
-        assert beyond == Outcome(good=False, sentence="row 'api': its dialog has no option 3; nothing was typed")
+        assert beyond == Outcome(good=False, sentence="api: its dialog has no option 3; nothing was typed")
         assert "chosen" not in await shown(engine, row)
         done = await engine.do(AnswerDialog(row, "2", dialog.lines))
-        assert done == Outcome(good=True, sentence="typed 2 for you into row 'api': Allow Bash?")
+        assert done == Outcome(good=True, sentence="Answered “No” in api: Allow Bash?")
         async with asyncio.timeout(DEADLINE_S):
             while "chosen 2" not in await shown(engine, row):  # noqa: ASYNC110  (a fact of another process)
                 await asyncio.sleep(0.02)
@@ -236,7 +234,7 @@ async def test_row_commands_when_nothing_is_hosted_here_then_they_say_why(comm_h
     async with Engine(Home(str(comm_home)), os.environ, only_look="it only looks") as engine:
         assert (await engine.do(CreateRow("", "/"))).sentence == "it only looks; nothing was started"
         for command in (EndRow("a", remove=True), ResumeRow("a"), AnswerDialog("a", "1", ())):
-            assert (await engine.do(command)).sentence == "it only looks; the row was left as it is"
+            assert (await engine.do(command)).sentence == "it only looks; nothing was changed"
         assert (await engine.do(ResumeLine("a"))).fault == "it only looks"
         assert (await engine.do(ReadDialog("a"))).fault == "it only looks"
 

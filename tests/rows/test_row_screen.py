@@ -1,20 +1,18 @@
-"""The row's screen on real capsules: opened from the nav, typed into, looked at, left; driven as a person drives it."""
+"""The pane on real capsules: entered from the list, typed into, looked at, left; driven as a person drives it."""
 
 from __future__ import annotations
 
+import os
 import sys
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
-from sot_tui.screens.terminal.row import RowScreen
 from textual import events
 
 from sot_tui.engine.client import NotLive
 from sot_tui.engine.rows.row import Row, Wanted
 from sot_tui.fleet.state import row_key
-from sot_tui.screens.list.nav import NavScreen
-from sot_tui.screens.show import Words
 from tests.screens.real import Opened, joined, put
 
 if TYPE_CHECKING:
@@ -65,20 +63,18 @@ class Rowed(NamedTuple):
     row: Row
 
     @property
-    def screen(self) -> RowScreen:
-        screen = self.opened.app.screen
-        assert isinstance(screen, RowScreen), screen
-        return screen
+    def view(self):
+        return self.opened.nav.pane.view
 
     def shows(self, words: str) -> bool:
         """Tell whether the terminal shows some words."""
-        return words in self.screen.view.text
+        return words in self.view.text
 
     async def until_shown(self, words: str) -> None:
         await self.opened.until(lambda: self.shows(words), words)
 
     async def until_line(self, key: str) -> None:
-        await self.opened.until(lambda: self.screen.key == key, f"its line is {key}")
+        await self.opened.until(lambda: self.opened.lines.selected == key, f"its line is {key}")
 
     async def until_listed(self, key: str) -> None:
         await self.opened.until(lambda: key in self.opened.lines.keys, f"{key} has a line")
@@ -87,11 +83,11 @@ class Rowed(NamedTuple):
         await self.opened.pilot.press(*keys)
 
     def says(self, piece: str) -> str:
-        return str(self.screen.query_one(f"#{piece}", Words).content)
+        return self.opened.says(f"#{piece}")
 
     @property
     def agent_size(self) -> tuple[int, int]:
-        snapshot = self.screen.view.snapshot
+        snapshot = self.view.snapshot
         return (snapshot.screen.columns, snapshot.screen.lines) if snapshot else (0, 0)
 
 
@@ -112,10 +108,11 @@ async def rowed(
         await opened.pilot.pause()
         if key:
             await opened.pilot.press(key)
-            await opened.until(lambda: isinstance(opened.app.screen, RowScreen), "the row's screen")
+            await opened.until(lambda: not opened.nav.has_list(), "the terminal has the keys")
             rowed = Rowed(opened, row)
             if key == "enter":
-                await opened.until(lambda: rowed.screen.takes_keys, "it takes the keys")
+                await opened.until(lambda: opened.nav.takes_keys, "it takes the keys")
+                await opened.until(lambda: rowed.agent_size == opened.nav.terminal_size(), "its size")
             await opened.until(lambda: rowed.agent_size != (0, 0), "a first screen")
         yield Rowed(opened, row)
 
@@ -130,20 +127,20 @@ def logger(path: Path, modes: str = "") -> tuple[str, ...]:
 async def test_row_when_opened_then_what_is_typed_is_echoed_and_its_size_is_that_of_the_panel(comm_home: Path) -> None:
     """Enter opens the row's live screen, and keys then go to the agent."""
     async with rowed(comm_home, *BASH) as one:
-        view = one.screen.view
+        view = one.view
         await one.opened.until(lambda: one.agent_size == (view.size.width, view.size.height), "the size of the panel")
         await one.until_shown("$")
         await one.type(*"echo a-", "slash", "b", "q", "question_mark", "enter")
         await one.until_shown("\na-/bq?")
         await one.type(*"stty size", "enter")
         await one.until_shown(f"{view.size.height} {view.size.width}")
-        assert one.screen.takes_keys, "no key of the dashboard was answered"
+        assert one.opened.nav.takes_keys, "no key of the dashboard was answered"
         await one.opened.pilot.resize_terminal(70, 20)
         await one.opened.until(
             lambda: one.agent_size == (view.size.width, view.size.height) != (90, 30), "the new size"
         )
         await one.type("ctrl+right_square_bracket")
-        await one.opened.until(lambda: isinstance(one.opened.app.screen, NavScreen), "the nav")
+        await one.opened.until(one.opened.nav.has_list, "the list")
 
 
 async def test_row_when_a_session_joins_in_it_or_leaves_then_its_terminal_stays(comm_home: Path) -> None:
@@ -154,7 +151,7 @@ async def test_row_when_a_session_joins_in_it_or_leaves_then_its_terminal_stays(
             await one.until_line(key)
             await one.type(*"echo ", *key[:3], "minus", "x", "enter")
             await one.until_shown(f"\n{key[:3]}-x")
-            assert not one.says("row-none")
+            assert not one.says("known")
 
 
 async def test_selection_when_a_session_joins_in_its_row_or_leaves_then_it_goes_along(comm_home: Path) -> None:
@@ -178,7 +175,7 @@ async def test_keys_when_typed_then_each_reaches_the_agent_but_the_one_that_leav
         }.items():  # fmt: skip
             await one.type(key)
             await one.until_shown(said)
-        assert one.screen.takes_keys
+        assert one.opened.nav.takes_keys
 
 
 async def test_paste_when_it_comes_then_it_is_one_paste_to_the_agent(comm_home: Path) -> None:
@@ -191,22 +188,22 @@ async def test_paste_when_it_comes_then_it_is_one_paste_to_the_agent(comm_home: 
 async def test_mouse_when_the_agent_asks_for_it_then_it_gets_it_in_its_own_columns(comm_home: Path) -> None:
     async with rowed(comm_home, *logger(comm_home, r"\x1b[?1002h\x1b[?1006h")) as one:
         await one.until_shown("up")
-        await one.opened.pilot.click(one.screen.view, offset=(5, 2))
+        await one.opened.pilot.click(one.view, offset=(5, 2))
         await one.until_shown(r"b'\x1b[<0;6;3M")
         await one.until_shown(r"\x1b[<0;6;3m'")
-        one.screen.view.post_message(events.MouseScrollUp(one.screen.view, 5, 2, 0, 0, 0, False, False, False))
+        one.view.post_message(events.MouseScrollUp(one.view, 5, 2, 0, 0, 0, False, False, False))
         await one.until_shown(r"b'\x1b[<64;6;3M'")
 
 
 async def test_wheel_when_the_agent_does_not_ask_then_what_was_scrolled_off_is_looked_at(comm_home: Path) -> None:
     async with rowed(comm_home, "/bin/sh", "-c", "seq -f 'line %g' 300; exec cat") as one:
-        view = one.screen.view
+        view = one.view
         await one.until_shown("line 300")
         for _ in range(20):
             view.post_message(events.MouseScrollUp(view, 5, 2, 0, 0, 0, False, False, False))
         await one.opened.until(lambda: view.looks_back == 60, "sixty lines back")
         await one.until_shown("line 220")
-        assert "60 lines back" in one.says("row-head")
+        await one.opened.until(lambda: "60 lines back" in one.says("card"), "how far back")
         await one.type("x")
         await one.opened.until(lambda: not view.looks_back, "typing leads back to the screen")
         await one.until_shown("line 300")
@@ -214,9 +211,9 @@ async def test_wheel_when_the_agent_does_not_ask_then_what_was_scrolled_off_is_l
 
 async def test_search_when_looking_then_the_last_place_is_shown_and_further_ones_by_enter(comm_home: Path) -> None:
     async with rowed(comm_home, "/bin/sh", "-c", "seq -f 'line %g' 900; exec cat", key="v") as one:
-        view = one.screen.view
+        view = one.view
         await one.until_shown("line 900")
-        assert not one.screen.takes_keys
+        assert not one.opened.nav.takes_keys
         await one.type("slash", *"LINE 1", "2", "3")
         await one.until_shown("line 123")
         assert view.found == (1, 1)
@@ -231,18 +228,18 @@ async def test_search_when_looking_then_the_last_place_is_shown_and_further_ones
         await one.type("home")
         await one.until_shown("line 1\n")
         await one.type("escape", "escape")
-        await one.opened.until(lambda: isinstance(one.opened.app.screen, NavScreen), "the nav")
+        await one.opened.until(one.opened.nav.has_list, "the list")
 
 
 async def test_mark_when_dragged_then_it_is_copied_without_the_blanks_behind_it(comm_home: Path) -> None:
     async with rowed(comm_home, "/bin/sh", "-c", r"printf 'one 漢 two   \r\nthree four\r\n'; exec cat") as one:
         await one.until_shown("three four")
-        pilot, view = one.opened.pilot, one.screen.view
+        pilot, view = one.opened.pilot, one.view
         await pilot.mouse_down(view, offset=(4, 0))
         await pilot.hover(view, offset=(4, 1))
         await pilot.mouse_up(view, offset=(4, 1))
         await one.opened.until(lambda: one.opened.app.clipboard == "漢 two\nthree", "it is copied")
-        assert "copied 11 characters" in str(one.screen.query_one("#message", Words).content)
+        assert "Copied 11 characters" in one.opened.app.desk.said.sentence
 
 
 async def test_row_when_its_agent_ends_then_its_last_screen_its_end_and_the_way_back_are_shown(comm_home: Path) -> None:
@@ -250,32 +247,29 @@ async def test_row_when_its_agent_ends_then_its_last_screen_its_end_and_the_way_
     async with rowed(comm_home, "/bin/sh", "-c", "echo the last words; read x; exit 3") as one:
         await one.until_shown("the last words")
         await one.type("enter")
-        await one.opened.until(lambda: "exited with 3" in one.says("row-why"), "its end")
+        await one.opened.until(lambda: "(exit 3)" in one.says("ask"), "its end")
+        await one.opened.until(lambda: "last screen" in one.says("card"), "its last screen")
         await one.until_shown("the last words")
-        assert not one.screen.takes_keys
-        await one.opened.until(lambda: "read x; exit 3" in one.says("row-why"), "the command")
-        assert "its last screen" in one.says("row-head")
-        await one.type("i")
-        assert "exited with 3" in str(one.screen.query_one("#message", Words).content)
-        assert one.opened.engine.rows is not None
+        assert not one.opened.nav.takes_keys
+        await one.type("f12", "a")  # the leave key ends the pause in which typing goes nowhere
+        await one.opened.until(lambda: "read x; exit 3" in one.opened.screen_text(), "the command")
+        await one.type("escape")
         assert isinstance(await one.opened.engine.rows.resume(one.row.id), Row)
-        await one.opened.until(lambda: one.screen.view.snapshot is not None, "it lives again")
-        await one.type("i")
-        assert one.screen.takes_keys
+        await one.opened.until(lambda: one.view.snapshot is not None, "it lives again")
+        await one.type("enter")
+        await one.opened.until(lambda: one.opened.nav.takes_keys, "it takes the keys")
 
 
-async def test_size_when_two_look_then_it_is_that_of_who_types_and_the_other_is_told_whose(comm_home: Path) -> None:
+async def test_size_when_two_look_then_it_is_that_of_who_types(comm_home: Path) -> None:
     async with rowed(comm_home, *BASH) as one:
-        await one.opened.until(lambda: one.agent_size[0] == one.screen.view.size.width, "its own size")
+        await one.opened.until(lambda: one.agent_size[0] == one.view.size.width, "its own size")
         other = await one.opened.engine.viewer(one.row.id)
         assert not isinstance(other, NotLive)
         assert await other.resize(60, 10, "another window") == ""
         await one.opened.until(lambda: one.agent_size == (60, 10), "the size of the other")
-        await one.opened.until(lambda: "60x10 by another window" in one.says("row-head"), "whose it is")
         await one.type("x")
-        await one.opened.until(lambda: one.agent_size[0] == one.screen.view.size.width, "its own size again")
-        assert "another window" not in one.says("row-head")
-        assert (await other.status()).sized_by == one.screen._who
+        await one.opened.until(lambda: one.agent_size[0] == one.view.size.width, "its own size again")
+        assert (await other.status()).sized_by.endswith(f"(window {os.getpid()})")
         await other.close()
 
 
@@ -289,7 +283,7 @@ async def test_row_when_a_flood_runs_in_it_then_keys_are_answered_and_it_can_be_
     async with rowed(comm_home, "/bin/sh", "-c", "while :; do seq 1 1000; done") as one:
         await one.until_shown("99")
         await one.type("ctrl+right_square_bracket")
-        await one.opened.until(lambda: isinstance(one.opened.app.screen, NavScreen), "the nav")
+        await one.opened.until(one.opened.nav.has_list, "the list")
 
 
 async def test_row_when_looked_at_by_one_who_may_only_look_then_no_key_goes_to_it(comm_home: Path) -> None:
@@ -297,7 +291,7 @@ async def test_row_when_looked_at_by_one_who_may_only_look_then_no_key_goes_to_i
         before = one.agent_size
         await one.type("X", "y")
         assert one.agent_size == before == (120, 40), "who looks changes no size"
-        assert "in part" in one.says("row-head")
+        await one.opened.until(lambda: "wider than this view" in one.says("card"), "that it is cut")
         assert not one.shows("X")
 
 
@@ -314,7 +308,7 @@ async def test_program_when_it_fills_the_screen_then_it_is_driven_as_in_any_term
     file = comm_home.parent / "rows.txt"
     file.write_text("".join(f"row {number}\n" for number in range(1, 501)))
     async with rowed(comm_home, *(word.format(file=file) for word in command)) as one:
-        view = one.screen.view
+        view = one.view
         await one.opened.until(lambda: view.snapshot is not None and view.snapshot.screen.alternate, "its screen")
         await one.opened.until(lambda: one.agent_size == (view.size.width, view.size.height), "its size")
         await one.type(*keys)
@@ -327,7 +321,7 @@ async def test_program_when_it_is_a_textual_one_then_its_buttons_are_clicked_and
     script = comm_home.parent / "app.py"
     script.write_text(SMALL)
     async with rowed(comm_home, sys.executable, str(script)) as one:
-        view = one.screen.view
+        view = one.view
         await one.until_shown("press me")
         await one.opened.until(lambda: one.agent_size == (view.size.width, view.size.height), "its size")
         await one.type(*"abc")

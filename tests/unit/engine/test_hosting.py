@@ -122,7 +122,7 @@ async def test_engine_when_it_is_the_first_then_hosts_and_its_lock_lies_under_th
 async def test_engine_when_another_one_hosts_then_only_looks_and_takes_over_when_that_ends(comm_home: Path) -> None:
     """A second dashboard opens as a live viewer and can take over the duties within three seconds."""
     home = put(comm_home, anna=DONE)
-    why = f"the dashboard of pid {os.getpid()} hosts; this one only looks until it ends"
+    why = f"the dashboard of pid {os.getpid()} hosts; this one is read-only until it ends"
     async with AsyncExitStack() as stack:
         first = await stack.enter_async_context(engine(home))
         await until(joined(first), "the join")
@@ -217,7 +217,7 @@ async def test_engine_when_the_state_root_cannot_be_used_then_only_looks_and_say
     async with engine(home) as one:
         assert one.fleet.stance is Stance.READ_ONLY
         path = paths.daemon_lock(environ())
-        assert one.fleet.stance_why == f"this dashboard only looks: {path} could not be opened: Not a directory"
+        assert one.fleet.stance_why == f"this dashboard is read-only: {path} could not be opened: Not a directory"
         await looked(one)
         assert "operator-box" not in one.fleet.agents
 
@@ -277,7 +277,7 @@ def test_dashboard_when_started_below_an_agent_then_only_looks_and_says_so(tmp_p
     agent.symlink_to(sys.executable)
     start = f"import subprocess, sys; subprocess.run([{sys.executable!r}, '-c', {_BELOW!r}], check=True)"
     ran = subprocess.run([str(agent), "-c", start], capture_output=True, text=True, check=True)
-    assert ran.stdout.strip() == "this dashboard was started below claude, an agent, so it only looks"
+    assert ran.stdout.strip() == "this dashboard was started by claude, an agent, so it is read-only"
 
 
 def test_dashboard_when_read_only_is_asked_for_then_says_that() -> None:
@@ -290,7 +290,7 @@ def test_dashboard_when_its_ancestors_cannot_be_read_then_only_looks() -> None:
             raise PermissionError(13, path)
 
     words = hosting.why_only_look(Home("/nowhere", disk=Hidden()), asked=False)
-    assert words == "this process's ancestors cannot be read in full, so this dashboard only looks"
+    assert words == "it is not clear who started this dashboard, so it is read-only"
 
 
 # -- what a host does and tells ---------------------------------------------------------------------------------------
@@ -466,7 +466,7 @@ async def test_engine_when_another_daemon_serves_the_socket_then_nothing_is_host
         peer = stack.enter_context(Peer(path, {"version.query": said}))
         async with engine(home) as one:
             assert one.fleet.stance is Stance.VIEWER
-            words = f"another daemon (sotd 0.6.6) serves {path}; this one only looks until it ends"
+            words = f"another daemon (sotd 0.6.6) serves {path}; this one is read-only until it ends"
             assert one.fleet.stance_why == words
             assert (await one.do(Send("anna", "x"))).sentence == f"FAILED -> @anna: {words}; nothing was sent"
             assert peer.ops() == ["version.query"]
@@ -489,7 +489,7 @@ async def test_engine_when_one_of_another_state_root_serves_the_socket_then_told
             assert second.fleet.stance_why == (
                 f"another daemon (sot-tui {about.version()}) serves {first.server.site.path if first.server else ''} "
                 f"for the comm home {other.path} (to part them, give this one an XDG_STATE_HOME and an XDG_RUNTIME_DIR "
-                "of its own); this one only looks until it ends"
+                "of its own); this one is read-only until it ends"
             )
 
 
@@ -501,7 +501,7 @@ def test_hosting_when_the_state_root_is_shared_by_machines_then_nobody_hosts_and
     nfs = MountedDisk(b"27 1 0:40 / / rw,relatime - nfs4 server:/export rw\n")
     found = hosting.Hosting(Home(str(comm_home), nfs), environ(), "", what=what).settle()
     assert found.stance is Stance.READ_ONLY
-    only = "" if what == "daemon" else "this dashboard only looks: "
+    only = "" if what == "daemon" else "this dashboard is read-only: "
     assert found.why == (
         f"{only}{paths.state_root(environ())} is on nfs4, where no lock shows whether another dashboard runs; set "
         "XDG_STATE_HOME to a folder on this machine's own disk"

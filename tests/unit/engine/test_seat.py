@@ -169,8 +169,7 @@ async def test_leaving_when_rows_run_then_a_daemon_has_the_duties_before_it_is_s
     home = put(comm_home)
     sentence, what = await left(home, "rows", 2)
     pid = daemon_lock.last_holder(home, environ()).pid
-    told = f"2 rows run on; sotd, pid {pid}, does the duties now (`sotd stop` ends it)"
-    assert (sentence, what) == (told, "daemon")
+    assert (sentence, what) == ("Your 2 agents keep running. Run sot-tui to come back", "daemon")
     assert os.getsid(int(pid)) == int(pid)
     if not ancestry.not_a_person(home, os.getpid()):  # the daemon asks who this test is
         async with seat(home) as again:
@@ -202,7 +201,7 @@ async def _nothing(*_: object) -> None:
 
 
 @pytest.mark.parametrize(
-    ("on_leave", "rows", "said"), [("rows", 0, ""), ("never", 0, ""), ("never", 1, "1 row runs on")]
+    ("on_leave", "rows", "said"), [("rows", 0, ""), ("never", 0, ""), ("never", 1, "Your agent keeps running, but")]
 )
 async def test_leaving_when_no_daemon_is_wanted_then_none_is_started(
     comm_home: Path, on_leave: str, rows: int, said: str
@@ -222,7 +221,7 @@ async def test_leaving_when_the_daemon_cannot_run_then_says_where_it_says_why(co
     await leaving.settle()
     pool.close()
     log = Path(paths.daemon_log(environ()))
-    assert leaving.sentence.startswith("1 row runs on with no engine: sotd run ended with 1; why: "), leaving.sentence
+    assert leaving.sentence.startswith("Your agent keeps running, but without the daemon: sotd run ended with 1; why: ")
     assert "daemon.lock could not be opened: Is a directory" in log.read_text()
 
 

@@ -7,9 +7,11 @@ from types import MappingProxyType
 import pytest
 
 from sot_tui.base.clock import stamp
+from sot_tui.fleet import glance
 from sot_tui.fleet.entries import agent
 from sot_tui.fleet.explanation import explain
 from sot_tui.fleet.filters import filtered, no_fields
+from sot_tui.fleet.own_marks import Marks
 from sot_tui.fleet.state import (
     Counts,
     Need,
@@ -23,7 +25,6 @@ from sot_tui.fleet.state import (
     need,
     needs_you,
     order,
-    title,
 )
 from sot_tui.fleet.values import (
     Agent,
@@ -225,7 +226,7 @@ def test_explanation_when_asked_then_says_which_fact_and_since_when() -> None:
     [
         (WORKING | {"floor": "machine"}, "a machine started this turn, 8s ago"),
         (WORKING | {"status_at": stamp(NOW - 840)}, "no heartbeat since, so it may have stopped"),
-        (entry(at=None), "nothing has said what it does"),
+        (entry(at=None), "no status has come"),
         (IDLE, "its entry says idle, 8s ago"),
         (IDLE | {"status_at": 3}, "its entry says idle, at a time it does not name"),
         (
@@ -329,6 +330,8 @@ ALL: dict[str, object] = {
         pytest.param("state:working?", ["Work-box"], id="the-word-as-shown"),
         pytest.param("state:no", ["Mute-box"], id="no-signal"),
         pytest.param("state:you", ["me"], id="the-person"),
+        pytest.param("state:asking", ["MyRepo-box"], id="the-screens-word"),
+        pytest.param("is:needs", ["MyRepo-box", "Docs-box"], id="section"),
         pytest.param("host:lap", ["Far-laptop"], id="host"),
         pytest.param("!host:box", ["Far-laptop"], id="not-host"),
         pytest.param("docs", ["Docs-box"], id="text-in-the-handle"),
@@ -345,17 +348,14 @@ ALL: dict[str, object] = {
 )  # fmt: skip
 def test_filter_when_given_then_every_word_must_fit(text: str, names: list[str]) -> None:
     fleet = fleet_of(ALL)
-    assert filtered(fleet, tuple(ALL), text, NOW) == tuple(names)
-
-
-def test_filter_when_a_handle_is_gone_then_it_is_left_out() -> None:
-    assert filtered(fleet_of({"a": IDLE}), ("b", "a"), "", NOW) == ("a",)
+    lines = glance.at(fleet, Marks(), NOW).lines
+    assert [line.one.handle for line in filtered(fleet, map(lines.get, ALL), text, NOW)] == names
 
 
 @pytest.mark.parametrize(
     ("fleet", "words"),
     [
-        pytest.param(fleet_of(ALL), "sot box: 2 need you, 1 working?, 1 done", id="counts"),
+        pytest.param(fleet_of(ALL), "sot box: 2 need you, 1 working", id="counts"),
         pytest.param(fleet_of({"a": BLOCKED}), "sot box: 1 needs you", id="one"),
         pytest.param(fleet_of({"a": IDLE}), "sot box: nobody needs you", id="nobody"),
         pytest.param(fleet_of({}, host=""), "sot: nobody needs you", id="no-host"),
@@ -363,9 +363,10 @@ def test_filter_when_a_handle_is_gone_then_it_is_left_out() -> None:
 )
 def test_title_when_made_then_holds_the_headers_counts(fleet: Fleet, words: str) -> None:
     read = fleet._replace(registry=RegistryState(Reading.PRESENT, NOW))
-    assert title(read, NOW) == words
-    assert title(read._replace(registry=RegistryState(Reading.UNREADABLE)), NOW).endswith("the registry cannot be read")
-    assert title(read._replace(registry=RegistryState()), NOW) in {"sot box", "sot"}
+    seen = glance.at(read, Marks(), NOW)
+    assert glance.title(read, seen) == words
+    assert glance.title(read._replace(registry=RegistryState(Reading.UNREADABLE)), seen).endswith("cannot be read")
+    assert glance.title(read._replace(registry=RegistryState()), seen) in {"sot box", "sot"}
 
 
 def test_explain_when_the_row_is_of_this_box_then_says_where_its_run_stands() -> None:
@@ -396,7 +397,7 @@ def test_explain_when_nobody_woke_it_then_says_why_and_since_when_and_always_its
 
 def test_line_when_a_stale_one_has_mail_then_says_how_much_first() -> None:
     fleet = fleet_of({"a": IDLE | {"last_seen": stamp(NOW - 600)}}, {"a": 2})
-    assert derive(fleet, fleet.agents["a"], NOW).summary.startswith("2 unread, x removes it · last seen 10m ago")
+    assert derive(fleet, fleet.agents["a"], NOW).summary.startswith("2 unread · last seen 10m ago")
 
 
 def test_expertise_when_it_holds_other_things_than_texts_then_they_are_left_out() -> None:
@@ -415,4 +416,4 @@ def test_expertise_when_it_holds_other_things_than_texts_then_they_are_left_out(
     ],
 )
 def test_filter_when_a_word_names_no_field_then_the_first_is_told(text: str, wrong: str) -> None:
-    assert no_fields(text) == (f"{wrong} is no field; there is state:, host:" if wrong else "")
+    assert no_fields(text) == (f"Unknown filter {wrong}; try state:, is:, host:" if wrong else "")

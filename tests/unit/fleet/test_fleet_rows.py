@@ -8,10 +8,11 @@ from types import MappingProxyType
 import pytest
 
 from sot_tui.base.clock import stamp
-from sot_tui.fleet import as_json
+from sot_tui.fleet import as_json, glance
 from sot_tui.fleet.entries import agent
 from sot_tui.fleet.explanation import explain
 from sot_tui.fleet.filters import filtered
+from sot_tui.fleet.own_marks import Marks
 from sot_tui.fleet.state import (
     called,
     counts,
@@ -91,7 +92,7 @@ def test_line_when_no_session_has_joined_then_is_never_idle(row: RowSeen, state:
     assert (called(one), shown.state, shown.summary, shown.doubtful) == ("Api", state, summary, True)
     assert needs_you(fleet, NOW) == ()
     said = dict(explain(fleet, one, NOW))
-    assert said["why"].startswith("its process is gone" if state is State.ENDED else "nothing has said")
+    assert said["why"].startswith("its process is gone" if state is State.ENDED else "no status has come")
     assert said["row"].startswith("ws-api-1 · 'Api' · shell")
     assert "live" not in said
 
@@ -130,7 +131,8 @@ def test_order_when_rows_have_no_entry_then_they_stand_among_the_others_by_state
 )
 def test_filter_when_rows_have_no_entry_then_finds_them_by_the_same_words(text: str, found: list[str]) -> None:
     fleet = fleet_of(API, OVER._replace(handle=""), anna=entry(state="idle"))
-    assert list(filtered(fleet, order(fleet, NOW), text, NOW)) == found
+    every = glance.at(fleet, Marks(), NOW).lines.values()
+    assert [line.one.handle for line in filtered(fleet, every, text, NOW)] == found
 
 
 @pytest.mark.parametrize(

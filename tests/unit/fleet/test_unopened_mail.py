@@ -31,6 +31,7 @@ def state(tmp_path: Path) -> str:
 
 def whole(state: str) -> dict[str, object]:
     found: dict[str, object] = json.loads(Path(state, unopened_mail.FILE).read_bytes())
+    assert found.pop("format") == 1
     return found
 
 

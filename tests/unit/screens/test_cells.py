@@ -13,7 +13,7 @@ from rich.console import Console
 from rich.style import Style
 from textual.color import Color
 
-from sot_tui.screens.terminal.cells import Look, Span, UnderlineKinds, shown, strip_of
+from sot_tui.screens.terminal.cells import Span, UnderlineKinds, shown, strip_of
 from sot_tui.wake.cells import BLANK, Cell
 from sot_tui.wake.terminal import Screen, Terminal
 from tests.unit.wake.test_terminal_recordings import FOLDER, INDEX
@@ -25,7 +25,6 @@ if TYPE_CHECKING:
 
 CONSOLE = Console(color_system="truecolor", force_terminal=True)
 KINDS = UnderlineKinds(lambda: CONSOLE, colours=True)
-BARE = Look(Style())
 DRAWN_ELSE = {
     "⚠\ufe0f": "⚠",
     "ℹ\ufe0f": "ℹ",
@@ -47,11 +46,11 @@ def bytes_of(strip: Strip) -> str:
     return strip.apply_filter(KINDS, Color(0, 0, 0)).render(CONSOLE)
 
 
-def seen(rows: Sequence[tuple[Cell, ...]], columns: int, look: Look = BARE) -> tuple[tuple[Cell, ...], ...]:
+def seen(rows: Sequence[tuple[Cell, ...]], columns: int) -> tuple[tuple[Cell, ...], ...]:
     """Return the cells of a terminal that is sent some rows as they are painted."""
     terminal = Terminal(columns, len(rows))
     for y, row in enumerate(rows):
-        terminal.feed(f"\x1b[{y + 1}H{bytes_of(strip_of(row, 0, columns, look))}".encode(), 0.0)
+        terminal.feed(f"\x1b[{y + 1}H{bytes_of(strip_of(row, columns, None))}".encode(), 0.0)
     return terminal.snapshot(0.0).rows
 
 
@@ -92,7 +91,7 @@ def test_recording_when_cut_anywhere_then_each_cell_stays_in_its_column(entry: d
     for start in (0, 1, 7, 33):
         for columns in (1, 20, 120):
             for row in screen.rows:
-                strip = strip_of(row, start, columns, BARE)
+                strip = strip_of(row[start:], columns, None)
                 assert sum(cell_len(segment.text) for segment in strip) == columns == strip.cell_length
 
 
@@ -138,28 +137,28 @@ def test_cell_when_its_text_is_any_then_it_takes_its_columns_and_acts_on_nothing
 def test_row_when_its_cells_are_hostile_then_the_line_is_as_wide_as_it_was_said(
     row: list[Cell], start: int, columns: int
 ) -> None:
-    strip = strip_of(row, start, columns, BARE, [Span(2, 4, Style(reverse=True))])
+    strip = strip_of(row[start:], columns, None, [Span(2, 4, Style(reverse=True))])
     assert sum(cell_len(segment.text) for segment in strip) == columns
     assert not set(bytes_of(strip).replace("\x1b[", "")) & {chr(code) for code in (*range(0x20), *range(0x7F, 0xA0))}
 
 
 def test_wide_sign_when_the_edge_cuts_it_then_no_half_of_it_is_drawn() -> None:
     row = (Cell("a"), Cell("漢"), Cell(""), Cell("b"))
-    assert strip_of(row, 0, 2, BARE).text == "a "
-    assert strip_of(row, 2, 2, BARE).text == " b"
-    assert strip_of(row, 0, 4, BARE).text == "a漢b"
-    assert strip_of((), 0, 3, BARE).text == "   "
-    assert strip_of((BLANK,), 5, 3, BARE).text == "   "
+    assert strip_of(row, 2, None).text == "a "
+    assert strip_of(row[2:], 2, None).text == " b"
+    assert strip_of(row, 4, None).text == "a漢b"
+    assert strip_of((), 3, None).text == "   "
+    assert strip_of((BLANK,), 3, None).text == "   "
 
 
 def test_span_when_it_begins_in_a_wide_sign_then_the_whole_sign_is_marked() -> None:
     row = (Cell("漢"), Cell(""), Cell("b"))
-    strip = strip_of(row, 0, 3, BARE, [Span(1, 2, Style(reverse=True))])
+    strip = strip_of(row, 3, None, [Span(1, 2, Style(reverse=True))])
     assert [(segment.text, bool(segment.style and segment.style.reverse)) for segment in strip] == [
         ("漢", True), ("b", False),
     ]  # fmt: skip
 
 
 def test_underline_when_its_kind_is_not_known_to_the_terminal_then_a_plain_one_was_asked_for_before() -> None:
-    strip = strip_of((Cell("x", fg="red", underline=3, underline_color="0000ff"),), 0, 1, BARE)
+    strip = strip_of((Cell("x", fg="red", underline=3, underline_color="0000ff"),), 1, None)
     assert bytes_of(strip) == "\x1b[4;31m\x1b[4:3m\x1b[58:2::0:0:255mx\x1b[0m"
