@@ -50,7 +50,7 @@ def figures(folder: Path) -> Iterator[Figure]:
         _press(pane, b"/")
         forget = partial(_press, pane, b"\x15")  # the words of the last round
         word = f"number {_LINES // 3}.".encode()
-        found = rf"{word.decode()}.*{word.decode()}"
+        found = f"{word.decode()} the schema"  # the message, and not the echo in the field
         yield _figure("one of them found by a word", partial(_until, pane, word, found), "<= 2000 ms", forget)
         for key in (b"\x1b", b"\x1b", b"j", b"j"):
             _press(pane, key)
