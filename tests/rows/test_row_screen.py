@@ -216,7 +216,7 @@ async def test_search_when_looking_then_the_last_place_is_shown_and_further_ones
         assert not one.opened.nav.takes_keys
         await one.type("slash", *"LINE 1", "2", "3")
         await one.until_shown("line 123")
-        assert view.found == (1, 1)
+        await one.opened.until(lambda: view.found == (1, 1), "the one place")
         await one.type("backspace", "backspace")
         await one.opened.until(lambda: view.found == (111, 111), "all of them")
         await one.type("enter")

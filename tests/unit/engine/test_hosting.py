@@ -41,6 +41,7 @@ from sot_tui.engine.client import (
     LookElsewhere,
     MarkOpened,
     OpenMail,
+    OpenShell,
     Outcome,
     ReadDialog,
     ReadEvents,
@@ -250,12 +251,14 @@ def test_every_command_when_it_is_new_then_is_said_to_write_or_to_look() -> None
              ReadScreens, ReadWholeDialog,
              ReadLetter, ResumeLine, Search}  # fmt: skip
     writes = {AnswerDialog, Broadcast, ClearDone, CreateRow, DropDraft, EndRow, KeepDraft, LayOut, Leave, Listed,
-              MarkOpened, Recover, RestWrites, ResumeRow, Send, SetAside, TakeUp, AnswerNeed, SetAway}  # fmt: skip
+              MarkOpened, Recover, RestWrites, ResumeRow, Send, SetAside, TakeUp, AnswerNeed, SetAway,
+              OpenShell}  # fmt: skip
     assert made == looks | writes
     assert not looks & writes
     letter = Letter(1, Kind.DIRECTED, "", "", "", "", "", read=False)
     words: dict[type, tuple[object, ...]] = {
         AnswerDialog: ("r", "1", ()), Broadcast: ("x",), CreateRow: ("", "/"), EndRow: ("r", True),
+        OpenShell: ("r",),
         KeepDraft: (KeptDraft("s", "a", "x"),), LayOut: (), Listed: (1,), MarkOpened: (letter,),
         RestWrites: (True,), Send: ("a", "x"), TakeUp: (Sheet(),),
     }  # fmt: skip
