@@ -104,6 +104,8 @@ TABLE = (
     Action(Where.NAV, "copy", ("y",), "", "Copy the agent's address."),
     Action(Where.NAV, "events", ("e",), "", "Show the event log."),
     Action(Where.NAV, "locks", ("l",), "", "Show who holds the locks of the address book and the inboxes."),
+    Action(Where.NAV, "hooks", ("H",), "", "Add hooks, so that agents report here. Asks first.", writes=True),
+    Action(Where.NAV, "pushes", ("P",), "", "Set up push notifications to your phone. Asks first.", writes=True),
     Action(Where.NAV, "recover", ("ctrl+r",), "", _RECOVER),
     Action(Where.NAV, "back", ("escape",), "", "Clear the filter, or else the marks."),
     Action(Where.ROW, "type", ("enter", "i"), "type", "Type in this terminal.", writes=True),

@@ -348,6 +348,7 @@ async def _dashboard(*, readonly: bool) -> int:
         bell=config.switch("bell"),
     )
     app.desk.marks, app.desk.marks_file, app.desk.set_theme = marks, marks_file, config.of("theme")
+    app.desk.home = home
     app.desk.keys, fault = own_keys.read(config)
     app.desk.refuse(fault or marks.fault)
     for number in _SIGNALS:
@@ -395,6 +396,10 @@ async def _host(home: Home, app: SotApp, client: EarlyClient, ended: asyncio.Eve
             for name in () if ended.is_set() else places.PLACES:
                 places.load(name)  # now, and not when it is opened: what a dashboard shows is of one version
                 await asyncio.sleep(0)
+            if not ended.is_set():
+                from sot_tui.screens.dialogs import set_up
+
+                await set_up.offer(app.desk, home)
             # What is loaded stays; to look through it again and again would hold up a key now and then.
             gc.freeze()
             gc.enable()

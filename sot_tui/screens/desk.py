@@ -20,10 +20,11 @@ from sot_tui.screens.terminal.own_keys import OwnKeys
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sot_tui.comm.home import Home
     from sot_tui.engine.client import Client
     from sot_tui.fleet.glance import Glance, Line
     from sot_tui.fleet.values import Fleet
-    from sot_tui.screens.dialogs.spawn import Form
+    from sot_tui.screens.dialogs.spawn_form import Form
 
 SAID_FOR_SECS = 8.0
 """Seconds that an outcome stays on the message line: read twice over, and gone before it is taken for news."""
@@ -67,6 +68,10 @@ class Desk:
     """The theme that the settings name."""
     marks: Marks = field(default_factory=Marks)
     marks_file: MarksFile | None = None
+    home: Home | None = None
+    """Only the real dashboard has one, and so can set up hooks and pushes."""
+    offers: dict[str, str] = field(default_factory=dict)
+    """What a first start offers to set up, each with its words."""
     marked: set[str] = field(default_factory=set)
     """The lines that the person has chosen for the wall or a message, each by its identity."""
     on_marks: Callable[[], object] = lambda: None
@@ -94,6 +99,16 @@ class Desk:
         if last is None or last[0] is not fleet or last[1] is not self.marks or last[2] != int(now):
             last = self._glanced = (fleet, self.marks, int(now), glance.at(fleet, self.marks, now))
         return last[3]
+
+    @property
+    def has_nobody(self) -> bool:
+        """Tell whether the list is empty but for the person."""
+        return all(key == self.fleet.operator and not one.why for key, one in self.glance.lines.items())
+
+    @property
+    def offer(self) -> str:
+        """Return the offers of a first start in one line."""
+        return f"Press {', '.join(self.offers.values())}" if self.offers else ""
 
     def line(self, key: str | None) -> Line | None:
         """Return a line by its key or its identity; None when it is gone."""
@@ -188,4 +203,6 @@ class Desk:
             more = f" · {len(others)} more: e lists them" if others else ""
             step = _STEPS.get(fault.duty, "")
             return Outcome(good=False, sentence=f"{fault.duty}: {fault.sentence}{f' · {step}' if step else ''}{more}")
+        if self.offers and self.said is None and not self.has_nobody:
+            return Outcome(good=True, sentence=self.offer)
         return None

@@ -138,8 +138,9 @@ class Cockpit(Place[None]):
         fleet, line, shape = self.desk.fleet, self.desk.line(self.lines.selected), self.shape
         self._identity = glance.identity(fleet, line.one) if line else ""
         instead = Content("")
-        if all(key == fleet.operator and not one.why for key, one in self.desk.glance.lines.items()):
+        if self.desk.has_nobody:
             line, instead, shape = None, wording.nobody(fleet), layout.Shape("below", 1)
+            instead += f"\n\n{self.desk.offer}." if self.desk.offers else ""
         elif line is None:
             instead, shape = wording.FITS_NOBODY, layout.Shape("below", 1) if shape.kind == "alone" else shape
         classes = {kind: kind == shape.kind for kind in _KINDS} | {"panel": shape.panel}

@@ -241,6 +241,23 @@ class NavScreen(Answering):
         """Say that the person is away, or back."""
         self.desk.say(await self.desk.client.do(SetAway(not self.desk.fleet.away)))
 
+    def action_hooks(self) -> None:
+        """Add the hooks, after a question."""
+        self._set_up(hooks=True)
+
+    def action_pushes(self) -> None:
+        """Set up pushes, after a question."""
+        self._set_up(hooks=False)
+
+    @work(group=OPENING, exit_on_error=False)
+    async def _set_up(self, *, hooks: bool) -> None:
+        from sot_tui.screens.dialogs import set_up  # noqa: PLC0415  (behind the first frame)
+
+        if self.desk.home is None:
+            self.desk.refuse("Nothing can be set up from this window")
+        else:
+            await (set_up.hooks if hooks else set_up.pushes)(self.app, self.desk, self.desk.home)
+
     # -- starting and ending -----------------------------------------------------------------------------------------
 
     @work(group="new", exit_on_error=False)
