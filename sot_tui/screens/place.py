@@ -103,7 +103,9 @@ class Place(Screen[T]):
         return self.WHERE
 
     def _extend_compose(self, widgets: list[Widget]) -> None:
-        """Put the top bar above every screen."""
+        """Put the top bar above every screen, and take its layout now: later, every piece would be styled again."""
+        for cells, steps in zip(self.app.size, (_LAYOUTS, _HEIGHTS), strict=True):
+            self.add_class(*self._get_breakpoint_classes(cells, steps or []), update=False)
         widgets.insert(0, TopBar(self.desk, self.has_list))
         super()._extend_compose(widgets)
 

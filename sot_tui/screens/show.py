@@ -13,6 +13,7 @@ from itertools import accumulate
 from typing import TYPE_CHECKING
 
 from rich.cells import cell_len, get_character_cell_size, set_cell_size
+from textual.containers import Vertical
 from textual.content import Content
 from textual.widgets import Static
 
@@ -255,6 +256,12 @@ class Words(Static):
         if not isinstance(content, Content):
             raise TypeError("only a Content may be shown")
         super().update(content, layout=layout)
+
+
+class Covered(Vertical):
+    """What its children cover. Textual would else paint it below each line of theirs that changes."""
+
+    BLANK = True
 
 
 class Clickable(Words):

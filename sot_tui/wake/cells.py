@@ -9,8 +9,6 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from wcwidth import wcwidth
-
 
 class Cell(NamedTuple):
     """One column of one row, as a reader sees it."""
@@ -136,6 +134,8 @@ class _Widths(dict[str, int]):
     """How many columns a character takes: 0, 1 or 2; less than 0 for one that is not shown."""
 
     def __missing__(self, char: str) -> int:
+        from wcwidth import wcwidth  # noqa: PLC0415  (the dashboard measures no cell, and would wait for its tables)
+
         if len(self) >= _KNOWN_WIDTHS:
             self.clear()
         # A flag is two letters of one column each, so that the pair takes two as agents and tmux count it.

@@ -9,6 +9,7 @@ character, `[look, [cells]]` when not, and `[look, n]` for n spaces. Pure; the c
 from __future__ import annotations
 
 import json
+from functools import lru_cache
 from itertools import groupby
 from typing import TYPE_CHECKING, Any
 
@@ -167,6 +168,10 @@ def wrapped_of(message: Mapping[str, Any], numbers: Iterable[int], columns: int)
     return tuple([integer(said, str(number), 0, columns, 0) for number in numbers])
 
 
+_KEPT = 128
+"""Looks that are remembered from one screen to the next, and cells of each."""
+
+
 class _Look(dict[str, Cell]):
     """The cells of one look; a cell is made once."""
 
@@ -176,10 +181,13 @@ class _Look(dict[str, Cell]):
     def __missing__(self, data: str) -> Cell:
         if not isinstance(data, str):
             raise TypeError("a cell is no text")
+        if len(self) >= _KEPT:
+            self.clear()
         cell = self[data] = self._plain._replace(data=data)
         return cell
 
 
+@lru_cache(_KEPT, typed=True)
 def _look(fg: object, bg: object, underline: object, underline_color: object, bits: object) -> _Look:
     if not (isinstance(fg, str) and isinstance(bg, str) and isinstance(underline_color, str)):
         raise TypeError("a colour is no text")
@@ -198,7 +206,7 @@ def _row(encoded: Iterable[tuple[int, Any]], looks: Sequence[_Look], columns: in
                 raise ValueError("a run is longer than its row")
             row += [look[" "]] * said
         else:
-            row += [look[data] for data in said]
+            row += map(look.__getitem__, said)
     if len(row) != columns:
         raise ValueError("a row of another length")
     return tuple(row)

@@ -10,7 +10,7 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from textual import on, work
-from textual.containers import Container, Vertical
+from textual.containers import Vertical
 from textual.content import Content
 
 from sot_tui.engine.client import ClearDone
@@ -40,7 +40,7 @@ _SETTLE_SECS = 3.0
 class Cockpit(Place[None]):
     """The list and the pane."""
 
-    OFFERS = True
+    OFFERS = BLANK = True
     AUTO_FOCUS = "#fleet"
 
     def __init__(self, desk: Desk) -> None:
@@ -64,7 +64,7 @@ class Cockpit(Place[None]):
             yield show.Words(id="registry-banner", classes="banner")
             yield LockBanner(self.desk)
         yield self._filter
-        yield Container(self.lines, self.pane, id="cockpit")
+        yield show.Covered(self.lines, self.pane, id="cockpit", classes="below")
         yield MessageLine(self.desk)
         yield KeyLine(Where.NAV)
 
@@ -78,6 +78,11 @@ class Cockpit(Place[None]):
         if self.selected is None:
             raise LookupError("nothing is selected")
         return self.selected
+
+    @property
+    def is_current(self) -> bool:
+        """Tell whether it can be seen. Textual says so below a whole screen, too, and paints that for each change."""
+        return super().is_current and all(screen.is_modal for screen in self.app.screen_stack[1:])
 
     def shows_handles(self) -> bool:
         """Tell that the agents are what this screen shows."""
@@ -144,7 +149,7 @@ class Cockpit(Place[None]):
         elif line is None:
             instead, shape = wording.FITS_NOBODY, layout.Shape("below", 1) if shape.kind == "alone" else shape
         classes = {kind: kind == shape.kind for kind in _KINDS} | {"panel": shape.panel}
-        self.piece("cockpit", Container).update_classes(classes)
+        self.piece("cockpit", show.Covered).update_classes(classes)
         self.pane.set_class(shape.kind == "beside", "beside")
         self.lines.display, self.pane.display = shape.kind != "whole", shape.kind != "alone"
         self.lines.styles.width = shape.list_cells if shape.kind == "beside" else "1fr"

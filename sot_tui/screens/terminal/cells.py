@@ -11,6 +11,7 @@ import re
 import unicodedata
 from functools import lru_cache
 from itertools import groupby
+from operator import itemgetter
 from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
@@ -42,6 +43,7 @@ _LOOSE_JAMO = range(0x1160, 0x1200)
 _KINDS = 3
 """The first kind of underline that a rich style has no word for."""
 _META = "underline"
+_DATA, _LOOK = itemgetter(0), itemgetter(slice(1, None))
 _DIGITS = re.compile("[0-9a-f]{6}")
 
 
@@ -77,15 +79,22 @@ def shown(data: str, columns: int) -> str:
     return _REPLACED + " " * (columns - 1)
 
 
+@lru_cache(8192)
+def _is_plain(data: str) -> bool:
+    return len(data) == 1 and shown(data, 1) == data
+
+
 def strip_of(row: Sequence[Cell], columns: int, palette: Palette | None, over: Sequence[Span] = ()) -> Strip:
     """Return columns of a row as a strip, with spans over it; what lies behind the row's end is ground."""
     end = min(columns, len(row))
-    segments: list[Segment] = []
-    for (style, alone), found in groupby(_drawn(row, end, palette, over), key=lambda one: (one[0], one[2])):
-        if alone:
-            segments += [Segment(text, style) for _, text, _ in found]
-        else:
-            segments.append(Segment("".join([text for _, text, _ in found]), style))
+    if not over and all(map(_is_plain, set(map(_DATA, row[: end + 1])))):  # as most rows are: no step for each cell
+        runs = groupby(row[:end], _LOOK)
+        segments = [Segment("".join(map(_DATA, run)), _style(look, palette)) for look, run in runs]
+    else:
+        segments = []
+        for (style, alone), found in groupby(_drawn(row, end, palette, over), key=itemgetter(0, 2)):
+            texts = [text for _, text, _ in found]
+            segments += [Segment(text, style) for text in (texts if alone else ["".join(texts)])]
     if end < columns:
         segments.append(Segment(" " * (columns - end), _style(PLAIN, palette)))
     return Strip(segments, columns)

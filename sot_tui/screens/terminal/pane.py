@@ -11,7 +11,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from textual import on, work
-from textual.containers import Horizontal, Vertical
+from textual.containers import Horizontal
 from textual.content import Content
 from textual.message import Message
 from textual.widgets import Input
@@ -38,6 +38,8 @@ if TYPE_CHECKING:
     from sot_tui.wake.terminal import Screen
 
 LAST_LETTERS = 4
+_KNOWN_ROWS = LAST_LETTERS + 6
+"""Enough for most agents, so that a step of the cursor lays nothing out anew."""
 
 
 class Asked(NamedTuple):
@@ -53,6 +55,7 @@ class Asked(NamedTuple):
 class Pane(Horizontal):
     """`show` tells it which line is meant."""
 
+    BLANK = True
     BINDINGS: ClassVar[list[BindingType]] = [*actions.bindings(actions.Where.ROW, "screen.")]
 
     class Changed(Message):
@@ -83,7 +86,7 @@ class Pane(Horizontal):
         """Lay out the divider, and all else beside it."""
         words = self._words
         yield words["divider"]
-        yield Vertical(words["card"], words["known"], self.view, words["ask"], self._search_line, words["panel"])
+        yield show.Covered(words["card"], words["known"], self.view, words["ask"], self._search_line, words["panel"])
 
     def on_mount(self) -> None:
         """Look at what is in sight whenever something has moved."""
@@ -107,6 +110,9 @@ class Pane(Horizontal):
             why = view.not_live.sentence if view.not_live else ""
             known = Content("\n").join([wording.known(fleet, line, now, why), self._messages(line, width)])
         self._put("known", known)
+        if known:  # else an age that ticks has the whole pane painted
+            needed = known.get_height({}, max(1, self._words["card"].size.width - 1)) + 1
+            self._words["known"].styles.max_height = max(needed, _KNOWN_ROWS)
         self._words["card"].say(wording.card(fleet, line, now, self._facts(asked), width) if line else Content(""))
         if self._words["panel"].display:
             self._words["panel"].say(self._messages(line, width) if line and not known else Content(""))

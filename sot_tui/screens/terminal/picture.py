@@ -228,7 +228,7 @@ class TerminalPicture(Widget, can_focus=True):
     @property
     def _above(self) -> int:
         """Rows at the top of the screen for which there is no room: as few as leave what is drawn last in sight."""
-        screen, height = self._screen, self.size.height
+        screen, height = self._screen, self.outer_size.height  # it has no border, and `size` is slow
         if screen is None or screen.lines <= height:
             return 0
         if self._above_for[0] is not screen or self._above_for[1] != (height, self._end):
@@ -280,7 +280,7 @@ class TerminalPicture(Widget, can_focus=True):
         if screen is None or self._back is not None or self._viewer is None:
             return None
         spot = Spot(screen.cursor_y - self._above, screen.cursor_x)
-        return spot if 0 <= spot.line < self.size.height else None
+        return spot if 0 <= spot.line < self.outer_size.height else None
 
     def _spans(self, line: int, row: Row | None) -> tuple[tuple[int, int, str], ...]:
         found: list[tuple[int, int, str]] = []
@@ -298,29 +298,26 @@ class TerminalPicture(Widget, can_focus=True):
             found.append((cursor.column, cursor.column + 1, "cursor"))
         return tuple(found)
 
-    def _wanted(self, line: int) -> tuple[object, ...]:
+    def _wanted(self, line: int) -> tuple[Row | None, tuple[tuple[int, int, str], ...], int]:
         row = self._row(line)
-        return (row, self._spans(line, row), self.size.width)
+        return (row, self._spans(line, row), self.outer_size.width)
 
     def repaint(self) -> None:
         """Paint the lines that show something else than they did."""
-        height = self.size.height
+        width, height = self.size
         if len(self._painted) != height:
             self._painted = [()] * height
-        for line in range(height):
-            wanted, painted = self._wanted(line), self._painted[line]
-            if not painted or wanted[0] is not painted[0] or wanted[1:] != painted[1:]:
-                self.refresh(Region(0, line, self.size.width, 1))
+        if changed := [line for line in range(height) if self._wanted(line) != self._painted[line]]:
+            self.refresh(*([Region(0, line, width, 1) for line in changed] if len(changed) < height - 1 else []))
 
     def render_line(self, y: int) -> Strip:
         """Return one line, each cell in its own column."""
-        wanted = self._wanted(y)
+        row, spans, width = wanted = self._wanted(y)
         if y < len(self._painted):
             self._painted[y] = wanted
-        row = self._row(y)
+        over = [cells.Span(start, end, self._style_of(name)) for start, end, name in spans]
         palette = None if self.app.native_ansi_color else themes.palette_of(self.app.current_theme)
-        over = [cells.Span(start, end, self._style_of(name)) for start, end, name in self._spans(y, row)]
-        return cells.strip_of(row or (), self.size.width, palette, over)
+        return cells.strip_of(row or (), width, palette, over)
 
     def _style_of(self, part: str) -> Style:
         if self.app.native_ansi_color and part in _PLAIN:

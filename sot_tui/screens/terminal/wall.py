@@ -11,7 +11,7 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from textual import on
-from textual.containers import Grid, Vertical
+from textual.containers import Vertical
 from textual.content import Content
 
 from sot_tui.fleet import glance, state as rules
@@ -70,9 +70,9 @@ class WallScreen(Place[tuple[str, list[str]]]):
     """It is dismissed with the terminal to go into, and all that stood on it."""
 
     WHERE = Where.WALL
-    OFFERS = True
+    OFFERS = BLANK = True
     DEFAULT_CSS = """
-    WallScreen #tiles { height: 1fr; }
+    WallScreen #tiles { layout: grid; }
     WallScreen .tile { border: round $foreground 25%; border-title-color: $foreground; }
     WallScreen .tile.asks { border: round $state-blocked; }
     WallScreen .tile.here { border: heavy $primary; }
@@ -91,7 +91,7 @@ class WallScreen(Place[tuple[str, list[str]]]):
         """Lay out the terminals."""
         yield LockBanner(self.desk)
         yield show.Words(Content("No terminals are running here. Press esc, then n to start an agent."), id="none")
-        yield Grid(*self._tiles, id="tiles")
+        yield show.Covered(*self._tiles, id="tiles")
         yield MessageLine(self.desk)
         yield KeyLine(Where.WALL)
 
@@ -102,7 +102,8 @@ class WallScreen(Place[tuple[str, list[str]]]):
         shown = self.shown = chosen(self.desk, self.shown, max(LEAST, across * down), self.here)
         self.here = self.here if self.here in shown else next(iter(shown), "")
         self._across = max(1, min(across, math.ceil(math.sqrt(len(shown)))))
-        self.piece("tiles", Grid).styles.grid_size_columns = self._across
+        if (grid := self.piece("tiles", show.Covered).styles).grid_size_columns != self._across:
+            grid.grid_size_columns = self._across  # even the same number has everything painted again
         self.piece("none", show.Words).display = not shown
         for at, (tile, view) in enumerate(zip(self._tiles, self._views, strict=True)):
             line = self.desk.line(shown[at]) if at < len(shown) else None

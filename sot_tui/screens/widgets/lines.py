@@ -245,15 +245,15 @@ class Lines(ScrollView, can_focus=True):
 
     def repaint(self) -> None:
         """Paint again what is in sight and says something else than it did."""
-        top = self.scroll_offset.y
-        for y in range(top, top + self.size.height):
-            if self._painted.get(y) != self._line(y):
+        top, (width, height) = self.scroll_offset.y, self.size
+        for y in range(top, top + height):
+            if self._painted.get(y) != self._line(y, width):
                 self.refresh_line(y)
 
     def render_line(self, y: int) -> Strip:
         """Return one line of what is in sight."""
         line = y + self.scroll_offset.y
-        painted = self._line(line)
+        painted = self._line(line, self.size.width)
         if len(self._painted) > _MOST_PAINTED:
             self._painted.clear()
         self._painted[line] = painted
@@ -264,8 +264,7 @@ class Lines(ScrollView, can_focus=True):
         used = sum(cells(segment.text) for segment in segments)
         return Strip(segments, used).adjust_cell_length(painted.width, self._style(painted.base, ""))
 
-    def _line(self, line: int) -> _Painted:
-        width = self.size.width
+    def _line(self, line: int, width: int) -> _Painted:
         key, pieces = self._pieces_at(line, width)
         base = ""
         if key is not None and key == self._selected:

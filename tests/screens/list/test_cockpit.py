@@ -211,6 +211,7 @@ async def test_wall_when_states_change_then_terminals_keep_their_places_and_a_ne
         await press(one, "w")
         before = one.app.screen.shown
         assert before == [f"row:a{at}" for at in range(9)]
+        assert not one.nav.pane.view.is_live, "what lies below the wall costs nothing"
         one.engine.put("a9", "? make")
         one.engine.put("a4", "o")
         await one.until(lambda: "❯ 1. Yes" in one.screen_text())
