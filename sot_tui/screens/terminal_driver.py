@@ -31,6 +31,8 @@ if TYPE_CHECKING:
     from textual.app import App
     from textual.message import Message
 
+    from sot_tui.engine.client import Key
+
 _AT_ONCE_BYTES = 4096
 """What one read takes; a paste comes in several."""
 _IDLE_S = 0.1
@@ -71,17 +73,38 @@ class Forgiving:
         return self._file.isatty()
 
 
+class _Renamed(events.Key):
+    """A key that Textual takes for another. Keys before it may still lead into a row, which gets the `pressed` one."""
+
+    def __init__(self, named: events.Key, pressed: Key) -> None:
+        super().__init__(named.key, named.character)
+        self.pressed = pressed
+
+
+_Renamed.handler_name = events.Key.handler_name
+
+
+def key_for_row(event: events.Key) -> Key | None:
+    """Return the key that was pressed; None for one that no agent can be told of."""
+    return event.pressed if isinstance(event, _Renamed) else key_values.named(event.key, event.character)
+
+
 class KeyParser(XTermParser):
     """Textual's parser; while keys are meant for a row, each is the very key that was pressed."""
 
     exact = False
 
     def _sequence_to_key_events(self, sequence: str, alt: bool = False) -> Iterable[events.Key]:
-        if self.exact and (alt or len(sequence) > 1):
-            key = key_values.key_of("\x1b" + sequence if alt else sequence, whole=alt)
-            if key is not None:
-                return [events.Key(key_values.name_of(key), None)]
-        return super()._sequence_to_key_events(sequence, alt)
+        named = super()._sequence_to_key_events(sequence, alt)
+        key = key_values.key_of("\x1b" * alt + sequence, whole=alt) if alt or len(sequence) > 1 else None
+        if key is None:
+            return named
+        if not self.exact and len(sequence) == 2:  # else Textual waits for more, and may make a `^` of the ESC
+            named = [*named] or super()._sequence_to_key_events(sequence[1], alt=True)
+        event = None if self.exact else next(iter(named), None)
+        if event is None:
+            return [events.Key(key_values.name_of(key), None)]
+        return [event if key_for_row(event) == key else _Renamed(event, key)]
 
     def hasten(self) -> None:
         """Wait for less time than otherwise for what may follow a lone ESC."""
