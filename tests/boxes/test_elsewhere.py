@@ -45,7 +45,7 @@ def dashboard(boxes: tuple[Box, Box]) -> Iterator[Terminal]:
     variables = [f"{name}={value}" for name, value in hub.env.items()]
     inside = shlex.join(hub.inside("env", "-C", str(hub.project), *variables))
     terminal = Terminal(hub.own, 100, 30, inside=inside)
-    terminal.until(lambda: terminal.says("api-hub"), "the handles are there")
+    terminal.until(lambda: terminal.says("@api-hub"), "the handles are there")
     yield terminal
     terminal.close()
 
@@ -55,12 +55,11 @@ def state(box: Box, handle: str) -> object:
 
 
 def select(dashboard: Terminal, handle: str) -> None:
-    """Select the line of a handle, which is the first one, by a key."""
-    dashboard.press("Home")
-    dashboard.until(
-        lambda: f"▌ ✓ done       {handle}" in dashboard.text() or f"▌ ? no signal  {handle}" in dashboard.text(),
-        f"{handle} is selected",
-    )
+    """Select the line of a handle, by the filter."""
+    dashboard.send(f"/{handle}\r")
+    dashboard.shows(f"@{handle}")
+    dashboard.press("Escape")
+    dashboard.hides("esc shows all")
 
 
 def test_row_of_another_box_when_viewed_then_its_box_is_asked_and_clears_its_done(
@@ -71,10 +70,11 @@ def test_row_of_another_box_when_viewed_then_its_box_is_asked_and_clears_its_don
     row = wing.row("shop")
     wing.type(row, "sot-tui status done built; echo over there $((40 + 2))")
     until(lambda: state(hub, "shop-wing") == "done", "it is done")
-    dashboard.until(lambda: dashboard.says("done, its box clears it"), "it is no need here")
+    dashboard.shows("✓ shop-wing built")
+    dashboard.shows("Nobody needs you")
     select(dashboard, "shop-wing")
     dashboard.press("Enter")
-    dashboard.until(lambda: dashboard.says("@shop-wing on wing only looked at"), "it is shown")
+    dashboard.until(lambda: dashboard.says("@shop-wing on wing read-only"), "it is shown")
     dashboard.until(lambda: dashboard.says("over there 42"), "what it shows is here")
     until(lambda: state(hub, "shop-wing") == "idle", "its box has cleared the done")
     wing.type(row, "echo and now $((50 + 1))")
@@ -83,9 +83,9 @@ def test_row_of_another_box_when_viewed_then_its_box_is_asked_and_clears_its_don
 
     wing.type(row, "sot-tui status done again")
     until(lambda: state(hub, "shop-wing") == "done", "it is done again")
-    dashboard.until(lambda: dashboard.says("done, its box clears it"), "and so it says")
+    dashboard.until(lambda: dashboard.says("✓ shop-wing again"), "and so it says")
     dashboard.press("d")
-    dashboard.until(lambda: dashboard.says("asked wing to clear the done of @shop-wing"), "it was asked")
+    dashboard.until(lambda: dashboard.says("Marked shop-wing as seen"), "it was asked")
     until(lambda: state(hub, "shop-wing") == "idle", "and has done so")
 
     wing.type(row, "sot-tui status done at last")
@@ -94,10 +94,10 @@ def test_row_of_another_box_when_viewed_then_its_box_is_asked_and_clears_its_don
     dashboard.press("Enter")
     dashboard.until(lambda: dashboard.says("the daemon on wing did not answer at ssh:wing"), "it is silent")
     dashboard.press("Escape")
-    dashboard.until(lambda: dashboard.says("api-hub"), "the nav is back")
+    dashboard.until(lambda: dashboard.says("n new agent"), "the nav is back")
     dashboard.press("d")
     dashboard.press("l")
-    dashboard.until(lambda: dashboard.says("look again"), "another key is answered meanwhile")
+    dashboard.until(lambda: dashboard.says("R refresh"), "another key is answered meanwhile")
     dashboard.press("Escape")
     dashboard.until(lambda: dashboard.says("its box clears it; the daemon on wing did not answer"), "and so is this")
     assert state(hub, "shop-wing") == "done"

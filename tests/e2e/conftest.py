@@ -19,15 +19,14 @@ __all__ = ["machine"]
 
 
 @pytest.fixture
-def open_dashboard(comm_home: Path) -> Iterator[Callable[[], Terminal]]:
+def open_dashboard(comm_home: Path) -> Iterator[Callable[..., Terminal]]:
     """Return what opens the dashboard in a terminal; it is open when its operator has joined."""
     opened: list[Terminal] = []
 
-    def start() -> Terminal:
-        terminal = Terminal(comm_home.parent)
+    def start(*size: int) -> Terminal:
+        terminal = Terminal(comm_home.parent, *size, name=f"window{len(opened)}")
         opened.append(terminal)
-        terminal.until(lambda: terminal.says("operator-box"), "the operator has joined")
-        terminal.until(lambda: terminal.says("● free"), "the lock is looked at")
+        terminal.until_joined()
         return terminal
 
     yield start

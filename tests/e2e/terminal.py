@@ -15,17 +15,21 @@ from rich.cells import cell_len
 
 from sot_tui.base.proof import SystemProcs
 from sot_tui.comm.home import Home
+from sot_tui.screens.terminal.question import READ_SECS
+from sot_tui.screens.widgets.lines import MOVED_SECS
 from sot_tui.wire import daemon_lock
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-DEADLINE_SECS = 60.0
+DEADLINE_SECS = float(os.environ.get("TEST_DEADLINE_SECS", "60"))
 """How long a fact is waited for; it comes in a fraction of that."""
 LOOK_SECS = 0.05
 LONGEST_LOOK_SECS = 0.4
 """A look at the terminal starts a process, so the pause between two grows to this."""
+APART_SECS = 1.0
+"""Between two clicks that are no double click."""
 _WRONG_SIZE = {"COLUMNS": "40", "LINES": "10"}
 """What some shells export, and what is not the terminal's size for long."""
 
@@ -68,7 +72,7 @@ class Terminal:
 
     def says(self, words: str) -> bool:
         """Tell whether the terminal shows these words, wherever its lines are broken."""
-        flat = self.text().translate(dict.fromkeys(map(ord, "│█╭╮╰╯"), " "))
+        flat = self.text().translate(dict.fromkeys(map(ord, "│┃█╭╮╰╯"), " "))
         return " ".join(words.split()) in " ".join(flat.split())
 
     def press(self, *keys: str) -> None:
@@ -91,8 +95,30 @@ class Terminal:
         y, row = found[0]
         x = cell_len(row[: row.index(words)]) + cell_len(words) // 2
         report = "".join(f"\x1b[<0;{x + 1};{y + 1}{end}" for end in "Mm")
-        for _ in range(times):
-            self.tmux("send-keys", "-H", *(f"{byte:x}" for byte in report.encode()))
+        self.send(report * times)
+
+    def click_line(self, words: str, then: str = "") -> None:
+        """Click a line of a list, and again until `then` is shown: one that has just moved takes no click."""
+
+        def is_taken() -> bool:
+            if self.says(words):
+                self.click(words)
+            time.sleep(APART_SECS)
+            return self.says(then)
+
+        self.shows(words)
+        time.sleep(MOVED_SECS)
+        self.until(is_taken, then)
+
+    def answer(self, words: str, key: str, *, mouse: bool = False) -> None:
+        """Answer the question with these words, after the time that the dashboard allows for reading it."""
+        self.until(lambda: self.says(words) and re.search(r"^ (\d )+answer", self.text(), re.MULTILINE), words)
+        time.sleep(READ_SECS)
+        self.click(f" {key} ", beside="answer  ") if mouse else self.press(key)
+
+    def send(self, data: str) -> None:
+        """Send bytes in one piece, as a slow link does."""
+        self.tmux("send-keys", "-H", *(f"{byte:x}" for byte in data.encode()))
 
     def type(self, words: str) -> None:
         """Type words, letter by letter."""
@@ -124,6 +150,14 @@ class Terminal:
     def shows(self, words: str) -> None:
         """Wait until the terminal shows these words."""
         self.until(lambda: self.says(words), words)
+
+    def hides(self, words: str) -> None:
+        """Wait until the terminal no longer shows these words."""
+        self.until(lambda: not self.says(words), f"the end of {words!r}")
+
+    def until_joined(self) -> None:
+        """Wait until the person has their own line in the list."""
+        self.until(lambda: re.search(r"^.\S You ", self.text(), re.MULTILINE), "the person's own line")
 
     def until_gone(self, pid: int, secs: float = DEADLINE_SECS) -> None:
         """Wait until a process has ended."""

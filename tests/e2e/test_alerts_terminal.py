@@ -87,7 +87,7 @@ def test_need_when_it_is_new_then_the_terminal_is_told_once_and_rung_once(
     """OSC 9, OSC 777 and the bell are sent only if the settings ask for them."""
     begun(comm_home)
     one = watched(f'osc = "{osc}"\nbell = true\n')
-    one.until(lambda said: b"since before" in said and b"operator-" in said, "the fleet and the join")
+    one.until(lambda said: b"since before" in said and b"No new messages" in said, "the fleet and the join")
     time.sleep(2.5)  # a tick and more: what stood there at the start is told of never
     assert starts not in one.said
     assert b"\x07" not in one.said
@@ -108,7 +108,7 @@ def test_need_when_nothing_is_asked_then_the_terminal_is_told_nothing(
 ) -> None:
     begun(comm_home)
     one = watched("")
-    one.until(lambda said: b"since before" in said and b"operator-" in said, "the fleet and the join")
+    one.until(lambda said: b"since before" in said and b"No new messages" in said, "the fleet and the join")
     put(comm_home, anna=ASKS)
     one.until(lambda said: b"Bash?" in said, "the need")
     said = one.quit()
@@ -139,7 +139,7 @@ def test_need_when_the_dashboard_is_a_page_then_nothing_of_a_terminals_notice_is
 
     try:
         until(b"since before")
-        until(b"operator-")
+        until(b"No new messages")
         put(comm_home, anna=ASKS)
         until(b"Bash?")
         put(comm_home, anna={"state": "working", "summary": "it goes on"})

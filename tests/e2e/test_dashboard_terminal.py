@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
 from typing import TYPE_CHECKING
 
@@ -25,12 +26,12 @@ def test_dashboard_when_there_is_no_comm_home_then_makes_one_and_says_what_fills
     comm_home: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:
     terminal = open_dashboard()
-    terminal.shows("sot-tui join")
+    terminal.shows("No agents yet")
     assert comm_home.stat().st_mode & 0o777 == 0o700
     terminal.press("C-z", "?")  # a stop would stop the engine too, and a stopped lock holder is a held lock
-    terminal.shows("Keys in the nav")
+    terminal.shows("Keys in the list of agents")
     terminal.press("Escape")
-    terminal.until(lambda: not terminal.says("Keys in the nav"), "the nav")
+    terminal.until(lambda: not terminal.says("Keys in the list of agents"), "the nav")
     terminal.press("q")
     terminal.until(lambda: terminal.says("ended with 0"), "q quits")
 
@@ -48,9 +49,8 @@ def test_foreign_text_when_it_is_hostile_then_acts_on_nothing_and_shifts_nothing
     }
     put(comm_home, **{name: {"state": "waiting", "summary": text} for name, text in texts.items()})
     terminal = open_dashboard()
-    terminal.until(lambda: terminal.says("SINCE AGENT HOST"), "the terminal's own size, whatever COLUMNS says")
     terminal.until(lambda: len(waiting(terminal)) == len(texts), "every line, whole")
-    assert len({cell_len(line[: line.rindex(" box")]) for line in waiting(terminal)}) == 1, "one column of hosts"
+    assert set(map(cell_len, waiting(terminal))) == {99}, "ages end at the terminal's own edge, whatever COLUMNS says"
     assert "pwned" not in terminal.flag("pane_title")
 
 
@@ -91,4 +91,4 @@ def test_doctor_when_it_runs_in_a_tmux_then_says_whether_that_lets_a_copy_out(
 
 def waiting(terminal: Terminal) -> list[str]:
     """Return the lines of who waits that are painted to their end."""
-    return [line for line in terminal.text().split("\n") if "◌ waiting" in line and line.endswith(" box")]
+    return re.findall(r"^.◌ .* \d+[sm]$", terminal.text(), re.MULTILINE)

@@ -32,7 +32,7 @@ def test_dashboard_when_the_terminal_sends_what_is_no_key_then_it_goes_on(comm_h
     """One Latin-1 letter ended the dashboard once, and took the draft with it."""
     child = pexpect.spawn(sys.executable, ["-m", "sot_tui"], dimensions=(30, 100), timeout=60, echo=False)
     try:
-        child.expect(b"No session has joined yet")
+        child.expect(b"No agents yet")
         child.delaybeforesend = 0.2  # so that each is read by itself
         for data in NO_KEYS.values():
             child.send(data)
@@ -58,7 +58,7 @@ def test_dashboard_when_stderr_goes_elsewhere_then_is_drawn_on_the_terminal_all_
     command = f"exec {sys.executable} -m sot_tui 2>{log}"
     child = pexpect.spawn("sh", ["-c", command], dimensions=(30, 100), timeout=60, echo=False)
     try:
-        child.expect(b"No session has joined yet")
+        child.expect(b"No agents yet")
         child.kill(signal.SIGTERM)
         child.expect(pexpect.EOF)
         child.close()

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.screens import themes
 from tests.e2e.terminal import Terminal
 from tests.screens.real import put
 
@@ -30,16 +31,16 @@ def terminal_with(comm_home: Path) -> Iterator[Callable[..., Terminal]]:
     """Return what opens the dashboard with an environment, and waits until the fleet is shown."""
     opened: list[Terminal] = []
 
-    def start(env: str = "", settings: str = "") -> Terminal:
+    def start(env: str = "", settings: str = "", first: str = "") -> Terminal:
         put(comm_home, **FLEET)
         if settings:
             folder = comm_home.parent / "config" / "sot"
-            folder.mkdir()
+            folder.mkdir(exist_ok=True)
             (folder / "tui.toml").write_text(settings)
-        terminal = Terminal(comm_home.parent, 110, env=env)
+        terminal = Terminal(comm_home.parent, 110, name=f"tmux{len(opened)}", env=env)
         opened.append(terminal)
-        terminal.until(lambda: terminal.says("operator-box"), "the join")
-        terminal.until(lambda: terminal.says("free"), "the lock is looked at")
+        terminal.shows(first)
+        terminal.until_joined()
         return terminal
 
     yield start
@@ -49,7 +50,7 @@ def terminal_with(comm_home: Path) -> Iterator[Callable[..., Terminal]]:
 
 def tour(terminal: Terminal, *keys: str) -> Iterator[None]:
     """Pause in the nav and in the screen that each key opens. A key right behind an Escape would be read as Alt."""
-    words = {"?": "Keys in", "l": "registry lock", "c": "Send", "e": "it runs here", "C-p": "an action, or a handle"}
+    words = {"?": "Keys in", "l": "address book", "c": "Send", "e": "it runs here", "C-p": "Find an action"}
     yield
     for key in keys:
         terminal.press(key)
@@ -66,7 +67,7 @@ def test_no_color_when_it_is_asked_then_not_one_colour_is_sent_and_all_can_be_to
     terminal = terminal_with("NO_COLOR=1")
     for _ in tour(terminal, "?", "l", "c", "C-p"):
         assert [parameter for parameter in terminal.colours() if _COLOUR.search(parameter)] == []
-    terminal.shows("◆ blocked")
+    terminal.shows("◆ asks")
     assert any("7" in parameter.split(";") for parameter in terminal.colours()), "the selected line is reversed"
 
 
@@ -83,17 +84,42 @@ def test_colours_when_the_person_has_chosen_then_count(terminal_with: Callable[.
     assert [parameter for parameter in terminal.colours() if _COLOUR.search(parameter)] == []
 
 
+def test_theme_when_set_chosen_or_unknown_then_the_dashboard_opens_in_the_right_one(terminal_with):
+    """A theme that was not one of our own ended the dashboard at every start."""
+
+    def has_ground(colour):
+        terminal.until(lambda: any(f"48;2;{colour}" in one for one in terminal.colours()), f"the ground {colour}")
+
+    def close():
+        terminal.press("q")
+        terminal.shows("ended with 0")
+
+    dracula, flexoki = "40;42;54", "16;15;15"
+    terminal = terminal_with("COLORTERM=truecolor", 'theme = "dracula"\n')
+    has_ground(dracula)
+    terminal.press("T", "Down")
+    has_ground(flexoki)
+    terminal.press("Enter")
+    close()
+    terminal = terminal_with("COLORTERM=truecolor")
+    has_ground(flexoki)
+    close()
+    terminal = terminal_with(settings='theme = "draclua"\n', first="There is no theme 'draclua'")
+    terminal.press("T")
+    terminal.shows(f"▌ {themes.DEFAULT}")
+
+
 def test_signs_when_the_locale_is_not_utf8_then_are_ascii_alone(terminal_with: Callable[..., Terminal]) -> None:
     terminal = terminal_with("LC_ALL=C")
     for _ in tour(terminal, "?", "l", "e", "C-p"):
         assert terminal.text().isascii(), terminal.text()
-    terminal.until(lambda: terminal.says("! blocked asks"), "its own shape")
+    terminal.until(lambda: terminal.says("! asks"), "its own shape")
     terminal.shows("built caf? ??")
 
 
 def test_signs_when_ascii_is_asked_then_foreign_text_stays(terminal_with: Callable[..., Terminal]) -> None:
     terminal = terminal_with(settings="ascii = true\n")
-    terminal.until(lambda: terminal.says("! blocked asks"), "its own shape")
+    terminal.until(lambda: terminal.says("! asks"), "its own shape")
     terminal.shows("built café 漢")
     assert not set("◆✓●─▌·") & set(terminal.text())
 
@@ -102,7 +128,7 @@ def test_signs_when_the_person_wants_them_then_come_whatever_the_locale(
     terminal_with: Callable[..., Terminal],
 ) -> None:
     terminal = terminal_with("LC_ALL=C", "ascii = false\n")
-    terminal.shows("◆ blocked asks")
+    terminal.shows("◆ asks")
 
 
 def test_title_when_the_counts_change_then_says_them_and_is_given_back_at_the_end(
@@ -111,9 +137,9 @@ def test_title_when_the_counts_change_then_says_them_and_is_given_back_at_the_en
     """With nothing asked, the colours are the theme's and the window title carries the counts."""
     terminal = terminal_with()
     assert any(parameter.startswith("38") or ";38" in parameter for parameter in terminal.colours())
-    terminal.until(lambda: terminal.flag("pane_title") == "sot box: 2 need you, 1 working, 1 done", "the counts")
+    terminal.until(lambda: terminal.flag("pane_title") == "sot box: 2 need you, 1 working", "the counts")
     put(comm_home, asks=None)
-    terminal.until(lambda: terminal.flag("pane_title") == "sot box: 1 needs you, 1 working, 1 done", "the new counts")
+    terminal.until(lambda: terminal.flag("pane_title") == "sot box: 1 needs you, 1 working", "the new counts")
     terminal.press("q")
     terminal.until(lambda: terminal.says("ended with 0"), "the end")
     terminal.until(lambda: "sot box" not in terminal.flag("pane_title"), "the old title")
@@ -128,6 +154,6 @@ def test_copy_when_asked_then_the_terminal_is_told_to_by_osc_52(terminal_with: C
     terminal.press("/")
     terminal.press("-l", "busy")
     terminal.press("Enter", "y")
-    terminal.until(lambda: terminal.says("copied busy"), "the answer")
+    terminal.until(lambda: terminal.says("Copied busy"), "the answer")
     terminal.until(lambda: terminal.tmux("list-buffers").strip(), "the terminal took it")
     assert terminal.tmux("show-buffer") == "busy"

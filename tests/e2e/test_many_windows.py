@@ -96,7 +96,7 @@ class Windows:
         """Open a dashboard, and wait until it shows the person as joined."""
         one = Terminal(self.comm.parent, 110, name=f"tmux{len(self.terminals)}")
         self.terminals.append(one)
-        one.until(lambda: one.says("operator-box"), "its fleet")
+        one.until_joined()
         return one
 
     def daemon(self, **more: str) -> subprocess.Popen[bytes]:
@@ -263,9 +263,9 @@ def test_duties_when_each_host_ends_in_its_own_way_then_the_next_has_them_and_no
     seventh = windows.served_by(sixth)
     assert holder().what == "daemon"
     last.shows("ended with 0")
-    said = f"sot-tui: 1 row runs on; sotd, pid {seventh},"
-    if not last.says(f"{said} does the duties now"):
-        assert last.says(f"{said} has not taken the duties over yet"), last.text()
+    said = "sot-tui: Your agent keeps running."
+    if not last.says(f"{said} Run sot-tui to come back"):
+        assert last.says(f"{said} The daemon is still starting"), last.text()
         assert time.monotonic() - left_at >= COME_SECS
     back = windows.open()
     back.until(lambda: back.says("web"), "its row is still there")
@@ -277,7 +277,7 @@ def test_duties_when_each_host_ends_in_its_own_way_then_the_next_has_them_and_no
     check_mail(comm_home, filer)
     check_stamps(comm_home, stamps, 7, time.monotonic() - began)
     back.press("q")
-    back.until(lambda: back.says(f"sotd, pid {seventh}, does the duties (`sotd stop` ends it)"), "who goes on")
+    back.until(lambda: back.says(f"{said} Run sot-tui to come back"), "what goes on")
 
 
 class Session:
@@ -526,11 +526,11 @@ def check_row_stamps(stamps: Stamps, ended: list[float]) -> None:
 
 def check_writes(window: Terminal, comm_home: Path) -> None:
     """See that a window is no viewer, and clears a done."""
-    window.until(lambda: not window.says("viewer ·"), "it is no viewer")
+    window.until(lambda: not window.says("Read-only"), "it is no viewer")
     window.press("/")
     window.type("ready")
     window.press("Enter")
-    window.shows("esc: all")
+    window.shows("esc shows all")
     window.press("d")
     until(lambda: "done" not in entry(Home(str(comm_home)), "ready"), "it clears a done")
 
@@ -567,9 +567,9 @@ def test_read_only_window_when_a_daemon_runs_a_row_then_it_is_listed_and_goes_wh
     assert made is not None
     one = Terminal(windows.comm.parent, 110, program="-m sot_tui --readonly", name="tmux-only-looks")
     windows.terminals.append(one)
-    one.until(lambda: one.says("shell Docs"), "the row is listed")
+    one.until(lambda: one.says("Docs Shell"), "the row is listed")
     asked(windows.socket, "workspace.destroy", {"workspace_id": made["workspace_id"]})
-    one.until(lambda: not one.says("shell Docs"), "it is gone")
+    one.until(lambda: not one.says("Docs Shell"), "it is gone")
 
 
 def test_second_window_when_it_is_open_then_does_what_the_first_does(windows: Windows, comm_home: Path) -> None:
@@ -577,7 +577,7 @@ def test_second_window_when_it_is_open_then_does_what_the_first_does(windows: Wi
     assert int(holder().pid) == first.dashboard()
     check_writes(second, comm_home)
     second.press("Escape")
-    second.until(lambda: not second.says("esc: all"), "the whole list")
+    second.until(lambda: not second.says("esc shows all"), "the whole list")
     second.press("e")
     second.until(lambda: second.says("cleared the done of @ready"), "one log for all")
     second.until(lambda: second.says("joined as @operator-box"), "what was before it came, too")
@@ -592,5 +592,5 @@ def test_window_when_another_one_is_of_another_comm_home_then_looks_and_says_how
     second = Terminal(comm_home.parent, 200, name="tmux-other", env=f"SOT_COMM_HOME={other}")
     windows.terminals.append(second)
     pid = first.dashboard()
-    second.until(lambda: second.says(f"viewer · the dashboard of pid {pid} hosts {comm_home}"), "who hosts what")
+    second.until(lambda: second.says(f"the dashboard of pid {pid} hosts {comm_home}"), "who hosts what")
     second.until(lambda: second.says("bob"), "and its own fleet")

@@ -33,11 +33,11 @@ def test_lock_when_its_holder_was_killed_then_one_key_recovers_it(
     home = put(comm_home, anna={"state": "idle"})
     terminal = open_dashboard()
     pid = killed_holder(home)
-    terminal.until(lambda: terminal.says("registry lock held for"), "the banner")
-    terminal.shows(f"pid {pid}")
+    terminal.until(lambda: terminal.says("Status updates wait for"), "the banner")
+    terminal.shows("a dead lock. Nothing is lost. ^r clears it")
     terminal.press("C-r")
-    terminal.until(lambda: terminal.says("Recover the registry lock?"), "the dialog")
-    terminal.shows("dead")
+    terminal.until(lambda: terminal.says("Clear the dead lock on the address book?"), "the dialog")
+    terminal.shows(f"pid {pid} is gone")
     terminal.shows("No data is touched.")
     terminal.press("C-r")
     terminal.until(lambda: terminal.says(f"cleared registry lock {home.lock}, held by"), "the outcome, in one line")
@@ -46,7 +46,7 @@ def test_lock_when_its_holder_was_killed_then_one_key_recovers_it(
     )
     assert wrote.returncode == 0, wrote.stderr
     terminal.until(lambda: terminal.says("bob"), "the next write")
-    terminal.until(lambda: not terminal.says("registry lock held for"), "it is gone")
+    terminal.until(lambda: not terminal.says("Status updates wait for"), "it is gone")
 
 
 def test_dialog_when_a_heartbeat_wins_the_race_then_says_that_another_writer_cleared_it(
@@ -56,14 +56,14 @@ def test_dialog_when_a_heartbeat_wins_the_race_then_says_that_another_writer_cle
     home = put(comm_home, anna={"state": "idle"})
     terminal = open_dashboard()
     killed_holder(home)
-    terminal.until(lambda: terminal.says("registry lock held for"), "the banner")
+    terminal.until(lambda: terminal.says("Status updates wait for"), "the banner")
     terminal.press("C-r")
-    terminal.until(lambda: terminal.says("Recover the registry lock?"), "the dialog")
+    terminal.until(lambda: terminal.says("Clear the dead lock on the address book?"), "the dialog")
     terminal.until(
         lambda: isinstance(registry.touch(home, "anna", registry.Wait.HEARTBEAT), registry.Written), "a heartbeat"
     )
     terminal.until(lambda: terminal.says("another writer cleared it"), "the dialog says who was first")
-    terminal.until(lambda: not terminal.says("^r recover"), "it is gone")
+    terminal.until(lambda: not terminal.says("^r clear lock"), "it is gone")
     terminal.press("Enter")
     terminal.until(lambda: not terminal.says("another writer cleared it"), "the dialog is closed")
 
@@ -76,7 +76,7 @@ def test_lock_when_its_holder_lives_then_no_key_clears_it(
     holder = hold_lock(home)
     try:
         record = (comm_home / ".registry.lock").read_text()
-        terminal.until(lambda: terminal.says("registry lock held for"), "the banner")
+        terminal.until(lambda: terminal.says("Status updates wait for"), "the banner")
         terminal.press("C-r")
         terminal.until(lambda: terminal.says("It cannot be cleared from here:"), "the dialog")
         name = record.split(":")[0]

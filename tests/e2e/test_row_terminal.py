@@ -85,14 +85,9 @@ def logger(folder: Path, begin: str) -> tuple[str, ...]:
 def opened(open_dashboard: Callable[[], Terminal], first_words: str) -> Terminal:
     """Open a dashboard and the row's screen in it, by the keyboard; wait for its program's first words."""
     terminal = open_dashboard()
-    terminal.until(lambda: terminal.says("api"), "the row has a line")
-    terminal.press("/")
-    terminal.type("api")
-    terminal.press("Enter")
-    terminal.shows("esc: all")
     terminal.shows("enter type")
     terminal.press("Enter")
-    terminal.shows("^] leave")
+    terminal.shows("F12 or ^] back to the list")
     terminal.shows(first_words)
     return terminal
 
@@ -108,9 +103,8 @@ def test_row_when_opened_then_typed_resized_and_left_by_one_visible_key(
     terminal.until(lambda: terminal.says("a-/?qb"), "the echo")
     terminal.until(lambda: terminal.flag("cursor_flag") == "1", "the cursor is the terminal's own")
     terminal.tmux("resize-window", "-x", "70", "-y", "20")
-    terminal.until(lambda: terminal.says("70x16"), "the size follows the panel")
     terminal.press("C-l")
-    terminal.type("stty size")
+    terminal.type("until stty size | grep -w 70; do sleep 0.2; done")
     terminal.press("Enter")
     terminal.until(lambda: terminal.says("16 70"), "the agent has it")
     terminal.press("C-]")
@@ -133,7 +127,7 @@ def test_keys_when_the_terminal_sends_them_then_the_agent_gets_their_bytes(
     }.items():  # fmt: skip
         terminal.press(name)
         terminal.until(lambda said=said: said in terminal.text(), f"{name} as {said}")  # type: ignore[misc]
-    terminal.tmux("send-keys", "-H", *(f"{byte:x}" for byte in b"\x1b[25~"))
+    terminal.send("\x1b[25~")
     terminal.until(lambda: r"b'\x1b[25~'" in terminal.text(), "F13")
 
 
@@ -185,7 +179,7 @@ def test_less_when_it_runs_in_a_row_then_it_pages_searches_and_its_end_is_told(
     terminal.press("Enter")
     terminal.until(lambda: terminal.says("line 42 of it") and not terminal.says("line 300 of it"), "what was found")
     terminal.press("q")
-    terminal.until(lambda: terminal.says("it exited with 0"), "its end")
+    terminal.until(lambda: terminal.says("a runs it again"), "its end")
 
 
 def test_textual_program_when_it_runs_in_a_row_then_it_has_the_keys_and_the_mouse(

@@ -198,7 +198,7 @@ def test_dashboard_when_its_terminal_is_gone_and_nobody_passes_it_on_then_it_end
     """The kernel tells the session's first process alone; `make run` in a window of its own tells nobody."""
     command = f"trap : HUP; {sys.executable} -m sot_tui; :"
     leader = pexpect.spawn("sh", ["-c", command], dimensions=(30, 100), timeout=DEADLINE_SECS)
-    leader.expect_exact(b"operator-")
+    leader.expect_exact(b"No new messages")
     dashboard = int(daemon_lock.last_holder(home, os.environ).pid)
     os.close(leader.child_fd)
     until(lambda: SystemProcs().start_of(dashboard) is None, "it ends without a terminal")

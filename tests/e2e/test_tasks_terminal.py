@@ -8,13 +8,11 @@ A click is the bytes that a terminal sends for it, through the pseudo-terminal. 
 from __future__ import annotations
 
 import re
-import time
 from typing import TYPE_CHECKING
 
 import pytest
 
 from sot_tui.comm import inbox
-from sot_tui.screens.widgets.lines import MOVED_SECS
 from tests.screens.mailing import ME, lines_of, mail_to
 from tests.screens.real import entry, hold_lock, kill, put
 
@@ -28,8 +26,6 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.e2e
 
 WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
-MOVED_S = MOVED_SECS + 0.3
-"""After this a line has stood where it is for long enough to be clicked: what has just moved there is left."""
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built the pages"}
 IDLE: dict[str, object] = {"state": "idle"}
 
@@ -56,18 +52,16 @@ def test_glance_when_opened_then_who_needs_a_person_stands_first_and_each_state_
     terminal = open_dashboard()
     terminal.until(lambda: terminal.says("3 need you"), "the count: blocked, done, and who is deaf with mail")
     for words in (
-        "◆ blocked Asks-box Allow Bash?",
-        "✓ done Ready-box built the pages",
-        "● working Busy-box fitting",
-        "○ idle Quiet-box",
-        "╌ stale Deaf-box",
-        "done, its box clears it",
-        "registry ● free",
-        "mail 0",
+        "◆ Asks Allow Bash?",
+        "✓ Ready built the pages",
+        "● Busy fitting",
+        "○ Quiet Idle",
+        "╌ Deaf Offline, 1 unread message",
+        "✓ Far-laptop built the pages",
     ):
-        terminal.until(lambda words=words: terminal.says(words), words)  # type: ignore[misc]
-    needed = [row_of(terminal, handle) for handle in ("Asks-box", "Ready-box", "Deaf-box")]
-    others = [row_of(terminal, f" {handle} ") for handle in ("Busy-box", "Quiet-box", "Far-laptop")]
+        terminal.shows(words)
+    needed = [row_of(terminal, name) for name in ("Asks", "Ready", "Deaf")]
+    others = [row_of(terminal, name) for name in ("Busy", "Quiet", "Far-laptop")]
     assert 0 < max(needed) < min(others), "who needs me is on top"
 
 
@@ -82,24 +76,22 @@ def test_done_when_viewed_then_is_cleared_on_the_disk_and_nothing_else_is(
     terminal.until(lambda: terminal.says("2 need you"), "both")
     if way == "keys":
         terminal.press("g", "j", "j", "k", "g", "j")
-        terminal.until(lambda: terminal.says("── bb ──"), "the detail of the second")
+        terminal.until(lambda: terminal.says("bb Finished"), "the detail of the second")
         assert entry(home, "aa") == before["aa"]
         assert entry(home, "bb") == before["bb"]
         terminal.press("d")
     else:
-        time.sleep(MOVED_S)
-        terminal.click("built the tables")
-    terminal.until(lambda: terminal.says("cleared the done of @bb"), "what was done")
+        terminal.click_line("built the tables", then="1 needs you")
+    terminal.until(lambda: terminal.says("Marked bb as seen"), "what was done")
     terminal.until(lambda: terminal.says("1 needs you"), "the count")
     assert entry(home, "bb") == {key: value for key, value in before["bb"].items() if key != "done"} | {"state": "idle"}
     assert entry(home, "aa") == before["aa"]
     if way == "mouse":
-        time.sleep(MOVED_S)
-        terminal.click("built the pages")
+        terminal.click_line("built the pages", then="Nobody needs you")
     else:
         terminal.press("Space", "d")
-    terminal.until(lambda: terminal.says("cleared the done of @aa"), "the other one")
-    terminal.until(lambda: terminal.says("nobody needs you"), "the count")
+    terminal.until(lambda: terminal.says("Marked aa as seen"), "the other one")
+    terminal.until(lambda: terminal.says("Nobody needs you"), "the count")
     assert entry(home, "busy") == before["busy"]
 
 
@@ -110,28 +102,30 @@ def test_mail_when_read_and_answered_then_the_cursor_has_passed_it_and_the_answe
     home = put(comm_home, anna=IDLE)
     terminal = open_dashboard()
     mail_to(home, ME, "which branch?\n\nmain or the worktree?")
-    terminal.until(lambda: terminal.says("mail 1"), "the count")
+    terminal.until(lambda: terminal.says("1 message"), "the count")
     if way == "keys":
         terminal.press("Space")
-        terminal.until(lambda: terminal.says(f"── {ME} ──"), "who needs me is myself: I have mail")
+        terminal.until(
+            lambda: terminal.says("Press enter to open your messages"), "who needs me is myself: I have mail"
+        )
         terminal.press("Enter")
     else:
-        terminal.click("mail 1")
+        terminal.click("1 message")
     terminal.until(lambda: terminal.says("main or the worktree?"), "the message")
     terminal.until(lambda: cursor_of(home, ME) == 1, "it is read")
     if way == "keys":
         terminal.press("r")
     else:
         terminal.click("r reply")
-    terminal.until(lambda: terminal.says("reply to @anna"), "the answer")
-    terminal.until(lambda: terminal.says("@anna is live"), "that it will get there")
+    terminal.until(lambda: terminal.says("Reply to @anna"), "the answer")
+    terminal.until(lambda: terminal.says("@anna is online"), "that it will get there")
     terminal.type("the worktree")
     terminal.until(lambda: re.search(r"(?<!or )the worktree", terminal.text()), "what is typed")
     if way == "keys":
         terminal.press("C-s")
     else:
-        terminal.click("Send", beside="Close")
-    terminal.until(lambda: terminal.says("filed -> @anna"), "the contract's line")
+        terminal.click("Send", beside="Save draft")
+    terminal.until(lambda: terminal.says("Delivered to @anna"), "the outcome")
     (line,) = lines_of(comm_home, "anna")
     assert (line["from"], line["to"]) == (ME, "anna")
     assert str(line["msg"]).endswith("> main or the worktree?\n\nthe worktree")
@@ -139,7 +133,7 @@ def test_mail_when_read_and_answered_then_the_cursor_has_passed_it_and_the_answe
         terminal.press("Escape")
     else:
         terminal.click("esc back")
-    terminal.until(lambda: terminal.says("mail 0") and terminal.says("nobody needs you"), "back in the nav")
+    terminal.until(lambda: terminal.says("No new messages") and terminal.says("Nobody needs you"), "back in the nav")
 
 
 @WAYS
@@ -150,24 +144,24 @@ def test_lock_when_its_holder_died_then_is_recovered_and_the_next_write_goes_thr
     terminal = open_dashboard()
     holder = hold_lock(home)
     kill(holder)
-    terminal.until(lambda: terminal.says("registry lock held for"), "the banner")
-    terminal.until(lambda: terminal.says("or a click here: recover it"), "what to do about it")
+    terminal.until(lambda: terminal.says("Status updates wait for"), "the banner")
+    terminal.until(lambda: terminal.says("^r clears it"), "what to do about it")
     if way == "keys":
         terminal.press("C-r")
     else:
-        terminal.click("or a click here: recover it")
-    terminal.until(lambda: terminal.says("Recover the registry lock?"), "the dialog")
+        terminal.click("^r clears it")
+    terminal.until(lambda: terminal.says("Clear the dead lock on the address book?"), "the dialog")
     terminal.until(lambda: terminal.says(f"pid {holder.pid} is gone"), "the proof")
     if way == "keys":
         terminal.press("Tab", "Enter")
     else:
-        terminal.click("Recover", beside="Cancel")
+        terminal.click("Clear lock", beside="Cancel")
     terminal.until(lambda: terminal.says("cleared registry lock"), "the outcome")
     terminal.until(lambda: re.search(rf"held by .*pid {holder.pid}", " ".join(terminal.text().split())), "whose it was")
     assert not (comm_home / ".registry.lock").exists()
     put(comm_home, bob=IDLE)
-    terminal.until(lambda: terminal.says("○ idle bob"), "the next write")
-    terminal.until(lambda: not terminal.says("registry lock held for"), "it is gone")
+    terminal.until(lambda: terminal.says("○ bob Idle"), "the next write")
+    terminal.until(lambda: not terminal.says("Status updates wait for"), "it is gone")
 
 
 def cursor_of(home: Home, handle: str) -> int:

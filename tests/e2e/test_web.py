@@ -23,7 +23,7 @@ import pyte
 import pytest
 from aiohttp import test_utils, web
 
-from sot_tui.screens.widgets.lines import MOVED_SECS
+from tests.e2e.terminal import APART_SECS
 from tests.screens.real import entry, put
 
 if TYPE_CHECKING:
@@ -163,9 +163,14 @@ class Browser:
     def row_of(self, words: str) -> int:
         return next((at for at, line in enumerate(self.screen.display) if words in line), -1)
 
-    async def click(self, row: int) -> None:
-        """Click in a row of the terminal that the page shows."""
-        await asyncio.sleep(MOVED_SECS + 0.3)  # a line that has just moved takes no click
+    async def click(self, words: str, fact: Callable[[], object]) -> None:
+        """Click a line until a fact holds: it may move while the page opens, and then takes no click."""
+        async with asyncio.timeout(DEADLINE_S):
+            while not fact():
+                await self._click(self.row_of(words))
+                await asyncio.sleep(APART_SECS)
+
+    async def _click(self, row: int) -> None:
         box = "JSON.stringify(document.querySelector('.xterm-screen').getBoundingClientRect())"
         found = json.loads((await self.do("Runtime.evaluate", expression=box))["result"]["value"])
         x, y = found["left"] + 100, found["top"] + (row + 0.5) * found["height"] / self.screen.lines
@@ -214,9 +219,8 @@ async def test_page_when_it_may_write_then_shows_the_nav_and_a_click_clears_a_do
 ) -> None:
     home = put(comm_home)
     async with browser(await asyncio.to_thread(serve, "--write"), tmp_path) as page:
-        await page.until(lambda: page.row_of("ready") >= 0 and page.row_of("operator-box") >= 0, "the nav")
-        await page.click(page.row_of("ready"))
-        await page.until(lambda: "done" not in entry(home, "ready"), "a click clears a done")
+        await page.until(lambda: page.row_of("ready") >= 0 and page.row_of("◇ You") >= 0, "the nav")
+        await page.click("ready", lambda: "done" not in entry(home, "ready"))
 
 
 async def test_page_when_it_only_looks_then_says_so_and_a_click_clears_nothing(
@@ -225,8 +229,7 @@ async def test_page_when_it_only_looks_then_says_so_and_a_click_clears_nothing(
     home = put(comm_home)
     async with browser(await asyncio.to_thread(serve), tmp_path) as page:
         await page.until(lambda: page.row_of("ready") >= 0 and page.row_of("read-only") >= 0, "the nav")
-        await page.click(page.row_of("ready"))
-        await page.until(lambda: page.row_of("nothing was written") >= 0, "it says why")
+        await page.click("ready", lambda: page.row_of("nothing was written") >= 0)
         assert entry(home, "ready")["done"] is True
 
 

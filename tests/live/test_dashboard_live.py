@@ -11,24 +11,11 @@ from tests.live.stand_in import REPLY
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]
-quick = pytest.mark.quick
-ESC = "\x1b"
-
-
-def shown(terminal, words):
-    until(lambda: terminal.says(words), lambda: f"it never showed {words!r}\n{terminal.text()}")
-
-
-def answer(terminal, words, key):
-    shown(terminal, words)
-    shown(terminal, "type the number")
-    time.sleep(0.7)  # neither the dashboard nor an agent takes a key in a dialog's first moment
-    terminal.press(key)
 
 
 def say(terminal, words):
     terminal.type(words)
-    shown(terminal, words)
+    terminal.shows(words)
     time.sleep(0.3)  # to Codex an Enter right behind a text is a line of a paste
     terminal.press("Enter")
 
@@ -36,23 +23,23 @@ def say(terminal, words):
 @pytest.mark.parametrize("agent", ["claude", "codex"])
 def test_agent_when_started_answered_watched_ended_and_run_again_by_keys(machine, set_up, open_dashboard, agent):
     api = set_up(agent, trusted=False, hooks=True)
-    terminal = open_dashboard()
+    terminal = open_dashboard(120, 40)
     terminal.press("n")
-    shown(terminal, "start a row")
+    terminal.shows("^s start")
     terminal.type(str(machine.project))
-    shown(terminal, f"folder {machine.project}")
+    terminal.shows(str(machine.project))
     if agent == "codex":
         terminal.press("Tab", "Right")
-        shown(terminal, "● Codex")
+        terminal.shows("● Codex")
     terminal.press("C-s")
-    shown(terminal, "1 needs you")
-    answer(terminal, "Trust this folder?", "2" if agent == "claude" else "1")
+    terminal.shows("1 needs you")
+    terminal.answer("Trust this folder?", "2" if agent == "claude" else "1")
     if agent == "codex":
-        answer(terminal, "Trust all and continue", "2")
-    shown(terminal, "done Api-box" if agent == "claude" else "idle Api-box")
+        terminal.answer("Trust all and continue", "2")
+    terminal.shows("Api Finished" if agent == "claude" else "Api Idle")
 
     terminal.press("Enter")
-    shown(terminal, "^] leave")
+    terminal.shows("back to the list")
     say(terminal, "watch this turn")
     until(lambda: "watch this turn" in json.dumps(api.asked))
     until(lambda: machine.entry().get("state") == "idle", terminal.text)
@@ -60,22 +47,22 @@ def test_agent_when_started_answered_watched_ended_and_run_again_by_keys(machine
 
     say(terminal, "please make one")
     terminal.press("C-]")
-    answer(terminal, "touch one", "1")
-    shown(terminal, "done Api-box")
+    terminal.answer("touch one", "1")
+    terminal.shows("Api Finished")
     assert (machine.project / "one").exists()
 
     terminal.press("Enter")
-    shown(terminal, "^] leave")
+    terminal.shows("back to the list")
     terminal.tmux("resize-window", "-x", "80", "-y", "24")
-    shown(terminal, "ready · 80x")
+    until(lambda: machine.ask("pty.screen", workspace_id=machine.entry()["workspace_id"]).get("rows") == 20)
     say(terminal, "/exit")
-    shown(terminal, "it exited with 0")
-    terminal.press("a")
-    shown(terminal, "Run row 'Api' again?")
+    terminal.shows("a runs it again")
+    terminal.press("F12", "a")  # until a pause or a leave key, keys count as meant for the closed terminal
+    terminal.shows("Run Api again?")
     terminal.press("Enter")
-    shown(terminal, "ready · ")
+    terminal.shows("enter type")
     terminal.press("Enter")
-    shown(terminal, REPLY)
+    terminal.shows(REPLY)
 
 
 @pytest.mark.parametrize("agent", ["claude", "codex"])
@@ -85,7 +72,7 @@ def test_first_dashboard_when_a_session_runs_already_then_it_is_there_and_enter_
     set_up(agent)
     machine.plain(f"{agent} 'please make one'").shows("1. Yes")
     terminal = open_dashboard()
-    shown(terminal, "1 needs you")
+    terminal.shows("1 needs you")
     terminal.press("Space", "Enter")
-    shown(terminal, "type to it where it runs:")
-    shown(terminal, "in tmux pane %0, terminal pts/")
+    terminal.shows("was started outside this dashboard:")
+    terminal.shows("in tmux pane %0, terminal pts/")

@@ -88,11 +88,11 @@ def test_process_when_it_leaves_its_parent_then_it_is_neither_person_nor_session
         until(lambda pid=pid: not os.path.exists(f"/proc/{pid}"))
         told.unlink()
     assert ancestry.judge(ancestry.walk_from(home, agent.pid), agent.row).verdict is ancestry.Verdict.OK
-    assert "only looks: it runs inside a row" in agent.start(sys.executable, "-c", STANCE).result()[1]
+    assert "read-only: it runs inside a row" in agent.start(sys.executable, "-c", STANCE).result()[1]
 
 
 def test_dashboard_when_only_its_variable_tells_of_a_row_then_it_only_looks():
-    assert b"only looks" in subprocess.check_output(["env", "SOT_WORKSPACE_ID=ws-1", sys.executable, "-c", STANCE])
+    assert b"read-only" in subprocess.check_output(["env", "SOT_WORKSPACE_ID=ws-1", sys.executable, "-c", STANCE])
 
 
 def test_row_when_it_acts_on_another_then_only_through_the_engine_which_names_it(machine, agent):
