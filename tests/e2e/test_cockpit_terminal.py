@@ -1,0 +1,156 @@
+"""The list and its living terminals, in a real terminal with real rows: the daily tasks, and where each key goes."""
+
+import pytest
+
+from tests.machine import InRow, until
+from tests.screens.real import put
+
+pytestmark = pytest.mark.e2e
+
+AGENT = r"""
+ask() {
+    stty -icanon -echo min 1
+    printf '\033[2J\033[HAllow Bash?\n\n  rm -r build\n\n❯ 1. Yes\n  2. No\n'
+    printf '\033[2J\033[Hchose %s\n' "$(dd bs=1 count=1 2>/dev/null)"
+    stty icanon echo
+}
+size() { echo "$1 at $(stty size)."; }
+size began
+while read -r line; do eval "$line"; done
+"""
+PANES = {(50, 20): "16 50", (80, 24): "20 80", (120, 40): "36 80", (200, 60): "50 120"}
+"""For each window, what `stty size` says in a terminal that is typed into."""
+F12, TYPING = "\x1b[24~", "back to the list"
+
+
+@pytest.fixture
+def window(machine, open_dashboard, monkeypatch):
+    """Return what opens a dashboard that hosts the rows itself."""
+    monkeypatch.setenv("SHELL", "/bin/sh")
+
+    def start(*size, settings=""):
+        machine.write("../config/sot/tui.toml", f'on_leave = "never"\n{settings}')
+        terminal = open_dashboard(*size)
+        until(lambda: machine.ask("ping"))
+        return terminal
+
+    return start
+
+
+def started(machine, *command):
+    made = machine.do("create_row", label="", root=str(machine.project), agent="none", command=command)
+    assert made["good"], made
+    return InRow(machine, made["row"])
+
+
+@pytest.mark.parametrize("mouse", [False, True], ids=["keys", "mouse"])
+@pytest.mark.parametrize("size", PANES, ids="{0[0]}x{0[1]}".format)
+def test_tasks_when_walked_through_then_each_reaches_the_right_terminal(machine, comm_home, window, size, mouse):
+    def do(key, words, from_width=0):
+        terminal.click(words) if mouse and size[0] >= from_width else terminal.press(key)
+
+    def api_is(state, summary, **more):
+        put(comm_home, Api_box={"workspace_id": api.id, "state": state, "summary": summary, **more})
+
+    terminal, script, has_pane = window(*size), machine.write("agent", AGENT), size[0] >= 60
+    api = started(machine, "sh", str(script))
+    api.shows("began at")
+    own_size = api.text().split("began at ")[1].partition(".")[0]
+    api_is("working", "building")
+    terminal.shows("● Api building")
+
+    # A new terminal begins at the pane's size. The form is opened and filled in one burst.
+    (web := machine.folder / "web").mkdir()
+    terminal.send(f"n{web}\r\x1b[D\rsh {script}\x13")
+    terminal.until(lambda: any(one[:1] == "▌" and " web " in one for one in terminal.text().split("\n")), "its line")
+    do("Enter", "began at" if has_pane else "enter type")
+    terminal.shows(TYPING)
+    terminal.shows(f"began at {PANES[size]}.")
+
+    # A need is seen from inside another terminal, and answered.
+    api.type("ask\r")
+    api.shows("2. No")
+    api_is("blocked", "Allow Bash?", dialog="Allow Bash?")
+    terminal.shows("1 needs you F9 next")
+    do("F9", "F9 next")
+    if not has_pane:
+        terminal.shows("1 show question")
+        terminal.click(" 1 ", beside="show question") if mouse else terminal.press("1")
+    terminal.answer("rm -r build", "2", mouse=mouse)
+    api.shows("chose 2")
+    api_is("working", "cleaning")
+    terminal.shows("Nobody needs you")
+    terminal.hides("next need")
+
+    # Pane and wall live, and change no size; typing does.
+    if has_pane:
+        terminal.shows("chose 2")
+    do("w", "w wall", from_width=80)
+    terminal.shows(f"began at {PANES[size]}.")
+    api.type("size watched\r")
+    terminal.shows(f"watched at {own_size}.")
+    do("Enter", "watched at")
+    terminal.shows("back to the wall")
+    terminal.send("size typed\r")
+    terminal.shows(f"typed at {PANES[size]}.")
+    do("F12", "back to the wall")
+    do("w", "esc back")
+
+    # A shell opens in the agent's folder, and its exit leads back.
+    do("!", "! shell", from_width=200)
+    terminal.shows(TYPING)
+    terminal.send('echo "in $PWD $(stty size)"\r')
+    terminal.shows(f"in {machine.project} {PANES[size]}")
+    terminal.send("exit\r")
+    terminal.shows("▌● Api")
+    terminal.shows("1 quiet")
+
+
+def listening(machine, terminal):
+    """Start a row that keeps all it reads; return what waits until that is exactly so."""
+    started(machine, "sh", "-c", "stty raw -echo; : > got; echo listening; exec cat >> got")
+    terminal.shows("listening")
+    got = (machine.project / "got").read_bytes
+    return lambda text: until(lambda: got() == text.encode(), lambda: f"{got()}\n{terminal.text()}")
+
+
+def test_keys_when_they_come_in_one_burst_then_each_goes_where_the_ones_before_it_led(machine, window):
+    terminal = window(120, 40)
+    has_got = listening(machine, terminal)
+    terminal.send(f"\rquit\x1b\rrm\x1bf\x1dp\r next{F12}!echo $((6 * 7)) in the shell\r")
+    terminal.shows("42 in the shell")
+    terminal.shows("Api *")
+    has_got("quit\x1b\rrm\x1bf next")  # to Textual, Alt+Enter is Enter and Alt+F is Ctrl+Right
+
+
+def test_leave_key_when_pressed_on_any_layout_then_leaves_and_when_doubled_then_is_typed(machine, window):
+    """Where `]` is AltGr+9, terminals with the kitty protocol report Ctrl+9 or Ctrl+5."""
+    terminal = window(120, 40)
+    has_got = listening(machine, terminal)
+    for key in (F12, "\x1d", "\x1b[93;5u", "\x1b[57;5u", "\x1b[53;5u"):
+        terminal.press("Enter")
+        terminal.shows(TYPING)
+        terminal.send(key)
+        terminal.shows("enter type")
+    terminal.send(f"\r\x1d\x1da{F12}{F12}b")
+    has_got(f"\x1da{F12}b")
+
+
+def test_own_keys_when_the_settings_name_others_then_the_usual_ones_go_to_the_agent(machine, window):
+    terminal = window(120, 40, settings='leave_key = "ctrl+g"\nsecond_leave_key = ""\nnext_need_key = ""\n')
+    has_got = listening(machine, terminal)
+    terminal.press("Enter", "C-]", "F12", "F9")
+    has_got(f"\x1d{F12}\x1b[20~")
+    terminal.shows(f"^g {TYPING}")
+    terminal.press("C-g")
+    terminal.shows("enter type")
+
+
+def test_cursor_when_the_agent_hides_it_then_an_input_method_still_composes_at_its_input(machine, window):
+    terminal = window(120, 40)
+    started(machine, "sh", "-c", r"printf '\033[?25l\033[5;15Hinput>'; read x")
+    terminal.shows("input>")
+    for keys, place in ((["Enter"], "60,6"), (["F12", "Z"], "20,6")):
+        terminal.press(*keys)
+        terminal.until(lambda at=place: f"{terminal.flag('cursor_x')},{terminal.flag('cursor_y')}" == at, place)
+        assert terminal.flag("cursor_flag") == "0"
