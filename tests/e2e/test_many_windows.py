@@ -260,7 +260,7 @@ def test_duties_when_each_host_ends_in_its_own_way_then_the_next_has_them_and_no
     check_writes(last, comm_home)
     left_at = time.monotonic()
     last.press("q")
-    seventh = windows.served_by(sixth)
+    windows.served_by(sixth)
     assert holder().what == "daemon"
     last.shows("ended with 0")
     said = "sot-tui: Your agent keeps running."
