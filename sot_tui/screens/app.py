@@ -41,9 +41,9 @@ from sot_tui.screens.glyphs import AsciiSigns
 from sot_tui.screens.key_queue import KeyQueue
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.place import Place, fault_words
-from sot_tui.screens.terminal import key_values, own_keys
+from sot_tui.screens.terminal import own_keys
 from sot_tui.screens.terminal.cells import UnderlineKinds
-from sot_tui.screens.terminal_driver import TerminalDriver
+from sot_tui.screens.terminal_driver import TerminalDriver, key_for_row
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -219,7 +219,7 @@ class SotApp(App[None]):
         """Hand out an event whose turn it is: to the terminal that is typed into, else as Textual does."""
         if isinstance(event, Key | Paste):
             self.desk.typed_at, self.app_focus = event.time, True
-            what = event.text if isinstance(event, Paste) else key_values.named(event.key, event.character)
+            what = event.text if isinstance(event, Paste) else key_for_row(event)
             if self.nav.take(what):
                 return
         await super().on_event(event)

@@ -139,7 +139,8 @@ def _lane(rows: Rows, key: str) -> Lane | str:
     row, lane = rows.find(key), rows.lane(key)
     if row is None:
         return f"unknown workspace: {key}"
-    return lane if lane and row.phase is Phase.READY else f"its run is not ready yet (phase: {row.phase.value})"
+    runs = row.phase in {Phase.STARTING, Phase.READY}  # the pane shows a first question before the run has settled
+    return lane if lane and runs else f"its run is not ready yet (phase: {row.phase.value})"
 
 
 async def _twice(lane: Lane) -> Offer | str:
