@@ -150,6 +150,7 @@ class Link:
                 with suppress(TimeoutError):  # its end is collected while the loop still runs
                     async with asyncio.timeout(END_SECS):
                         await process.wait()
+
     async def _spoken(self, process: Process, well: Callable[[], None]) -> str:
         """Speak to the hub until one side ends; return why, "" when the bridge just ended."""
         if process.stdin is None or process.stdout is None:

@@ -31,6 +31,8 @@ HITS_LIMIT = 2000
 """Messages that are found at most; who needs more wants more words."""
 AGAIN_SECS = 2.0
 """Seconds between two searches for the same, when the mail has changed meanwhile."""
+COPIES_SECS = 60.0
+"""Seconds within which the copies of one broadcast are filed; each has the stamp of its own moment."""
 TYPING_SECS = 0.25
 """Seconds after the last key until a search begins."""
 
@@ -180,11 +182,16 @@ class SearchScreen(FoundScreen):
         """Return what was found, the newest first; the copies of one broadcast are one line of it."""
         me = self.desk.fleet.operator
         self._copies = {}
+        newest: dict[object, tuple[str, float, set[str]]] = {}
         for key in super().order():
             letter = self._letters[key]
             one = key
             if letter.kind is Kind.BROADCAST:
-                one = f"all/{letter.sender}/{letter.at}/{letter.chars}/{letter.text}"
+                what, at = (letter.sender, letter.chars, letter.text), seconds_of(letter.at) or 0.0
+                if what not in newest or newest[what][1] - at > COPIES_SECS or letter.inbox in newest[what][2]:
+                    newest[what] = (f"all/{key}", at, set())
+                one, _, inboxes = newest[what]
+                inboxes.add(letter.inbox)
             self._copies.setdefault(one, []).append(key)
         for copies in self._copies.values():
             copies.sort(key=lambda key: self._letters[key].inbox != me)  # one's own copy is the one that is opened
