@@ -64,8 +64,8 @@ async def test_help_when_asked_then_explains_the_signs_of_this_screen(
 async def test_search_when_a_broadcast_lies_in_many_inboxes_then_it_is_one_line(comm_home: Path) -> None:
     names = [f"h{number}" for number in range(9)]
     home = put(comm_home, **dict.fromkeys(names, IDLE))
-    for name in names:
-        mail_to(home, name, "numbers please", to="")
+    for age, name in enumerate(names):
+        mail_to(home, name, "numbers please", to="", age=age)
     mail_to(home, "h1", "numbers please, you alone")
     async with joined(comm_home, (120, 40)) as opened:
         await opened.pilot.press("m", "slash", *"numbers")
