@@ -105,10 +105,10 @@ class HelpScreen(Dialog[None]):
             lines += [Content(""), Content.styled("Keys in a list", "b")]
             lines += [self._key_line(action) for action in actions.of(Where.LINES)]
         if self._signs:
-            lines += [Content(""), Content.styled("Symbols", "b")]
+            lines += [Content(""), Content.styled("Signs here", "b")]
             lines += [self._line(sign, meaning, "b $foreground") for sign, meaning in self._signs]
         if self._states:
-            lines += [Content(""), Content.styled("Agent status", "b")]
+            lines += [Content(""), Content.styled("Shapes of agents", "b")]
         for state, meaning in _MEANING.items() if self._states else ():
             lines.append(self._line(f"{show.SHAPES[state]} {WORDS[state]}", meaning, f"$state-{show.PARTS[state]}"))
         return Content("\n").join(lines)

@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.engine.client import CreateRow, RowDone
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.dialogs.spawn import Form
+from sot_tui.screens.dialogs.spawn_form import Form
 from sot_tui.screens.terminal import live
 from tests.screens.fleets import FakeClient, with_rows
 from tests.screens.pictures import EXTREMES, Size, check, opened

@@ -371,7 +371,7 @@ def test_join_when_a_row_then_it_takes_its_handle_back_from_another_row(session:
     assert session.agents()["h"]["workspace_id"] == "ws-2"
 
 
-@pytest.mark.parametrize("name", ["a b", "..", "x" * 65, "é", "a/b", "-\n"])
+@pytest.mark.parametrize("name", ["a b", "..", "x" * 65, "é", "a/b", "a\nb"])
 def test_join_when_the_handle_is_none_then_it_is_a_wrong_word_and_nothing_is_written(
     session: Session, name: str
 ) -> None:
