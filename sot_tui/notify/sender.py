@@ -82,8 +82,8 @@ class Sender:
         if not self._wait_for_patience(deadline):
             return Sent(delivered=False, status=_TOO_MANY, held=True)
         status = self._attempt(notice, deadline)
-        if status == 0 or status >= _FAULT_FROM:
-            self._clock.sleep(min(RETRY_SECS, max(0.0, deadline - self._clock.monotonic())))
+        if (status == 0 or status >= _FAULT_FROM) and self._clock.monotonic() + RETRY_SECS < deadline:
+            self._clock.sleep(RETRY_SECS)
             status = self._attempt(notice, deadline)
         return Sent(0 < status < _SUCCESS_BELOW, status)
 
