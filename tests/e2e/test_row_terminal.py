@@ -173,8 +173,8 @@ def test_less_when_it_runs_in_a_row_then_it_pages_searches_and_its_end_is_told(
     file.write_text("".join(f"line {number} of it\n" for number in range(1, 301)))
     with_row("less", str(file))
     terminal = opened(open_dashboard, "line 1 of it")
-    terminal.press("G")
-    terminal.until(lambda: terminal.says("line 300 of it"), "its last page")
+    # less drops a key that comes together with a new size
+    terminal.until(lambda: terminal.says("line 300 of it") or terminal.press("G"), "its last page")
     terminal.type("?line 42 of")
     terminal.press("Enter")
     terminal.until(lambda: terminal.says("line 42 of it") and not terminal.says("line 300 of it"), "what was found")

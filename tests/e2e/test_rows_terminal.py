@@ -65,7 +65,7 @@ def test_row_when_started_answered_ended_run_again_and_removed_then_each_is_seen
     terminal.shows("^s start")
     terminal.type(f"{folder.parent}/A")
     terminal.shows(f"▌ {folder}")
-    terminal.press("Tab") if keys else terminal.click_line(f"▌ {folder}")
+    terminal.press("Tab") if keys else terminal.click_line(f"▌ {folder}", f"{folder}/")
     terminal.shows(f"{folder}/")
     terminal.hides(f"▌ {folder}")
     terminal.press("Enter", "Left", "Enter")

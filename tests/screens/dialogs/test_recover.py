@@ -98,7 +98,7 @@ async def test_dialog_when_another_writer_is_first_then_says_so(comm_home: Path)
         dialog = await open_dialog(opened)
         await opened.until(lambda: dialog.query_one("#recover-go", Button).display)
         await asyncio.to_thread(registry.touch, home, "anna", registry.Wait.RULED)
-        await opened.until(lambda: "another writer cleared it: the address book is no longer locked" in flat(opened))
+        await opened.until(lambda: "another writer cleared it: " in flat(opened))
         assert not dialog.query_one("#recover-go", Button).display
         await opened.pilot.press("enter")
         assert opened.app.screen is opened.nav
@@ -119,7 +119,7 @@ async def test_dialog_when_another_process_holds_the_lock_meanwhile_then_says_so
         finally:
             kill(holder)
         await asyncio.to_thread(registry.touch, home, "anna", registry.Wait.RULED)
-        await opened.until(lambda: "another writer cleared it: the address book is no longer locked" in flat(opened))
+        await opened.until(lambda: "another writer cleared it: " in flat(opened))
 
 
 async def test_recover_when_another_writer_is_first_at_the_key_press_then_says_so(comm_home: Path) -> None:

@@ -553,7 +553,9 @@ async def test_offer_when_an_inbox_is_held_then_no_other_answer_waits(
         assert (first["id"], first["payload"]) == (7, {"ok": True})
         answers = [await hub.answer() for _ in range(20)]
         said = {"error": "the inbox lock for @h was held for 2s — nothing was appended", "code": "file_failed"}
-        assert [one["payload"] for one in answers] == [said] * 20
+        late = said | {"error": "this daemon was busy for 1s — nothing was appended"}  # read after the wait had begun
+        assert answers[0]["payload"] == said
+        assert all(one["payload"] in (said, late) for one in answers)
         assert sorted(one["id"] for one in answers) == list(range(100, 120))
     inbox_lock.release(home, held)
     assert not Path(home.inbox("h")).exists()
