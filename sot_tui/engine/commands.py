@@ -155,7 +155,7 @@ class Commands:
                 return await self._far.clear_done(self._core.fleet, handle)
             case ClearDone(key) if (rows := self._running.rows()) and (row := self._reported_done(key)):
                 await rows.viewed(row.id)
-                return Outcome(good=True, sentence=f"cleared the done of row '{row.label}'")
+                return Outcome(good=True, sentence=f"marked {row.label} as seen")
             case AnswerNeed():
                 try:
                     return await self._running.requests.answer(command) or await self._rowed(command)
@@ -284,7 +284,7 @@ class Commands:
         written = registry.clear_done(self._home, handle, self._core.fleet.host)
         if isinstance(written, registry.NotWritten):
             return Outcome(good=False, sentence=written.sentence)
-        return Outcome(good=True, sentence=f"cleared the done of @{handle}" if written is not None else "")
+        return Outcome(good=True, sentence=f"marked @{handle} as seen" if written is not None else "")
 
     def _rung_in(self, page: Page) -> Page:
         """Return a page whose messages say whether a wake was typed for them, where that is known."""

@@ -90,7 +90,7 @@ def told(before: Fleet, event: Event, after: Fleet) -> Said | None:
         case LockLooked():
             return _lock_line(before, after)
         case StanceIs(stance, why) if (stance, why) != (before.stance, before.stance_why):
-            return Said(What.ENGINE, why or f"it runs here, for {after.home}")
+            return Said(What.ENGINE, why or f"started, watching {after.home}")
         case _:
             return None
 

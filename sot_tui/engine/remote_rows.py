@@ -64,7 +64,7 @@ class Elsewhere:
         said = await self._asked(fleet, one, "workspace.activate", {"read": True})
         if not isinstance(said, str):
             if said.payload.get("workspace_id"):
-                return Outcome(good=True, sentence=f"asked {_box(one)} to clear the done of @{handle}")
+                return Outcome(good=True, sentence=f"Asked {_box(one)} to mark @{handle} as seen")
             said = f"{_box(one)} runs no such row"
         return Outcome(good=False, sentence=f"@{handle}: {OTHER_BOX}; {said}")
 

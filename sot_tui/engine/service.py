@@ -174,7 +174,7 @@ class Engine:
             self._duties.stop()
             await self._group.__aexit__(None, None, None)
             if self.fleet.stance is Stance.HOST:
-                self.core.tell(Happened(What.ENGINE, "it ends here"))
+                self.core.tell(Happened(What.ENGINE, "stopped"))
                 with suppress(SotError):  # nobody is left to tell
                     await self._write_log()
             await self.core.close()

@@ -18,7 +18,7 @@ from sot_tui.fleet.state import Why
 from sot_tui.fleet.values import Reading, State
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
     from sot_tui.fleet.own_marks import Mark, Marks
     from sot_tui.fleet.values import Agent, Fleet
@@ -39,6 +39,12 @@ WORDS = {
 }
 """What the screen calls each state."""
 _URGENCY = {Why.BLOCKED: 0, Why.ERROR: 1, Why.CRASHED: 1, Why.DONE: 2, Why.DEAF: 3, Why.MAIL: 4}
+_REASONS = {
+    Why.BLOCKED: "it is waiting for your answer",
+    Why.DONE: "it has finished",
+    Why.MAIL: "you have a new message",
+    Why.DEAF: "it is offline and has unread messages",
+}
 _BUSY = (State.WORKING, State.WAITING)
 _INNER_WORKTREE = re.compile(r"/([^/]+)/\.(?:claude/)?worktrees/([^/]+)$")
 
@@ -101,8 +107,17 @@ def at(fleet: Fleet, marks: Marks, now: float) -> Glance:
             place = (Section.WORKING if state in _BUSY else Section.QUIET, rank, 0.0, project, one.handle)
         lines.append(Line(one, name, state, why, mark, place))
     lines.sort(key=lambda line: line.place)
-    needs = sum(line.why is not None and line.why is not Why.MAIL for line in lines)
-    return Glance({line.one.handle: line for line in lines}, needs)
+    return Glance({line.one.handle: line for line in lines}, in_need(lines))
+
+
+def in_need(lines: Iterable[Line]) -> int:
+    """Return how many agents among these lines need the person."""
+    return sum(line.why is not None and line.why is not Why.MAIL for line in lines)
+
+
+def reason(why: Why) -> str:
+    """Return what the screen calls a need."""
+    return _REASONS.get(why, why.value)
 
 
 def _short_name(fleet: Fleet, one: Agent) -> str:

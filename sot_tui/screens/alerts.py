@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.text import visible
 from sot_tui.engine.client import What
-from sot_tui.fleet import state as rules
+from sot_tui.fleet import glance, state as rules
 from sot_tui.fleet.state import Why
 from sot_tui.fleet.values import Reading
 
@@ -79,7 +79,7 @@ def notice(fleet: Fleet, need: Need, now: float) -> str:
     one = rules.line_of(fleet, need.handle)
     says = rules.derive(fleet, one, now).summary if one is not None and need.why not in {Why.MAIL, Why.DEAF} else ""
     who = f"{rules.named(one)}: " if one else ""
-    return visible(f"{who}{need.why.value}{f' · {says}' if says else ''}", NOTICE_CHARS)
+    return visible(f"{who}{glance.reason(need.why)}{f' · {says}' if says else ''}", NOTICE_CHARS)
 
 
 def sequence(osc: str, words: str, environ: Mapping[str, str]) -> str:

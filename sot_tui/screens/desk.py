@@ -18,7 +18,7 @@ from sot_tui.screens.messages.drafts import DraftBox
 from sot_tui.screens.terminal.own_keys import OwnKeys
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
     from sot_tui.comm.home import Home
     from sot_tui.engine.client import Client
@@ -109,6 +109,10 @@ class Desk:
     def offer(self) -> str:
         """Return the offers of a first start in one line."""
         return f"Press {', '.join(self.offers.values())}" if self.offers else ""
+
+    def names(self, keys: Iterable[str]) -> str:
+        """Return what the lines with these keys are called."""
+        return ", ".join(sorted(line.name for line in map(self.line, keys) if line))
 
     def line(self, key: str | None) -> Line | None:
         """Return a line by its key or its identity; None when it is gone."""

@@ -50,7 +50,7 @@ def terminal_with(comm_home: Path) -> Iterator[Callable[..., Terminal]]:
 
 def tour(terminal: Terminal, *keys: str) -> Iterator[None]:
     """Pause in the nav and in the screen that each key opens. A key right behind an Escape would be read as Alt."""
-    words = {"?": "Keys in", "l": "address book", "c": "Send", "e": "it runs here", "C-p": "Find an action"}
+    words = {"?": "Keys in", "l": "address book", "c": "Send", "e": "started, watching", "C-p": "Find an action"}
     yield
     for key in keys:
         terminal.press(key)

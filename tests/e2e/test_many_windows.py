@@ -243,7 +243,7 @@ def test_duties_when_each_host_ends_in_its_own_way_then_the_next_has_them_and_no
     daemon.kill()
     second = windows.served_by(first)
     events = comm_home.parent / "state" / "sot" / "tui" / "events.log"
-    until(lambda: events.read_bytes().count(b"engine it runs here") == 2, "it has logged its start")
+    until(lambda: events.read_bytes().count(b"engine started, watching") == 2, "it has logged its start")
     os.kill(second, signal.SIGKILL)
     third = windows.served_by(second)
     windows.open()
@@ -551,7 +551,7 @@ def check_stamps(comm_home: Path, stamps: Stamps, hosts: int, seconds: float) ->
     """See that the person was stamped by one engine at a time: it joins as it takes over, and stamps each minute."""
     assert len(stamps.seen) <= hosts + 1 + seconds / STAMP_SECS
     events = (comm_home.parent / "state" / "sot" / "tui" / "events.log").read_text(encoding="utf-8")
-    assert events.count(f"engine it runs here, for {comm_home}") == hosts
+    assert events.count(f"engine started, watching {comm_home}") == hosts
     assert events.count("joined as @operator-box") <= hosts + 1
 
 
@@ -579,7 +579,7 @@ def test_second_window_when_it_is_open_then_does_what_the_first_does(windows: Wi
     second.press("Escape")
     second.until(lambda: not second.says("esc shows all"), "the whole list")
     second.press("e")
-    second.until(lambda: second.says("cleared the done of @ready"), "one log for all")
+    second.until(lambda: second.says("marked @ready as seen"), "one log for all")
     second.until(lambda: second.says("joined as @operator-box"), "what was before it came, too")
 
 

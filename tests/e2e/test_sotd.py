@@ -133,7 +133,7 @@ def test_run_when_it_serves_then_verbs_find_it_and_sigterm_ends_it_cleanly(daemo
     one.send_signal(signal.SIGTERM)
     assert one.wait(DEADLINE_S) == 0
     assert not daemons.socket.exists()
-    assert "engine it ends here" in daemons.log.read_text()
+    assert "engine stopped" in daemons.log.read_text()
     assert daemons.log.stat().st_mode & 0o777 == 0o600
 
 

@@ -149,4 +149,4 @@ def test_dashboard_when_its_window_is_closed_then_ends_and_leaves_no_lock(
     assert isinstance(held, daemon_lock.Held)
     daemon_lock.release(Home(str(comm_home)), held)
     events = comm_home.parent / "state" / "sot" / "tui" / "events.log"
-    assert events.read_text(encoding="utf-8").splitlines()[-1].endswith("engine it ends here")
+    assert events.read_text(encoding="utf-8").splitlines()[-1].endswith("engine stopped")

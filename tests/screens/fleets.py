@@ -257,11 +257,11 @@ INBOXES = InboxLocks(
 """One inbox that is written for three seconds, one that is read while a writer waits."""
 EVENTS_FILE = "/home/me/.local/state/sot/tui/events.log"
 HAPPENINGS = (
-    Happening(1, NOW - 90_000, What.ENGINE, "it runs here, for /home/me/.sot-comm"),
+    Happening(1, NOW - 90_000, What.ENGINE, "started, watching /home/me/.sot-comm"),
     Happening(2, NOW - 3_600, What.OPERATOR, "joined as @operator-box"),
     Happening(3, NOW - 1_800, What.MAIL, "filed -> @Docs-box"),
     Happening(4, NOW - 1_200, What.MAIL, "FAILED -> @Old-laptop: no live session holds @Old-laptop", good=False),
-    Happening(5, NOW - 900, What.DONE, "cleared the done of @Docs-box"),
+    Happening(5, NOW - 900, What.DONE, "marked @Docs-box as seen"),
     Happening(6, NOW - 300, What.DUTY, "watch: No such file or directory; next try in 0.5 s", good=False),
     Happening(7, NOW - 299, What.DUTY, "watch: it works again"),
     Happening(

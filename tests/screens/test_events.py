@@ -36,13 +36,13 @@ async def test_events_when_opened_then_tell_what_was_done_and_where_it_is_kept(c
         lines = await open_events(opened)
         told = painted(lines)
         assert [line[13:].strip() for line in told] == [
-            f"engine    it runs here, for {comm_home}",
+            f"engine    started, watching {comm_home}",
             "operator  joined as @operator-box",
-            "done      cleared the done of @anna",
+            "done      marked @anna as seen",
         ]
         file = comm_home.parent / "state" / "sot" / "tui" / "events.log"
         assert f"3 lines · also in {file}" in opened.says("#events-title")
-        await opened.until(lambda: "cleared the done of @anna" in file.read_text())
+        await opened.until(lambda: "marked @anna as seen" in file.read_text())
         await opened.pilot.press("escape")
         await opened.until(lambda: opened.app.screen is opened.nav)
 

@@ -38,7 +38,7 @@ async def test_line_when_selected_then_its_whole_text_is_below_and_can_be_copied
     put(comm_home, anna=IDLE)
     async with joined(comm_home) as opened:
         lines = await open_events(opened)
-        for row, key, words in ((1, "k", "joined as @operator-box"), (0, "g", "it runs here, for"), (2, "G", FAILED)):
+        for row, key, words in ((1, "k", "joined as @operator-box"), (0, "g", "started, watching"), (2, "G", FAILED)):
             await (opened.pilot.press(key) if way == "keys" else opened.click_in(lines, str(row + 1)))
             await opened.until(lambda words=words: words in opened.says("#events-detail"))  # type: ignore[misc]
             assert lines.selected == str(row + 1)

@@ -20,7 +20,7 @@ class Phase(Enum):
     """It has never run, or its run was not looked at yet."""
     STARTING = "starting"
     READY = "ready"
-    """Its agent runs; only now may it be typed into."""
+    """Its agent runs; only now may it be woken."""
     ENDING = "ending"
     ENDED = "ended_no_respawn"
     """Its agent has ended, by itself or because it was asked to; it is not started again by itself."""

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from textual.containers import VerticalScroll
 from textual.content import Content
 
-from sot_tui.fleet import explanation, state as rules
+from sot_tui.fleet import explanation, glance, state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.list import wording
@@ -51,7 +51,8 @@ class Details(Dialog[None]):
             ("your note", line.mark.note),
             ("address", "" if one.label else rules.named(one)),
             ("machine", one.host),
-            *explanation.explain(fleet, one, now),
+            ("needs you", glance.reason(line.why) if line.why else ""),
+            *(fact for fact in explanation.explain(fleet, one, now) if fact.label not in {"needs you", "set aside"}),
         ]
         told = [
             show.hang(_LABELS.get(label, label).capitalize(), text, room, _LABEL_CELLS, _MOST_LINES)

@@ -94,7 +94,7 @@ class RecoverDialog(Dialog[None]):
                 self._lock = lock
                 self._show()
         else:
-            self._end(f"{ANOTHER_WRITER}: it is held by {lock.holder or 'someone else'} now")
+            self._end(f"{ANOTHER_WRITER}: {lock.holder or 'another program'} took the lock after that")
 
     def _end(self, sentence: str) -> None:
         self._over = sentence

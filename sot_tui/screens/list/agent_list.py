@@ -150,7 +150,7 @@ class AgentList(Lines):
         tail = []
         if mail.trust is MailCount.FAULT:
             tail.append(Piece(" !" if narrow else " inbox unreadable", "warn"))
-        elif mail.unread and not narrow and line.state is not State.YOU:
+        elif mail.unread and not narrow and line.state not in {State.YOU, State.STALE}:
             tail.append(Piece(f" {mail.unread:,}{'?' * (mail.trust is MailCount.BUSY)} unread", "dim"))
         long = since is not None and line.place[0] is Section.WORKING and now - since >= _LONG_SECS
         if since is not None and (line.why or long or not narrow):

@@ -125,7 +125,7 @@ class Cockpit(Place[None]):
         if was is None or was.one.handle != self.lines.selected:
             self._chosen_by_hand = False
         if self._filter.display:
-            hidden = sum(bool(line.why) for line in everyone.values()) - sum(bool(line.why) for line in shown)
+            hidden = self.desk.glance.needs - glance.in_need(shown)
             told = f"{len(shown)} of {len(everyone)}" + (f" · {show.counted(hidden, 'need')} hidden" if hidden else "")
             wrong = filters.no_fields(self._filter.text)
             if self.size.width >= layout.BELOW_FROM:
@@ -212,6 +212,7 @@ class Cockpit(Place[None]):
             outcome = await desk.client.do(ClearDone(line.one.handle))
             if not outcome.good:
                 self._cleared = [one for one in self._cleared if one != identity]
+            if not (outcome.good and rules.is_here(desk.fleet, line.one)):  # another machine is only asked
                 desk.say(outcome)
                 return
         if asked and identity in self._cleared:

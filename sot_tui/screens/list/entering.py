@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from textual import on
 from textual.containers import Vertical
 from textual.content import Content
-from textual.events import DescendantFocus
+from textual.events import DescendantFocus, MouseDown
 
 from sot_tui.fleet import glance, state as rules
 from sot_tui.fleet.values import Stance, State
@@ -99,6 +99,10 @@ class Entering(Cockpit):
             return False
         return True
 
+    @on(MouseDown)
+    def _clicked_in_between(self) -> None:
+        self._left = None
+
     def drop_typing(self) -> None:
         """Let no key act until the person pauses: the terminal that they are meant for is not there."""
         self._deaf_until = monotonic() + PAUSE_SECS
@@ -117,6 +121,7 @@ class Entering(Cockpit):
         self._whole = whole or self._whole or not self.shape.roomy
         self._entered = self._identity
         self.viewed(self.selected, asked=False)
+        view.try_again()
         self.pane.close_search()
         self.pane.add_class("entered")
         view.can_focus, view.typing = True, types and self.can_type()
@@ -221,7 +226,10 @@ class Entering(Cockpit):
         ):
             if view.typing and not (self._identity != self._entered and self._chosen_by_hand):
                 self.drop_typing()
-                self.desk.tell("That terminal has closed")
+                silent = self._identity == self._entered and self.can_type()
+                self.desk.tell(
+                    "That terminal does not answer. Press enter to try again" if silent else "That terminal has closed"
+                )
             self.action_leave()
             return
         if view.typing:

@@ -120,7 +120,8 @@ class Rows:
         if top:
             shown[0] = self._fold(slots[top::-1], "↑")
         if top + room < len(slots):
-            shown[-1] = self._fold(slots[top + room - 1 :], "↓")
+            last = room - 1 - (room > 1 and shown[-2].kind is Kind.HEADING)  # no heading stands without a line
+            shown[last:] = [self._fold(slots[top + last :], "↓")]
         return shown
 
     def _fold(self, hidden: list[Slot], arrow: str) -> Slot:

@@ -49,6 +49,10 @@ class NavScreen(Answering):
             return "The filter hides those who need you; esc shows all" if hidden else glance.needs_words(0)
         if name == "unclear" and not (self._cleared and self.desk.line(self._cleared[-1])):
             return "There is nothing to undo"
+        if name == "reply" and (
+            deaf := [key for key in self.desk.marked if (one := self.desk.line(key)) and one.one.label]
+        ):
+            return f"{self.desk.names(deaf)} cannot get messages yet. Press + to unmark"
         if name not in _ABOUT_ONE or (name == "reply" and self._marked_handles()):
             return ""
         line = self.selected
@@ -213,7 +217,7 @@ class NavScreen(Answering):
 
     def _marked_handles(self) -> tuple[str, ...]:
         lines = filter(None, map(self.desk.line, self.desk.marked))
-        return tuple(sorted(line.one.handle for line in lines if not line.one.label))
+        return tuple(sorted(line.one.handle for line in lines))
 
     def action_pin(self) -> None:
         """Pin the selected line, or no longer."""

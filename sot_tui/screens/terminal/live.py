@@ -48,6 +48,12 @@ class LiveTerminal(TerminalPicture):
             self.is_opening = True
             self._open(row.id, 0)
 
+    def try_again(self) -> None:
+        """Ask a terminal once more that is said to run and has not answered."""
+        if self.row and self.row.phase in _RUNS and not (self.is_live or self.is_opening):
+            self.is_opening = True
+            self._open(self.row.id, 0)
+
     @work(group="open", exclusive=True, exit_on_error=False)
     async def _open(self, row: str, after: float) -> None:
         await asyncio.sleep(after)

@@ -117,7 +117,13 @@ class WallScreen(Place[tuple[str, list[str]]]):
                 if title != self._titles[at]:
                     self._titles[at] = tile.border_title = title
 
-    on_mount = on_resize = fleet_changed = time_passed
+    on_resize = fleet_changed = time_passed
+
+    def on_mount(self) -> None:
+        """Show the terminals, and say which marked agents are not among them."""
+        self.time_passed()
+        if names := self.desk.names(self.desk.marked.difference(self.shown)):
+            self.desk.tell(f"No room or no terminal here for {names}")
 
     def why_not(self, name: str) -> str:
         """Return why an action can do nothing now."""

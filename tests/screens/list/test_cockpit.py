@@ -1,5 +1,7 @@
 """The list beside a living terminal: what stays in sight, what a look changes, and how needs are worked off."""
 
+from itertools import pairwise
+
 import pytest
 from hypothesis import given, strategies as st
 
@@ -282,3 +284,20 @@ async def test_details_when_open_then_they_follow_their_agent(size, svg, txt):
         await one.until(lambda: "no longer in the list" in one.says("#details"))
         await press(one, "I")
         assert one.app.screen is one.nav
+
+
+async def test_wall_when_a_marked_agent_finds_no_room_then_it_is_named():
+    async with cockpit({"a": "* One", "b": "* Two", "c": "* Three"}, (50, 20)) as one:
+        await press(one, *"+j+j+w")
+        assert "No room or no terminal here for c" in one.screen_text()
+
+
+@given(st.integers(0, 4), st.integers(0, 6), st.integers(1, 6), st.integers(3, 14))
+def test_list_when_it_folds_then_no_heading_stands_without_a_line(needs, working, quiet, height):
+    lines = [
+        Slot(Kind.LINE, part, f"{part}{at}")
+        for part, count in zip(Section, (needs, working, quiet), strict=True)
+        for at in range(count)
+    ]
+    kinds = [slot.kind for slot in layout.Rows().arrange(lines, height, lines[0].key, narrow=False)]
+    assert (Kind.HEADING, Kind.FOLD) not in pairwise(kinds)

@@ -146,7 +146,7 @@ async def test_commands_when_they_are_done_then_have_the_outcomes_of_their_own_t
         broadcast = await do(Broadcast("to all"))
         assert (broadcast.good, broadcast.sentence) == (False, "Broadcast to 1 of 2 agent(s).")
         assert broadcast.left == ("gone",)
-        assert await do(ClearDone("anna")) == Outcome(good=True, sentence="cleared the done of @anna")
+        assert await do(ClearDone("anna")) == Outcome(good=True, sentence="marked @anna as seen")
         assert "done" not in entry(home, "anna")
         assert (await do(Leave("gone"))).good
         assert (await do(LookAtLock())).phase is LockPhase.FREE

@@ -139,7 +139,7 @@ async def test_engine_when_another_one_hosts_then_only_looks_and_takes_over_when
             assert (await second.do(ClearDone("anna"))).good
             await until(lambda: not second.fleet.agents["anna"].done, "it writes")
             lines = [line.text for line in (await second.do(ReadEvents())).lines if line.what is What.ENGINE]
-            assert lines == [why, f"it runs here, for {comm_home}"]
+            assert lines == [why, f"started, watching {comm_home}"]
 
 
 async def test_engine_when_its_host_was_killed_then_takes_over(comm_home: Path) -> None:
@@ -312,11 +312,11 @@ async def test_events_when_things_happen_then_each_stands_in_memory_and_in_the_f
         lines = (await one.do(ReadEvents())).lines
         told = [(line.what, line.text.split(":")[0], line.good) for line in lines]
         assert told[:2] == [
-            (What.ENGINE, f"it runs here, for {comm_home}", True),
+            (What.ENGINE, f"started, watching {comm_home}", True),
             (What.OPERATOR, "joined as @operator-box", True),
         ]
         assert told[2:] == [
-            (What.DONE, "cleared the done of @anna", True),
+            (What.DONE, "marked @anna as seen", True),
             (What.MAIL, "filed -> @anna", True),
             (What.MAIL, "FAILED -> @nobody", False),
             (What.REGISTRY, "Removed @gone from the registry (row only; comm-despawn.sh does full teardown).", True),
@@ -325,7 +325,7 @@ async def test_events_when_things_happen_then_each_stands_in_memory_and_in_the_f
         assert (await one.do(ReadEvents(lines[-2].number))).lines == lines[-1:]
         await until(lambda: path.exists() and "Removed @gone" in path.read_text(encoding="utf-8"), "the file")
     written = path.read_text(encoding="utf-8").splitlines()
-    assert [text.split(" ", 2)[2] for text in written] == [*(line.text for line in lines), "it ends here"]
+    assert [text.split(" ", 2)[2] for text in written] == [*(line.text for line in lines), "stopped"]
 
 
 async def test_stamp_when_the_lock_is_held_then_that_it_was_missed_is_told(comm_home: Path) -> None:
@@ -374,8 +374,8 @@ async def test_log_when_its_file_cannot_be_written_then_the_lines_wait_and_are_w
         own.unlink()
         await until(lambda: not [fault for fault in one.fleet.faults if fault.duty == "log"], "it works again")
         text = (own / "events.log").read_text(encoding="utf-8")
-        assert f"it runs here, for {comm_home}" in text
-        assert "cleared the done of @anna" in text
+        assert f"started, watching {comm_home}" in text
+        assert "marked @anna as seen" in text
 
 
 # -- set aside, leave --------------------------------------------------------------------------------------------------

@@ -112,7 +112,7 @@ CASES = [
     ),
     pytest.param(
         [VIEWS, OperatorStands("me"), VIEWS, StanceIs(Stance.HOST)],
-        [Said(What.ENGINE, "pid 4 runs it"), Said(What.ENGINE, "it runs here, for /comm")],
+        [Said(What.ENGINE, "pid 4 runs it"), Said(What.ENGINE, "started, watching /comm")],
         id="a-viewer-that-takes-over",
     ),
     pytest.param(
