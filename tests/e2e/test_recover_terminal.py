@@ -78,11 +78,11 @@ def test_lock_when_its_holder_lives_then_no_key_clears_it(
         record = (comm_home / ".registry.lock").read_text()
         terminal.until(lambda: terminal.says("Status updates wait for"), "the banner")
         terminal.press("C-r")
-        terminal.until(lambda: terminal.says("It cannot be cleared from here:"), "the dialog")
+        terminal.until(lambda: terminal.says("It cannot be cleared from here."), "the dialog")
         name = record.split(":")[0]
         terminal.shows(f"If it is dead, run any comm command on {name}.")
         terminal.press("C-r", "r", "y", "Tab", "Enter")
-        terminal.until(lambda: not terminal.says("It cannot be cleared from here:"), "the last key pressed Close")
+        terminal.until(lambda: not terminal.says("It cannot be cleared from here."), "the last key pressed Close")
         assert (comm_home / ".registry.lock").read_text() == record
     finally:
         kill(holder)

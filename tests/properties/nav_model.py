@@ -257,7 +257,7 @@ class World:
         told = []
         if self.box(handle).broken:
             told.append("!" if narrow else "inbox unreadable")
-        elif unread and not narrow and handle != self.operator:
+        elif unread and not narrow and self.line(handle).state not in ("you", "stale"):
             told.append(f"{unread} unread")
         if since is not None and (not narrow or section == NEEDS or (section == WORKING and self.now - since >= 3600)):
             told.append(age(since, self.now))

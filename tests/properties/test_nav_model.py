@@ -676,7 +676,7 @@ class Play:
     def wrong_banners(self) -> list[str]:
         world, wrong = self.world, []
         banner = self.says("#lock-banner")
-        if ("wait for" in banner) != world.is_wedged():
+        if ("lost. ^r" in banner) != world.is_wedged():
             wrong.append(f"lock banner {banner!r}")
         elif world.is_wedged() and ("clears it" in banner) != world.lock.dead:
             wrong.append(f"lock banner {banner!r}, dead: {world.lock.dead}")

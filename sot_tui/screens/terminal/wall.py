@@ -123,7 +123,7 @@ class WallScreen(Place[tuple[str, list[str]]]):
         """Show the terminals, and say which marked agents are not among them."""
         self.time_passed()
         if names := self.desk.names(self.desk.marked.difference(self.shown)):
-            self.desk.tell(f"No room or no terminal here for {names}")
+            self.call_later(self.desk.tell, f"No room or no terminal here for {names}")
 
     def why_not(self, name: str) -> str:
         """Return why an action can do nothing now."""

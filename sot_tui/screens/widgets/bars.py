@@ -80,7 +80,7 @@ class LockBanner(show.Words):
         lock, host = fleet.lock, show.plain(fleet.lock.holder.partition(" pid ")[0])
         key = show.ours("[b]^r[/] $does", does="clears it" if lock.dead and fleet.stance is Stance.HOST else "details")
         what = "a dead lock" if lock.dead else f"a lock held on {host}" if host else "a lock"
-        short = "Lock delays updates" if lock.dead or not host else f"Updates wait on {host}"
+        short = "Lock delays updates" if lock.dead or not host else f"Locked on {host}"
         end = Content(". Nothing lost. ") + key
         return (
             show.words(f"Status updates wait for {what}. Nothing is lost. ") + key,

@@ -112,7 +112,7 @@ async def test_dialog_when_another_process_holds_the_lock_meanwhile_then_says_so
         await opened.until(lambda: dialog.query_one("#recover-go", Button).display)
         holder = await asyncio.to_thread(hold_lock, home)
         try:
-            await opened.until(lambda: "another writer cleared it: it is held by" in flat(opened))
+            await opened.until(lambda: "took the lock after that" in flat(opened))
             assert f"pid {holder.pid}" in flat(opened)
             await opened.pilot.press("ctrl+r")
             assert (comm_home / ".registry.lock").exists()

@@ -37,7 +37,7 @@ def test_settings_when_there_is_no_file_then_every_default_and_no_warning() -> N
 def test_settings_when_the_file_sets_every_key_then_each_is_of_the_file() -> None:
     found = said(
         'operator = "anna"\ntheme = "nord"\nascii = true\nmouse = false\ndoubt_secs = 12.5\neditor = "ed"\n'
-        'clear_dead_locks = "auto"\n'
+        'clear_dead_locks = "auto"\nleave_key = "f2"\nsecond_leave_key = ""\nnext_need_key = "f3"\n'
         'on_leave = "never"\nquiet_hours = "22:00-07:30"\nquiet_blocked = true\nrecordings = false\n'
         'osc = "777"\nbell = true\nagent_folders = "~/x"\n',
         EDITOR="x",
