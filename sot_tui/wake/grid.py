@@ -1,4 +1,4 @@
-"""The rows and the cursor of an emulated screen: pyte's screen, made right and fast.
+"""Writing, scrolling and erasing on an emulated screen: pyte's screen, made right and fast.
 
 What stock pyte gets wrong is put right here: alternate screens, margins, insert and delete, wide, zero-width and joined
 characters, the wrap that waits at the right edge, backgrounds of what is erased, a size that shrinks. Where terminals
@@ -10,11 +10,13 @@ Every method takes any number: what lies outside the screen is clamped, nothing 
 from __future__ import annotations
 
 from collections import deque
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any
 
-from pyte.screens import Cursor, Screen
+from pyte.screens import Cursor
 
-from sot_tui.wake.cells import BLANK, WIDTHS, Cell, Palette, Style
+from sot_tui.wake.cells import BLANK, WIDTHS, Cell, Palette
+from sot_tui.wake.movements import CURSOR, INSERT, NEWLINE, ORIGIN, WRAP, Movements, Saved
+from sot_tui.wake.screen_rows import Row, fit, freeze, from_history, part
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -31,49 +33,8 @@ _JOINER = "\u200d"
 _NARROW = {1}
 """The widths of a run that can be written at once."""
 
-ORIGIN = 6
-"""DEC private mode: rows count from the top margin."""
-WRAP = 7
-"""DEC private mode: text goes on in the next row."""
-CURSOR = 25
-"""DEC private mode: the cursor is shown."""
-INSERT = -4
-"""ANSI mode: text moves what stands to the right."""
-NEWLINE = -20
-"""ANSI mode: a line feed returns the carriage too."""
 
-
-class Row:
-    """One row: its cells, and their frozen copy where a reader has seen it and nothing has changed since."""
-
-    __slots__ = ("cells", "frozen", "joined", "wrapped")
-
-    def __init__(self, cells: list[Cell]) -> None:
-        self.cells = cells
-        self.frozen: tuple[Cell, ...] | None = None
-        self.wrapped = False
-        """Whether its text goes on in the next row."""
-        self.joined = 0
-        """How many of its cells are of a line that goes on in the next row; 0 where a reader would not say so."""
-
-    def end(self) -> None:
-        """Let its text go on in the next row no more."""
-        self.wrapped = False
-        self.joined = 0
-
-
-class _Saved(NamedTuple):
-    """What is saved with a cursor."""
-
-    x: int
-    y: int
-    style: Style
-    charsets: tuple[bool, bool]
-    shifted: bool
-    is_origin: bool
-
-
-class Grid(Screen):
+class Grid(Movements):
     """pyte's screen with rows, cells and movements of our own."""
 
     def __init__(self, columns: int, lines: int, history: int) -> None:
@@ -96,7 +57,7 @@ class Grid(Screen):
         self.rows = self._blank_rows(self.lines, BLANK)
         self.parked: list[Row] | None = None
         """The rows of the main screen while the alternate one is in use."""
-        self._parked_cursor: _Saved | None = None
+        self._parked_cursor: Saved | None = None
         """The main screen's cursor as mode 1049 has kept it."""
         self._parked_y = 0
         """The row in which the main screen was left."""
@@ -115,18 +76,12 @@ class Grid(Screen):
         self._top, self._bottom = 0, self.lines - 1
         self._forget()
 
-    def _forget(self) -> None:
-        """Forget the saved cursor and the chosen character sets."""
-        self._line_drawing = [False, False]
-        self._shifted = False
-        self._saved: _Saved | None = None
-
     def _blank_rows(self, count: int, cell: Cell) -> list[Row]:
         return [Row([cell] * self.columns) for _ in range(count)]
 
     def frozen(self, earlier: tuple[tuple[Cell, ...], ...]) -> tuple[tuple[Cell, ...], ...]:
         """Return the rows as values: the very objects of an earlier reading where they show the same."""
-        return tuple([row.frozen or _frozen(row, earlier, y) for y, row in enumerate(self.rows)])
+        return tuple([row.frozen or freeze(row, earlier, y) for y, row in enumerate(self.rows)])
 
     @property
     def display(self) -> list[str]:
@@ -173,12 +128,12 @@ class Grid(Screen):
             y -= from_above
         else:
             back = min(-surplus, len(self.history)) if is_main else 0
-            rows = [_back(*self.history.pop()) for _ in range(back)][::-1] + rows
+            rows = [from_history(*self.history.pop()) for _ in range(back)][::-1] + rows
             self.history_total -= back
             y += back
             rows += [Row([]) for _ in range(self.lines - len(rows))]
         for row in rows:
-            _fit(row, self.columns)
+            fit(row, self.columns)
         return rows, y
 
     # -- text ---------------------------------------------------------------------------------------------------------
@@ -282,8 +237,8 @@ class Grid(Screen):
         row.frozen = None
         if INSERT in self.modes:
             self._shift_right(cells, x, width, BLANK)
-        _part(cells, x)
-        _part(cells, x + width)
+        part(cells, x)
+        part(cells, x + width)
         cells[x] = self.style[char]
         if width > 1:
             cells[x + 1] = self.style[""]
@@ -413,8 +368,8 @@ class Grid(Screen):
 
     def _shift_right(self, cells: list[Cell], x: int, count: int, cell: Cell) -> None:
         count = min(count, self.columns - x)
-        _part(cells, x)
-        _part(cells, self.columns - count)
+        part(cells, x)
+        part(cells, self.columns - count)
         del cells[self.columns - count :]
         cells[x:x] = [cell] * count
 
@@ -427,8 +382,8 @@ class Grid(Screen):
         row.frozen = None
         cells = row.cells
         count = min(count or 1, self.columns - x)
-        _part(cells, x)
-        _part(cells, x + count)
+        part(cells, x)
+        part(cells, x + count)
         del cells[x : x + count]
         cells += [self.style.erased] * count
 
@@ -467,8 +422,8 @@ class Grid(Screen):
         row = self.rows[y]
         row.frozen = None
         cells = row.cells
-        _part(cells, start)
-        _part(cells, stop)
+        part(cells, start)
+        part(cells, stop)
         cells[start:stop] = [self.style.erased] * (stop - start)
         if stop == self.columns:
             row.joined = 0  # a program that draws a row anew blanks what is left of it
@@ -489,109 +444,7 @@ class Grid(Screen):
         self._top, self._bottom = 0, self.lines - 1
         self.cursor.x = self.cursor.y = 0
 
-    # -- the cursor ---------------------------------------------------------------------------------------------------
-
-    def set_margins(self, top: int | None = None, bottom: int | None = None) -> None:
-        """Choose the rows that scroll (DECSTBM); the cursor goes home. A region of less than two rows is none."""
-        first = min(max(1, top or 1), self.lines) - 1
-        last = min(bottom or self.lines, self.lines) - 1
-        if first < last:
-            self._top, self._bottom = first, last
-            self.cursor.x = self.cursor.y = 0
-
-    def cursor_up(self, count: int | None = None) -> None:
-        """Move up, no further than the region's top if inside or below it."""
-        cursor = self.cursor
-        stop = self._top if cursor.y >= self._top else 0
-        cursor.y = max(stop, cursor.y - (count or 1))
-        self._come_back()
-
-    def cursor_down(self, count: int | None = None) -> None:
-        """Move down, no further than the region's bottom if inside or above it."""
-        cursor = self.cursor
-        stop = self._bottom if cursor.y <= self._bottom else self.lines - 1
-        cursor.y = min(stop, cursor.y + (count or 1))
-        self._come_back()
-
-    def _come_back(self) -> None:
-        """Put a cursor that waits behind the last column onto it."""
-        self.cursor.x = min(self.cursor.x, self.columns - 1)
-
-    def cursor_forward(self, count: int | None = None) -> None:
-        """Move right, to the last column at most."""
-        self.cursor.x = min(self.cursor.x + (count or 1), self.columns - 1)
-
-    def cursor_back(self, count: int | None = None) -> None:
-        """Move left. One that waits behind the last column counts from there."""
-        self.cursor.x = max(0, self.cursor.x - (count or 1))
-
-    def backspace(self) -> None:
-        """Move left one column, and from the first one back to the end of a row that was too long."""
-        cursor = self.cursor
-        if cursor.x:
-            cursor.x -= 1
-        elif cursor.y and self.rows[cursor.y - 1].wrapped:
-            cursor.y -= 1
-            cursor.x = self.columns - 1
-
-    def cursor_position(self, line: int | None = None, column: int | None = None) -> None:
-        """Move to a place (CUP), counted from 1."""
-        self.cursor.x = min(max(1, column or 1), self.columns) - 1
-        self.cursor_to_line(line)
-
-    def cursor_to_column(self, column: int | None = None) -> None:
-        """Move to a column (CHA, HPA), counted from 1."""
-        self.cursor.x = min(max(1, column or 1), self.columns) - 1
-
-    def cursor_to_line(self, line: int | None = None) -> None:
-        """Move to a row (VPA), counted from 1; from the region's top where that mode is set."""
-        y = max(1, line or 1) - 1
-        if ORIGIN in self.modes:
-            self.cursor.y = min(self._top + y, self._bottom)
-        else:
-            self.cursor.y = min(y, self.lines - 1)
-
-    def tab(self) -> None:
-        """Move to the next tab stop, or the last column. One that waits behind it goes on waiting."""
-        cursor = self.cursor
-        if cursor.x < self.columns - 1:
-            following = [stop for stop in self.tabstops if cursor.x < stop < self.columns]
-            cursor.x = min(following, default=self.columns - 1)
-
-    def tab_back(self, count: int) -> None:
-        """Move back over tab stops (CBT)."""
-        cursor = self.cursor
-        stops = sorted(stop for stop in self.tabstops if stop < min(cursor.x, self.columns - 1))
-        cursor.x = stops[-count] if count <= len(stops) else 0
-
-    def set_tab_stop(self) -> None:
-        """Put a tab stop at the cursor (HTS)."""
-        if self.cursor.x < self.columns:
-            self.tabstops.add(self.cursor.x)
-
-    def save_cursor(self) -> None:
-        """Keep the cursor, its style and its character sets (DECSC)."""
-        self._saved = self._cursor_now()
-
-    def _cursor_now(self) -> _Saved:
-        first, second = self._line_drawing
-        return _Saved(self.cursor.x, self.cursor.y, self.style, (first, second), self._shifted, ORIGIN in self.modes)
-
-    def restore_cursor(self) -> None:
-        """Put the cursor back as it was kept (DECRC): home and plain where it never was."""
-        self._restore(self._saved or _Saved(0, 0, self.palette.plain, (False, False), False, False))
-
-    def _restore(self, saved: _Saved) -> None:
-        self.cursor.x = min(saved.x, self.columns - 1)
-        self.cursor.y = min(saved.y, self.lines - 1)
-        self.style = saved.style
-        self._line_drawing = list(saved.charsets)
-        self._shifted = saved.shifted
-        self.modes.discard(ORIGIN)
-        if saved.is_origin:
-            self.modes.add(ORIGIN)
-
-    # -- modes and sets -----------------------------------------------------------------------------------------------
+    # -- both screens -------------------------------------------------------------------------------------------------
 
     def switch_screen(self, *, to_alternate: bool, with_cursor: bool) -> None:
         """Go to the alternate screen, which begins blank, or back to the main one as it was left (47, 1047, 1049)."""
@@ -611,49 +464,3 @@ class Grid(Screen):
         """Do what a change of width does, without the change (DECCOLM)."""
         self._erase_rows(range(self.lines))
         self.cursor_position()
-
-    def choose_set(self, place: str, name: str) -> None:
-        """Choose the character set in G0 or G1: line drawing, or plain as all others are taken for."""
-        self._line_drawing[place == ")"] = name == "0"
-
-    def shift_out(self) -> None:
-        """Use G1."""
-        self._shifted = True
-
-    def shift_in(self) -> None:
-        """Use G0."""
-        self._shifted = False
-
-
-def _part(cells: list[Cell], x: int) -> None:
-    """Blank a wide character that stands across the left edge of a column."""
-    if 0 < x < len(cells) and not cells[x].data:
-        cells[x - 1] = cells[x] = BLANK
-
-
-def _frozen(row: Row, earlier: tuple[tuple[Cell, ...], ...], y: int) -> tuple[Cell, ...]:
-    """Freeze a row: as the very object that an earlier reading had in its place, if that is equal."""
-    now = tuple(row.cells)
-    if y < len(earlier) and now == earlier[y]:
-        now = earlier[y]
-    row.frozen = now
-    return now
-
-
-def _fit(row: Row, columns: int) -> None:
-    """Cut a row to a width, or fill it."""
-    cells = row.cells
-    if len(cells) != columns:
-        _part(cells, columns)
-        del cells[columns:]
-        cells += [BLANK] * (columns - len(cells))
-        row.frozen = None
-    if row.joined > columns:
-        row.joined = 0  # what its line went on with at the old edge is lost
-
-
-def _back(_made: int, cells: tuple[Cell, ...], joined: int) -> Row:
-    """Make a row of one that comes back from history."""
-    row = Row(list(cells))
-    row.wrapped, row.joined = joined > 0, joined
-    return row

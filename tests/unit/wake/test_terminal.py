@@ -9,7 +9,8 @@ import pytest
 
 from sot_tui.wake.cells import BLANK, Cell
 from sot_tui.wake.grid import Grid
-from sot_tui.wake.terminal import KEYPAD, MOUSE_DRAGS, MOUSE_SGR, PASTE, Screen, Terminal
+from sot_tui.wake.sequences import KEYPAD, MOUSE_DRAGS, MOUSE_SGR, PASTE
+from sot_tui.wake.terminal import Screen, Terminal
 
 COLUMNS, LINES = 20, 6
 
