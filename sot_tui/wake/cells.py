@@ -7,6 +7,7 @@ before that grows without bound. Nothing here may raise on any text a program pr
 
 from __future__ import annotations
 
+import unicodedata
 from typing import NamedTuple
 
 
@@ -60,6 +61,11 @@ _KNOWN_WIDTHS = 8192
 """How many characters' widths are remembered."""
 _REGIONAL = ("\U0001f1e6", "\U0001f1ff")
 """The first and last letter of a flag."""
+_DISPUTED = (
+    (0x1160, 0x11FF), (0x2630, 0x2637), (0x268A, 0x268F), (0x3164, 0x3164), (0x4DC0, 0x4DFF), (0xD7B0, 0xD7FF),
+    (0xFFA0, 0xFFA0), (0x1D300, 0x1D37F), (0x1F3FB, 0x1F3FF),
+)  # fmt: skip
+"""Letters and symbols whose width does not follow from Python's tables: parts of Hangul, trigrams, skin tones."""
 
 
 class Style(dict[str, Cell]):
@@ -92,12 +98,12 @@ class Palette:
         self._filled: dict[int, Style] = {}
         """The styles that hold something, by their identity: a forgotten one may still be in use."""
         self._erased: dict[str, Cell] = {}
-        self.plain = self._style(PLAIN)
+        self.plain = self.style(PLAIN)
 
     def turn(self, style: Style, params: str, look: Look) -> Style:
         """Return the style of a look, and remember that these parameters lead to it from a style."""
         self.count(style)
-        turned = style.turns[params] = self._style(look)
+        turned = style.turns[params] = self.style(look)
         return turned
 
     def count(self, style: Style) -> None:
@@ -115,7 +121,8 @@ class Palette:
             self._styles = {PLAIN: self.plain}
         self._filled[id(style)] = style
 
-    def _style(self, look: Look) -> Style:
+    def style(self, look: Look) -> Style:
+        """Return the style of a look."""
         found = self._styles.get(look)
         if found is None:
             found = self._styles[look] = Style(look, self._blank(look[1]), self)
@@ -134,13 +141,24 @@ class _Widths(dict[str, int]):
     """How many columns a character takes: 0, 1 or 2; less than 0 for one that is not shown."""
 
     def __missing__(self, char: str) -> int:
-        from wcwidth import wcwidth  # noqa: PLC0415  (the dashboard measures no cell, and would wait for its tables)
-
         if len(self) >= _KNOWN_WIDTHS:
             self.clear()
-        # A flag is two letters of one column each, so that the pair takes two as agents and tmux count it.
-        found = self[char] = 1 if _REGIONAL[0] <= char <= _REGIONAL[1] else wcwidth(char)
+        found = self[char] = _width(char)
         return found
+
+
+def _width(char: str) -> int:
+    """Return what wcwidth says. Its tables take 2 MB, so Python's own answer wherever the two agree."""
+    if _REGIONAL[0] <= char <= _REGIONAL[1]:
+        return 1  # a flag is two letters, so that the pair takes two columns as agents and tmux count it
+    kind = unicodedata.category(char)
+    if char in "\u200d\ufe0e\ufe0f" or "\u0300" <= char <= "\u036f":
+        return 0
+    if (kind[0] in "LNPS" or kind in {"Zs", "Co"}) and not any(low <= ord(char) <= high for low, high in _DISPUTED):
+        return 2 if unicodedata.east_asian_width(char) in {"W", "F"} else 1
+    from wcwidth import wcwidth  # noqa: PLC0415
+
+    return wcwidth(char)
 
 
 WIDTHS = _Widths()

@@ -17,6 +17,11 @@ import sys
 from contextlib import suppress
 from typing import NamedTuple
 
+from sot_tui.engine.rows import lean_imports
+
+if __name__ == "__main__":
+    lean_imports.load()
+
 from sot_tui.base import paths
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
@@ -201,7 +206,8 @@ def _begun(
     The record comes first, so that no agent runs of which nothing is known; it then says which process that is. The
     pointer comes last, so that it never names a run that was none.
     """
-    clock, procs, kept = SystemClock(), SystemProcs(), Voyage(disk, told.row, told.run)
+    recorded = lean_imports.asked_apart(lambda: voyage.is_recorded(disk))
+    clock, procs, kept = SystemClock(), SystemProcs(), Voyage(disk, told.row, told.run, recorded=recorded)
     if still_there := end_orphan(disk, clock, procs, told.row):
         return None, "", Report(HELD, f"refused: {still_there}")
     said = Record(told.run, tuple(_shown(word) for word in told.argv), _shown(root), clock.now(), told.resumed)

@@ -6,7 +6,6 @@ row stands: that much every version says. What a line must hold is checked here;
 
 from __future__ import annotations
 
-import base64
 import binascii
 import sys
 from contextlib import suppress
@@ -269,7 +268,7 @@ class Answers:
 
     def _type(self, _viewer: Viewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         try:
-            data = base64.b64decode(lane_wire.text(message, "data_b64"), validate=True)
+            data = binascii.a2b_base64(lane_wire.text(message, "data_b64"), strict_mode=True)
         except (binascii.Error, ValueError) as error:
             raise Malformed("data_b64 is no base64") from error
         if "revision" not in message:

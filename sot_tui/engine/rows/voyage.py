@@ -17,7 +17,7 @@ import stat
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.base import config, jsonline, stored
+from sot_tui.base import jsonline, stored
 from sot_tui.base.errors import Unreadable
 from sot_tui.base.paths import make_folder
 from sot_tui.base.proof import UNREAD
@@ -101,6 +101,8 @@ def cast_file(row: str, run: str) -> str:
 
 def is_recorded(disk: Disk) -> bool:
     """Tell whether what a terminal shows may go to disk; settings that are not understood may have said no."""
+    from sot_tui.base import config  # noqa: PLC0415  (a capsule asks in a process apart)
+
     said = config.read(os.environ, disk)
     return said.switch("recordings") and not said.unread and not any("'recordings'" in one for one in said.warnings)
 
@@ -176,12 +178,12 @@ class Busy(NamedTuple):
 class Voyage:
     """One run's folder, held by the process that writes it."""
 
-    def __init__(self, disk: Disk, row: str, run: str) -> None:
+    def __init__(self, disk: Disk, row: str, run: str, *, recorded: bool | None = None) -> None:
         self._disk = disk
         self._row = row
         self._run = run
         self._lock = -1
-        self._is_recorded = is_recorded(disk)
+        self._is_recorded = is_recorded(disk) if recorded is None else recorded
 
     def open(self) -> Busy | None:
         """Make the folder and take its lock; raises the OSError of the step that failed."""
