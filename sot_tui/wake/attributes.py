@@ -6,7 +6,12 @@ range is passed over with its own numbers and nothing else; a colour that lacks 
 
 from __future__ import annotations
 
-from sot_tui.wake.cells import COLORS, NAMED, PLAIN, Look
+import re
+
+from sot_tui.wake.cells import COLORS, NAMED, PLAIN, Look, Palette, Style
+
+SELECTION = re.compile(r"\x1b\[([0-9;:]*)m")
+"""Splits a line into texts, and the parameters of the selections between them."""
 
 FG, BG, BOLD, DIM, ITALIC, UNDERLINE, UNDERLINE_COLOR, BLINK, REVERSE, HIDDEN, STRIKE, OVERLINE = range(12)
 """The places of a look."""
@@ -44,6 +49,12 @@ _COLORED = {38: FG, 48: BG, 58: UNDERLINE_COLOR}
 """What is coloured by the numbers that follow."""
 _UNDERLINES = 5
 """The last kind of underline."""
+
+
+def selected(palette: Palette, style: Style, params: str) -> Style:
+    """Return a style after a selection of attributes."""
+    known = style.turns.get(params)  # one without cells is false
+    return palette.turn(style, params, turned(style.look, params)) if known is None else known
 
 
 def turned(look: Look, params: str) -> Look:

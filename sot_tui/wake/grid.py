@@ -16,7 +16,7 @@ from pyte.screens import Cursor
 
 from sot_tui.wake.cells import BLANK, WIDTHS, Cell, Palette
 from sot_tui.wake.movements import CURSOR, INSERT, NEWLINE, ORIGIN, WRAP, Movements, Saved
-from sot_tui.wake.screen_rows import Row, fit, freeze, from_history, part
+from sot_tui.wake.screen_rows import Kept, LogRow, Row, fit, for_history, freeze, from_history, part
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -27,6 +27,8 @@ _LONGEST_CELL = 32
 """Code points in one cell. The longest emoji that is in use has ten; more is a heap of accents."""
 _HISTORY_CELLS = 8192
 """How many cells history may keep alive that nothing else shows: about 2 MiB, where each is unlike all others."""
+_LINE_CHARS = 4
+"""Characters of an undrawn line for each column; a longer one is smaller as cells."""
 
 _JOINER = "\u200d"
 """What makes one emoji of two."""
@@ -39,9 +41,8 @@ class Grid(Movements):
 
     def __init__(self, columns: int, lines: int, history: int) -> None:
         self.palette = Palette()
-        self.history: deque[tuple[int, tuple[Cell, ...], int]] = deque(maxlen=max(0, history))
-        """The rows that left the main screen at its top, each behind how many cells had been made by then, and before
-        how many of its cells are of a line that goes on."""
+        self.history: deque[Kept] = deque(maxlen=max(0, history))
+        """The rows that left the main screen at its top."""
         self.history_total = 0
         """How many rows have left, and not come back, since the start."""
         super().__init__(max(1, columns), max(1, lines))
@@ -128,7 +129,7 @@ class Grid(Movements):
             y -= from_above
         else:
             back = min(-surplus, len(self.history)) if is_main else 0
-            rows = [from_history(*self.history.pop()) for _ in range(back)][::-1] + rows
+            rows = [from_history(self.history.pop(), self.palette) for _ in range(back)][::-1] + rows
             self.history_total -= back
             y += back
             rows += [Row([]) for _ in range(self.lines - len(rows))]
@@ -277,6 +278,29 @@ class Grid(Movements):
         self.index()
         self.cursor.x = 0
 
+    def scroll_in(self, line: str, text: str) -> bool:
+        """Scroll, and put a line undrawn into the last row, if that is all that CR LF and its text would do; say so.
+
+        The cursor's column and style are left to the caller.
+        """
+        rows, style = self.rows, self.style
+        if (
+            len(text) > self.columns
+            or len(line) > _LINE_CHARS * self.columns
+            or not self.cursor.y == self._bottom == self.lines - 1
+            or self._top
+            or style.erased is not BLANK
+            or self._line_drawing[self._shifted]
+            or not (text.isascii() or set(map(WIDTHS.__getitem__, text)) == _NARROW)
+        ):
+            return False
+        rows[-1].end()
+        rows.append(LogRow(line, style.look, self.palette, self.columns))
+        if self.parked is None:
+            self._put_away(rows[0])
+        del rows[0]
+        return True
+
     def _advance(self, cell: Cell) -> None:
         cursor = self.cursor
         if cursor.y == self._bottom:
@@ -339,20 +363,13 @@ class Grid(Movements):
         if y:
             self.rows[y - 1].end()
         elif self.parked is None and self.history and self.history[-1][2]:
-            self.history[-1] = (*self.history[-1][:2], 0)
+            self.history[-1] = (*self.history[-1][:2], 0, self.history[-1][3])
 
     def _put_away(self, row: Row) -> None:
-        """Add a row to history, without most blanks behind its text; let the oldest go where they hold too much."""
-        cells = row.cells
-        length = len(cells)
-        step = length // 2
-        while step > 2:
-            if cells[length - step : length] == [BLANK] * step:
-                length -= step
-            step //= 2
+        """Add a row to history; let the oldest go where they hold too much."""
         made = self.palette.made
         history = self.history
-        history.append((made, tuple(cells[:length]), row.joined))
+        history.append(for_history(row, made))
         self.history_total += 1
         while history and made - history[0][0] > _HISTORY_CELLS:
             history.popleft()
@@ -438,7 +455,7 @@ class Grid(Movements):
     def alignment_display(self) -> None:
         """Fill the screen with E (DECALN)."""
         for row in self.rows:
-            row.cells = [self.palette.plain["E"]] * self.columns
+            row.cells[:] = [self.palette.plain["E"]] * self.columns
             row.frozen = None
             row.joined = 0
         self._top, self._bottom = 0, self.lines - 1

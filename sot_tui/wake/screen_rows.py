@@ -1,11 +1,16 @@
 """One row of an emulated screen, and its forms: cells that change, a frozen copy, a row of history.
 
-A wide character takes two cells, and no row is ever left with half of one.
+A wide character takes two cells, and no row is ever left with half of one. A line of a log stays the text that it
+came as until somebody needs its cells: most scroll through screen and history unseen (decision 0054).
 """
 
 from __future__ import annotations
 
-from sot_tui.wake.cells import BLANK, Cell
+from sot_tui.wake.attributes import SELECTION, selected
+from sot_tui.wake.cells import BLANK, PLAIN, Cell, Look, Palette
+
+Kept = tuple[int, tuple[Cell, ...] | str, int, Look]
+"""A row of history: how many cells were made by then, its cells or its line, `Row.joined`, its line's first look."""
 
 
 class Row:
@@ -25,6 +30,40 @@ class Row:
         """Let its text go on in the next row no more."""
         self.wrapped = False
         self.joined = 0
+
+
+class LogRow(Row):
+    """A row whose cells are made of a line when they are first used."""
+
+    __slots__ = ("_columns", "_palette", "line", "look")
+
+    def __init__(self, line: str, look: Look, palette: Palette, columns: int) -> None:
+        self.line: str | None = line
+        """None once it has cells."""
+        self.look, self._palette, self._columns = look, palette, columns
+        self.frozen, self.wrapped, self.joined = None, False, 0
+
+    def __getattr__(self, name: str) -> list[Cell]:
+        """Fill `cells`, the one slot that may be empty."""
+        if name != "cells" or self.line is None:
+            raise AttributeError(name)
+        cells = cells_of(self.line, self.look, self._palette)
+        self.cells, self.line = cells + [BLANK] * (self._columns - len(cells)), None
+        return self.cells
+
+
+def cells_of(line: tuple[Cell, ...] | str, look: Look, palette: Palette) -> list[Cell]:
+    """Return the cells of a line, which may still be narrow text and attributes that begin in a look."""
+    if not isinstance(line, str):
+        return list(line)
+    style = palette.style(look)
+    cells: list[Cell] = []
+    for place, piece in enumerate(SELECTION.split(line)):
+        if place % 2:
+            style = selected(palette, style, piece)
+        else:
+            cells += map(style.__getitem__, piece)
+    return cells
 
 
 def part(cells: list[Cell], x: int) -> None:
@@ -54,8 +93,23 @@ def fit(row: Row, columns: int) -> None:
         row.joined = 0  # what its line went on with at the old edge is lost
 
 
-def from_history(_made: int, cells: tuple[Cell, ...], joined: int) -> Row:
+def for_history(row: Row, made: int) -> Kept:
+    """Return a row as history keeps it: its line, or its cells without most blanks behind its text."""
+    if isinstance(row, LogRow) and row.line is not None:
+        return made, row.line, row.joined, row.look
+    cells = row.cells
+    length = len(cells)
+    step = length // 2
+    while step > 2:
+        if cells[length - step : length] == [BLANK] * step:
+            length -= step
+        step //= 2
+    return made, tuple(cells[:length]), row.joined, PLAIN
+
+
+def from_history(kept: Kept, palette: Palette) -> Row:
     """Make a row of one that comes back from history."""
-    row = Row(list(cells))
+    _, line, joined, look = kept
+    row = Row(cells_of(line, look, palette))
     row.wrapped, row.joined = joined > 0, joined
     return row

@@ -11,7 +11,7 @@ from collections import deque
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.report import PROGRESS, REPORT, TITLE
-from sot_tui.wake.attributes import turned
+from sot_tui.wake.attributes import SELECTION, selected
 from sot_tui.wake.movements import CURSOR, INSERT, NEWLINE, ORIGIN, WRAP
 
 if TYPE_CHECKING:
@@ -67,6 +67,8 @@ _ANSI = frozenset({INSERT, NEWLINE})
 """The ANSI modes that are known."""
 _CONTROL = re.compile(r"\x1b\[([<=>?]?)([0-9;:]*)([ -/]*[@-~])")
 """A control sequence: its prefix, its parameters, and what names it."""
+LOUD = re.compile(rb"\x1b(?!\[[0-?]*(?:[A-Zdfhlmr]| q)|[78M]|\(B)")
+"""Finds a sequence that may ask or tell something, or is cut off. The others only draw."""
 
 
 class Sequences:
@@ -108,6 +110,19 @@ class Sequences:
         """Take printable text."""
         self._grid.draw(text)
         self._last = text[-1]
+
+    def lines(self, lines: list[str]) -> None:
+        """Take lines of nothing but text and attributes. CR LF stands before each, and comes next."""
+        grid = self._grid
+        for line in lines:
+            parts = SELECTION.split(line)
+            if grid.scroll_in(line, "".join(parts[::2])):
+                for params in parts[1::2]:
+                    self._select(params)
+                continue
+            grid.next_line()
+            for place, part in enumerate(parts):
+                (self._select if place % 2 else grid.draw)(part)
 
     def control(self, char: str) -> None:
         """Take one C0 control."""
@@ -251,8 +266,7 @@ class Sequences:
 
     def _select(self, params: str) -> None:
         grid = self._grid
-        style = grid.style
-        grid.style = style.turns.get(params) or grid.palette.turn(style, params, turned(style.look, params))
+        grid.style = selected(grid.palette, grid.style, params)
 
     def _tab(self, count: int) -> None:
         for _ in range(min(count, self._grid.columns)):

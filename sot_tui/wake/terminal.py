@@ -11,10 +11,11 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from sot_tui.wake.cells import BLANK, Cell
+from sot_tui.wake.cells import Cell, Palette
 from sot_tui.wake.grid import Grid
 from sot_tui.wake.movements import CURSOR
-from sot_tui.wake.sequences import Sequences
+from sot_tui.wake.screen_rows import fit, from_history
+from sot_tui.wake.sequences import LOUD, Sequences
 from sot_tui.wake.tokens import Tokens
 
 __all__ = ["Cell", "Screen", "Terminal"]
@@ -56,7 +57,7 @@ class Terminal(Sequences):
     def __init__(self, columns: int, lines: int, history: int = 2000) -> None:
         super().__init__(Grid(columns, lines, history))
         self._tokens = Tokens(self)
-        self._is_touched = False
+        self._is_touched = self._ends_whole = False
         self._shown = Screen(0, 0, (), 0, 0, True, 0, "", "", "", False, frozenset(), (), 0)
         self._show()
 
@@ -67,7 +68,12 @@ class Terminal(Sequences):
         self._now = now
         self._give_up(now)
         self._is_touched = True
+        self._ends_whole = data.endswith(b"\x1b[?2026l")
         self._tokens.feed(data)
+
+    def only_draws(self, data: bytes) -> bool:
+        """Tell whether output, if it came next, would neither ask nor tell anything, and end between sequences."""
+        return not self._tokens.is_inside and not LOUD.search(data)
 
     def resize(self, columns: int, lines: int) -> None:
         """Take a new size. A frame that was not complete is shown as it is: the program draws anew."""
@@ -108,14 +114,12 @@ class Terminal(Sequences):
     def history_rows(self, start: int, stop: int) -> list[tuple[Cell, ...]]:
         """Return some of the kept rows, the oldest being 0, in the width of the screen."""
         grid = self._grid
-        columns = grid.columns
+        palette = Palette()  # what the grid's own makes would push rows out of history
         found = []
         for place in range(max(0, start), min(stop, len(grid.history))):
-            cells = grid.history[place][1]
-            if len(cells) > columns:
-                whole = cells[columns].data
-                cells = cells[:columns] if whole else (*cells[: columns - 1], BLANK)
-            found.append((*cells, *[BLANK] * (columns - len(cells))))
+            row = from_history(grid.history[place], palette)
+            fit(row, grid.columns)
+            found.append(tuple(row.cells))
         return found
 
     def history_wrapped(self, start: int, stop: int) -> list[int]:
@@ -151,5 +155,6 @@ class Terminal(Sequences):
             self._shown = Screen(*seen, shown.revision + 1)
 
     def _frame_begins(self) -> None:
-        self._show()
-        self._is_touched = True  # by what follows
+        if not self._ends_whole:  # else no reader comes before the frame is complete
+            self._show()
+            self._is_touched = True  # by what follows

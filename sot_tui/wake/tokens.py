@@ -12,13 +12,15 @@ import codecs
 import re
 from typing import Protocol
 
+_TEXT = r"[^\x00-\x1f\x7f-\x9f]"
 _TOKEN = re.compile(
-    r"([^\x00-\x1f\x7f-\x9f]+)"  # 1: text
+    rf"({_TEXT}+)"  # 1: text
     r"|(\x1b\[[0-?]{0,240}[ -/]{0,15}[@-~])"  # 2: a control sequence, no longer than the machine takes one
     r"|\x1b\]([^\x00-\x1f\x7f]{0,4096})(\x07|\x1b\\)"  # 3, 4: a system command and its end
     r"|\x1b([()][0-9A-Z]|[0-9=>DEHMZcno|}~])"  # 5: a plain escape, or a character set chosen
-    r"|([\x00-\x1a\x1c-\x1f])"  # 6: a control
-    r"|(\x1b)"  # 7: what nothing above took, and the machine does
+    rf"|((?:\r\n{_TEXT}*(?:\x1b\[[0-9;:]{{0,240}}m{_TEXT}*){{0,32}}(?=\r\n)){{1,32}})"  # 6: lines of a log
+    r"|([\x00-\x1a\x1c-\x1f])"  # 7: a control
+    r"|(\x1b)"  # 8: what nothing above took, and the machine does
     r"|[\x7f-\x9f]+"  # DEL and C1, which as characters mean nothing
 )
 _SEQUENCE = re.compile(r"[0-?]*[ -/]*[@-~]")
@@ -37,6 +39,9 @@ class Sink(Protocol):
 
     def text(self, text: str) -> None:
         """Take printable text."""
+
+    def lines(self, lines: list[str]) -> None:
+        """Take lines of nothing but text and attributes. CR LF stands before each, and comes next."""
 
     def control(self, char: str) -> None:
         """Take one C0 control."""
@@ -62,6 +67,11 @@ class Tokens:
         self._kept: list[str] = []
         self._kept_length = 0
 
+    @property
+    def is_inside(self) -> bool:
+        """Whether the last read stopped inside a sequence."""
+        return bool(self._state)
+
     def feed(self, data: bytes) -> None:
         """Take what was read, cut anywhere."""
         text = self._decode(data)
@@ -78,13 +88,15 @@ class Tokens:
                     sequence(found[0])
                 elif kind == 1:
                     draw(found[0])
-                elif kind == 6:
+                elif kind == 7:
                     control(found[0])
                 elif kind == 4:
                     sink.command(found[3], found[4])
                 elif kind == 5:
                     sink.escape(found[5])
-                elif kind == 7:
+                elif kind == 6:
+                    sink.lines(found[0][2:].split("\r\n"))
+                elif kind == 8:
                     self._open("esc")
                     at = found.end()
                     break

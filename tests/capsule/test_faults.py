@@ -106,10 +106,10 @@ from sot_tui.engine.rows.run import Loop, Run
 from sot_tui.engine.rows.voyage import Record, Voyage
 
 class Faulty(Run):
-    def pump(self):
+    def pump(self, **how):
         if not self.fault:
             raise KeyError("not foreseen")
-        super().pump()
+        return super().pump(**how)
 
 row, run_id = sys.argv[1:]
 os.mkdir(row, 0o700)

@@ -83,7 +83,7 @@ class Child:
             modes[0] |= _IUTF8
             termios.tcsetattr(self.fd, termios.TCSANOW, modes)
 
-    def read(self) -> bytes | None:
+    def read(self, *, once: bool = False) -> bytes | None:
         """Return what it wrote, nothing when there is nothing now, None when nobody has its terminal open."""
         parts: list[bytes] = []
         left = READ_BYTES
@@ -93,7 +93,7 @@ class Child:
                 if not part:  # a system that has no EIO here ends the file
                     return b"".join(parts) or None
                 parts.append(part)
-                left -= len(part)
+                left = 0 if once else left - len(part)
         except BlockingIOError:
             pass
         except OSError:  # EIO on Linux; what came before it counts, and the next read says it again

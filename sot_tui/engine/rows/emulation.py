@@ -54,6 +54,7 @@ class Emulation:
         self._size = (columns, lines)
         self._model = make(columns, lines, HISTORY_LINES)
         self._queue: deque[bytes | tuple[int, int]] = deque()
+        self._put_off: list[tuple[bytes, float]] = []
         self.lag = 0
         """Bytes that were read and are not fed."""
         self.faults = 0
@@ -77,6 +78,21 @@ class Emulation:
         """Put what was read behind what waits."""
         self._queue.append(data)
         self.lag += len(data)
+
+    def put_off(self, data: bytes, now: float) -> bool:
+        """Keep output for `catch_up` if only a reader of the screen could notice, up to a turn's worth; say so."""
+        if self._queue or self.lag + len(data) > TURN_BYTES or not self._model.only_draws(data):
+            return False
+        self._put_off.append((data, now))
+        self.lag += len(data)
+        return True
+
+    def catch_up(self) -> None:
+        """Feed what was put off, each piece as of when it came. This precedes any other use of the model."""
+        for data, then in self._put_off:
+            self.lag -= len(data)
+            self._guarded(partial(self._model.feed, data, then), None)
+        self._put_off.clear()
 
     def resize(self, columns: int, lines: int) -> None:
         """Take a new size, at the place in the output where it was given."""

@@ -11,6 +11,7 @@ from __future__ import annotations
 import json
 from functools import lru_cache
 from itertools import groupby
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base import jsonline
@@ -113,8 +114,9 @@ class Looks:
 def runs(row: Sequence[Cell], looks: Looks) -> list[list[object]]:
     """Return a row as runs."""
     found: list[list[object]] = []
-    for place, cells in groupby(row, looks.place):
-        parts = [cell.data for cell in cells]
+    for _, run in groupby(row, itemgetter(slice(1, None))):
+        cells = list(run)
+        place, parts = looks.place(cells[0]), [cell[0] for cell in cells]
         joined = "".join(parts)
         if len(joined) != len(parts) or "" in parts:
             found.append([place, parts])

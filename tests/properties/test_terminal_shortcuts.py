@@ -1,0 +1,102 @@
+"""Each shortcut of a row's terminal shows what the long way shows. Fed a byte at a time, a terminal takes none."""
+
+import sys
+from random import Random
+
+import pytest
+from wcwidth import wcwidth
+
+from sot_tui.engine.rows.emulation import TURN_BYTES, Emulation
+from sot_tui.wake.cells import WIDTHS
+from sot_tui.wake.terminal import Terminal
+from tests.mixes import KINDS
+from tests.properties.examples import few_or_many
+
+pytestmark = pytest.mark.bytes
+
+IN_LINES = ["a", "bc", " ", "defg", "✓", "\x1b[m", "\x1b[31m", "\x1b[1;4:3m"] * 4
+IN_LINES += ["\x1b[44m", "日", "\u0301", "\u200d", "\t", "\x85", "\x1b[>4m", "\r", "\n"]
+CONTROLS = "99B 99B H A 2A r 2;9r 1;2r 4h 4l 20h ?6h ?7l ?7h ?1049h ?1049l K 2J 3J L M S T 3b P @ c 6n ?7$p 22t 23t"
+BETWEEN = [f"\x1b[{one}" for one in CONTROLS.split()] + ["\x1b[?2026h", "\x1b[?2026l"] * 6
+BETWEEN += ["\x1b(0", "\x1b(B", "\x1b#8", "\x1bM", "\x1bZ", "\x1bc", "\b\b", "\x1b]0;a title\a", "\x1b]", "\x1b["]
+
+
+def reads(random):
+    for _ in range(30):
+        lines = ["".join(random.choices(IN_LINES, k=random.randrange(7))) for _ in range(random.randrange(9))]
+        other = random.choice(list(KINDS.values()))(random)[:60] if random.random() < 0.05 else ""
+        data = (random.choice(BETWEEN) + "\r\n".join(lines) + other + random.choice(BETWEEN)).encode()
+        cut = random.choice((0, random.randrange(len(data))))
+        yield from filter(None, (data[:cut], data[cut:]))
+
+
+def seen(terminal, now):
+    history = terminal.history_total, terminal.history_rows(0, 99), terminal.history_wrapped(0, 99)
+    return terminal.snapshot(now)._replace(revision=0), history, terminal.replies(), terminal.told()
+
+
+@pytest.mark.timeout(900)
+@few_or_many(150, 5000)
+def test_output_when_fed_whole_then_screen_and_history_are_as_byte_by_byte(examples):
+    for seed in range(examples):
+        random = Random(seed)
+        size = random.randint(1, 12), random.randint(1, 5)
+        short, long = Terminal(*size, history=30), Terminal(*size, history=30)
+        for data in reads(random):
+            short.feed(data, 0)
+            for byte in data:
+                long.feed(bytes([byte]), 0)
+            if random.random() < 0.1:
+                size = random.randint(1, 12), random.randint(1, 5)
+                short.resize(*size)
+                long.resize(*size)
+            if random.random() < 0.3:
+                assert seen(short, 0) == seen(long, 0), seed
+        assert seen(short, 9) == seen(long, 9), seed
+
+
+@pytest.mark.timeout(900)
+@few_or_many(150, 5000)
+def test_drawing_when_put_off_then_no_answer_or_title_is_late_and_the_screen_is_the_same(examples):
+    for seed in range(examples):
+        random, now = Random(seed), 0.0
+        short, long = Emulation(12, 4), Terminal(12, 4)
+        for data in reads(random):
+            now += random.random() / 2
+            long.feed(data, now)
+            said = long.replies(), long.told()
+            if short.put_off(data, now):
+                assert said == (b"", []), seed
+                continue
+            short.take(data)
+            short.catch_up()
+            assert (short.feed(now), short.told(), short.lag) == (*said, 0), seed
+            assert short.screen(now)[:-1] == long.snapshot(now)[:-1], seed
+
+
+def test_drawing_when_a_turns_worth_or_a_resize_waits_then_it_is_not_put_off():
+    emulation = Emulation(80, 24)
+    assert emulation.put_off(b"x" * TURN_BYTES, 0)
+    assert not emulation.put_off(b"x", 0)
+    emulation.catch_up()
+    emulation.resize(9, 9)
+    assert not emulation.put_off(b"x", 0)
+
+
+def test_log_when_it_scrolls_by_unseen_then_no_cell_is_made_for_it():
+    terminal = Terminal(80, 1)
+    terminal.feed(b"\r\nthe quick brown fox" * 99 + b"\r\n", 0)
+    assert terminal._grid.palette.made == 0
+
+
+def test_history_when_attributes_come_in_several_sequences_then_it_keeps_all_its_rows():
+    """A style without cells was taken for unknown each time, and so counted against history's bound."""
+    terminal = Terminal(80, 24)
+    terminal.feed((b"\x1b[1m\x1b[32mx\x1b[m" * 8 + b"\r\n") * 2100, 0)
+    assert terminal.history_length == 2000
+
+
+@few_or_many(0x20000, sys.maxunicode + 1)
+def test_width_when_taken_from_pythons_tables_then_it_is_wcwidths(examples):
+    differ = {code for code in range(examples) if WIDTHS[chr(code)] != wcwidth(chr(code))}
+    assert differ <= set(range(0x1F1E6, 0x1F200)), "only the letters of flags"
