@@ -101,7 +101,7 @@ def figures(folder: Path) -> Iterator[Figure]:
             if Path("/proc/self/smaps_rollup").exists():
                 for name, fields, target in (
                     ("resident", ("Rss",), "<= 24 MB"),
-                    ("private", ("Private_Clean", "Private_Dirty"), "<= 20 MB"),
+                    ("private", ("Private_Clean", "Private_Dirty"), "<= 8 MB"),
                 ):
                     ours, theirs = partial(_memory, row, None, fields), partial(_memory, None, bare.pid, fields)
                     yield Figure(

@@ -191,10 +191,5 @@ def _share(pids: list[int]) -> float:
 
 
 def _taken_ns(pids: list[int]) -> int:
-    """Return what every thread of some processes has taken of a core."""
-    taken = 0
-    for pid in pids:
-        for task in Path(f"/proc/{pid}/task").iterdir():
-            with suppress(OSError):
-                taken += int((task / "schedstat").read_text().split()[0])
-    return taken
+    """Return what some processes have taken of a core, with their threads that have ended."""
+    return sum(time.clock_gettime_ns(~pid << 3 | 2) for pid in pids)  # Linux's clock_getcpuclockid(3)

@@ -57,8 +57,8 @@ def figures(folder: Path) -> Iterator[Figure]:
             theirs = partial(_pss_mb, [int(tmux("display-message", "-p", "#{pid}"))])
             shown = partial(tmux, "capture-pane", "-p", "-t", ":0")
             their_through = partial(_through, partial(tmux, "send-keys", "-t", ":0", "Enter"), shown, count(1))
-        yield Figure(f"memory of {_ROWS} rows of 80x24", ours, theirs, 1, "<= 200 MB", rounds=2, peer="tmux")
-        yield Figure("a log of 1 MB through a row", through, their_through, 1, "", rounds=_ROUNDS, peer="tmux")
+        yield Figure(f"memory of {_ROWS} rows, history full", ours, theirs, 1, "<= 80 MB", rounds=2, peer="tmux")
+        yield Figure("a log of 1 MB through a row", through, their_through, 1, "<= 3", rounds=_ROUNDS, peer="tmux")
 
 
 @contextmanager
@@ -83,7 +83,8 @@ def _server(folder: Path, command: tuple[str, ...]) -> Iterator[Callable[..., st
 def _pss_mb(pids: list[int]) -> float:
     """Return the memory of some processes, in MB: what several share counts once."""
     texts = (Path(f"/proc/{pid}/smaps_rollup").read_text() for pid in pids)
-    return sum(int(line.split()[1]) for text in texts for line in text.splitlines() if line.startswith("Pss:")) / 1024
+    kib = sum(int(line.split()[1]) for text in texts for line in text.splitlines() if line.startswith("Pss:"))
+    return kib * 1024 / 1e6
 
 
 def _enter(row: Row) -> None:
