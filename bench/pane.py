@@ -10,6 +10,7 @@ import os
 import re
 import select
 import time
+from contextlib import suppress
 from typing import TYPE_CHECKING, Self
 
 from ptyprocess import PtyProcess
@@ -45,7 +46,9 @@ class Pane:
         self, kind: type[BaseException] | None, fault: BaseException | None, trace: TracebackType | None
     ) -> None:
         """End the program."""
-        self._process.close(force=True)
+        for _ in range(20):
+            with suppress(Exception):  # on a busy machine it is not gone a tenth of a second after SIGKILL
+                self._process.close(force=True)
 
     @property
     def pid(self) -> int:

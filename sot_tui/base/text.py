@@ -27,15 +27,10 @@ _SIGNS.update(
 _SIGNS.update(dict.fromkeys((*range(0xFFF9, 0xFFFC), *range(0xE0000, 0xE0080)), 0xFFFD))
 _SIGNS.update(dict.fromkeys(range(0xD800, 0xE000), 0xFFFD))
 
-_LINES = dict(_SIGNS)
-del _LINES[0x0A]
-_LINES[0x09] = 0x20
-_LINE = {**_SIGNS, 0x09: 0x20}
-
 INDENT = "    "
 """What stands before each further line of an entry on a terminal; an entry's first line has none."""
 
-ACTING = frozenset(_SIGNS)
+ACTING = _SIGNS.keys()
 """The code points that may act on a terminal, or hide or turn text: none of them is ever shown as it is."""
 LINE_LIMIT = 2000
 """Characters of one foreign line that are ever shown; no screen is wider and no summary needs more."""
@@ -72,12 +67,12 @@ def printable(text: str) -> str:
 
     Programs get the exact bytes; a person's terminal never gets a foreign control byte.
     """
-    return text.translate(_LINES) if _is_terminal(1) else text
+    return "\n".join(map(_line, text.split("\n"))) if _is_terminal(1) else text
 
 
 def printable_line(text: str) -> str:
     """Return one line of stdout by the rule of `printable`; on a terminal it stays one, whatever the text holds."""
-    return text.translate(_LINE) if _is_terminal(1) else text
+    return _line(text) if _is_terminal(1) else text
 
 
 def printable_entry(text: str) -> str:
@@ -89,7 +84,11 @@ def printable_entry(text: str) -> str:
     if not _is_terminal(1):
         lines = enumerate(text.splitlines(keepends=True))
         return "".join(f"{INDENT}> {line}" if place and _is_like_a_head(line) else line for place, line in lines)
-    return text.removesuffix("\n").translate(_LINES).replace("\n", f"\n{INDENT}") + "\n"
+    return f"\n{INDENT}".join(map(_line, text.removesuffix("\n").split("\n"))) + "\n"
+
+
+def _line(text: str) -> str:
+    return text.replace("\t", " ").translate(_SIGNS)
 
 
 def _is_like_a_head(line: str) -> bool:
@@ -101,7 +100,7 @@ def _is_like_a_head(line: str) -> bool:
 
 def printable_error(text: str) -> str:
     """Return what a command writes to stderr, by the rule of `printable`."""
-    return text.translate(_LINES) if _is_terminal(2) else text
+    return "\n".join(map(_line, text.split("\n"))) if _is_terminal(2) else text
 
 
 def _is_terminal(descriptor: int) -> bool:

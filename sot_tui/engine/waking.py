@@ -65,6 +65,8 @@ NO_ENTRY = "the registry lists no such handle"
 NOT_READY = "its row is not ready"
 READ_MEANWHILE = "its mail was read meanwhile"
 OWED = "the line is typed, Enter is owed"
+SPANS_KEPT = 200
+"""Wakes that are remembered for each handle."""
 
 
 class Span(NamedTuple):
@@ -148,8 +150,11 @@ class Wakes:
 
     def rung(self, letter: Letter) -> Known:
         """Tell whether a wake was typed for a message; what an earlier daemon did is not known."""
-        if any(span.first <= letter.line <= span.last for span in self._spans.get(letter.inbox, ())):
+        spans = self._spans.get(letter.inbox, [])
+        if any(span.first <= letter.line <= span.last for span in spans):
             return Known.YES
+        if len(spans) == SPANS_KEPT and letter.line < spans[0].first:
+            return Known.UNKNOWN
         waits = letter.kind is Kind.DIRECTED and not letter.read and letter.inbox in self._why
         return Known.NO if waits else Known.UNKNOWN
 
@@ -262,7 +267,7 @@ class Wakes:
             else:
                 self._rung[handle] = was
         else:
-            self._spans.setdefault(handle, []).append(span)
+            self._spans[handle] = [*self._spans.get(handle, ()), span][-SPANS_KEPT:]
         return span
 
     async def _entered(self, row: Row, handle: str, typist: Typist, seen: Snapshot, counted: Count) -> None:

@@ -13,6 +13,7 @@ import pytest
 from sot_tui import cli
 from sot_tui.base.clock import stamp
 from sot_tui.comm.home import Home
+from sot_tui.engine import waking
 from sot_tui.engine.client import Known, OpenMail, Send
 from sot_tui.engine.rows.row import Row, Wanted
 from sot_tui.engine.rows.values import Key
@@ -78,6 +79,9 @@ async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_messag
             return capfd.readouterr().out
 
         await until(lambda: "wake" in (said := explained()) and "not woken: draft in the box" in said)
+        monkeypatch.setattr(waking, "SPANS_KEPT", 1)
         assert not await lane.keys([Key("u", ctrl=True)])
         await until(lambda: _submitted(row) == [WAKE_LINE] * 2)
         await until(lambda: not engine.fleet.unwoken)
+        page = await engine.do(OpenMail("api-box", poll=False))
+        assert [letter.rung for letter in page.letters] == [Known.UNKNOWN, Known.YES], "old wakes are forgotten"

@@ -73,6 +73,7 @@ class Run:
         self.inputs = 0
         """How many times somebody has typed into it, the wake not counted."""
         self._typed_at: float | None = None
+        self._faults = 0
         self._voyage = voyage
         self._began = clock.monotonic()
         self._is_ready = False
@@ -163,9 +164,9 @@ class Run:
 
     # -- its turns ---------------------------------------------------------------------------------------------------
 
-    def pump(self) -> None:
-        """Take what the agent wrote."""
-        data = self.child.read()
+    def pump(self, *, unseen: bool = False) -> bool:
+        """Take what the agent wrote; tell whether drawing it was put off, as it may be while nobody looks."""
+        data = self.child.read(once=unseen)
         now = self.clock.monotonic()
         if data is None:
             self._hung_up = True
@@ -174,17 +175,20 @@ class Run:
             self._is_ready = True
             self._quiet_since = now
             self.recording.output(data)
-            self.emulation.take(data)
             self.foreground.stirred()
+            if unseen and self.emulation.put_off(data, now):
+                return True
+            self.emulation.take(data)
+        return False
 
     def turn(self) -> None:
         """Do what is due: feed the screen, press an agent that is to end, notice its end and write it down."""
         now = self.clock.monotonic()
         if self.emulation.waits:
-            faults = self.emulation.faults
             self.child.answer(self.emulation.feed(now))
-            if self.emulation.faults != faults:
-                self.child.ask_to_redraw()
+        if self.emulation.faults != self._faults:
+            self._faults = self.emulation.faults
+            self.child.ask_to_redraw()
         self.foreground.turn(self.emulation.told())
         if self._look_at is not None and now >= self._look_at and self.child.ended is None:
             self._hung_up, self._look_at = False, None
@@ -270,7 +274,7 @@ class Loop:
         run = self._run
         reads = selectors.EVENT_READ if run.wants_output else 0
         self._watch_terminal(reads | (selectors.EVENT_WRITE if run.child.waiting else 0))
-        for key, events in self._selector.select(self._timeout()):
+        for key, events in self._events():
             key.data(events)
         if self._told_to_end:
             run.end("its capsule was told to stop (SIGTERM)")
@@ -279,6 +283,23 @@ class Loop:
         self._server.tell_signs(run.foreground.signs)
         if self._server.wanted:
             self._server.tell_changed(run.screen().revision)
+
+    def _events(self) -> list[tuple[selectors.SelectorKey, int]]:
+        """Wait for what needs a turn. Drawing that nobody watches does not, and is cheaper in bulk (decision 0054)."""
+        run, timeout = self._run, self._timeout()
+        if not timeout or self._server.wanted:
+            return self._selector.select(timeout)
+        end = run.clock.monotonic() + timeout
+        try:
+            while (left := min(end, run.foreground.due or end) - run.clock.monotonic()) > 0:
+                ready = self._selector.select(left)
+                if len(ready) != 1 or ready[0][0].fd != run.child.fd or ready[0][1] != selectors.EVENT_READ:
+                    return ready
+                if not run.pump(unseen=True):
+                    break
+            return []
+        finally:
+            run.emulation.catch_up()
 
     def _timeout(self) -> float | None:
         if self._server.busy:

@@ -9,7 +9,10 @@ from __future__ import annotations
 import os
 import re
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
+
+from sot_tui.engine.rows.lean_imports import asked_apart
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -32,16 +35,16 @@ def enter(disk: Disk, clock: Clock, environ: Mapping[str, str], row_id: str) -> 
     with suppress(OSError):
         if "/session-" in _cgroup(disk):
             _hold_session()
-        if _requested(name, given):
+        if asked_apart(partial(_requested, name, os.getpid(), given)):
             deadline = clock.monotonic() + MOVE_SECS  # the reply only says that the job is queued
             while name not in _cgroup(disk) and clock.monotonic() < deadline:
                 clock.sleep(0.01)
 
 
-def _requested(name: str, environ: Mapping[str, str]) -> bool:
+def _requested(name: str, pid: int, environ: Mapping[str, str]) -> bool:
     import subprocess  # noqa: PLC0415  (only under systemd)
 
-    basic = [f"PIDs au 1 {os.getpid()}", "CollectMode s inactive-or-failed"]
+    basic = [f"PIDs au 1 {pid}", "CollectMode s inactive-or-failed"]
     # Newer systemd stops a scope when the kernel kills one process in it; older versions reject the setting.
     with suppress(subprocess.TimeoutExpired):
         for properties in ([*basic, "OOMPolicy s continue"], basic):

@@ -7,6 +7,7 @@ smaller than the terminal shows its lower left, where agents write.
 from __future__ import annotations
 
 import asyncio
+from itertools import groupby
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from rich.style import Style
@@ -235,7 +236,7 @@ class TerminalPicture(Widget, can_focus=True):
             drawn = (
                 at
                 for at in reversed(range(screen.lines))
-                if any(cell.data.strip() or cell.bg != "default" for cell in screen.rows[at])
+                if any(cell.data.strip() or cell.bg != "default" for cell, _ in groupby(screen.rows[at]))
             )
             end = max(next(drawn, 0), screen.cursor_y * screen.cursor_visible) + 1 if self._end is None else self._end
             self._above_for = (screen, (height, self._end), max(0, end - height))
