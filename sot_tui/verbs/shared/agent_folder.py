@@ -1,0 +1,40 @@
+"""The agent that a word of the command line names, and the folder that it works in."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base import typed
+from sot_tui.base.errors import Refused
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.fleet import state as rules
+from sot_tui.verbs.shared.console import tell
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.values import Agent, Fleet
+
+
+def named(fleet: Fleet, word: str) -> Agent:
+    """Return the agent with this handle, listed name, row id or session id; raises Refused."""
+    name = typed.handle(word, [*fleet.agents, *map(rules.called, rules.lines(fleet))])
+    if name in fleet.agents:
+        return fleet.agents[name]
+    for one in rules.lines(fleet) if name else ():
+        session = rules.session_of(fleet, one)
+        if name in {one.label, one.workspace_id, session and session.id}:
+            return one
+    from difflib import get_close_matches  # noqa: PLC0415  (only a slip of the keys needs it)
+
+    close = "".join(f", perhaps @{near} is meant" for near in get_close_matches(name, fleet.agents, n=1))
+    raise Refused(f"the registry lists no @{name}{close}")
+
+
+def folder(fleet: Fleet, one: Agent) -> str:
+    """Return an agent's folder on this machine, whether it runs or not; raises Refused."""
+    if not one.root:
+        raise Refused(f"{rules.named(one)} has no folder")
+    if not rules.is_here(fleet, one):
+        if not os.path.isdir(one.root):
+            raise Refused(f"the folder of {rules.named(one)} is on {one.host}; run the command there")
+        tell(f"note: {rules.named(one)} runs on {one.host}; this is {one.root} as this machine has it")
+    return one.root
