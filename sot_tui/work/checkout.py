@@ -11,9 +11,10 @@ import os
 
 from sot_tui.base.errors import Refused, Unreadable
 from sot_tui.base.light import NamedTuple
-from sot_tui.work import git, worktrees
+from sot_tui.work import worktrees
+from sot_tui.work.bounded import Look
 
-NO_REPOSITORY = "no repository"
+NO_REPOSITORY, NO_FOLDER, NO_BASE = "no repository", "folder is gone", "no base"
 _HEADS, _ORIGIN = "refs/heads/", "refs/remotes/origin/"
 
 
@@ -34,18 +35,19 @@ class Checkout(NamedTuple):
     """What is unusual about it, each in a word or two."""
 
 
-def of(folder: str) -> Checkout:
+def of(folder: str, look: Look | None = None) -> Checkout:
     """Return the checkout around a folder; raises Refused where there is none, Unreadable where git does not say."""
     if not os.path.isabs(folder) or not os.path.isdir(folder):
-        raise Refused("folder is gone")
+        raise Refused(NO_FOLDER)
     asked = ("--show-toplevel", "--absolute-git-dir", "--git-common-dir")
-    ran = git.run(folder, "rev-parse", *asked)
-    if not ran.ok:
-        if "not a git repository" in ran.why or "in a work tree" in ran.why:
-            raise Refused(NO_REPOSITORY)
-        raise Unreadable(ran.why)
-    paths = os.fsdecode(ran.out).split("\n")[:-1]
-    top, own, common = paths if len(paths) == len(asked) else (line(folder, "rev-parse", one) for one in asked)
+    look = look or Look(folder)
+    try:
+        paths = look.line("rev-parse", *asked).split("\n")
+    except Unreadable as fault:
+        if "not a git repository" in fault.sentence or "in a work tree" in fault.sentence:
+            raise Refused(NO_REPOSITORY) from None
+        raise
+    top, own, common = paths if len(paths) == len(asked) else (look.line("rev-parse", one) for one in asked)
     common = os.path.realpath(os.path.join(folder, common))
     try:
         names = os.listdir(own)
@@ -55,34 +57,28 @@ def of(folder: str) -> Checkout:
                 mark = worktrees.mark_in(file.read())
     except OSError as error:
         raise Unreadable(f"{own}: {error.strerror}") from error
-    branch, head = _branch(top), line(top, "rev-parse", "-q", "--verify", "HEAD")
-    base = _base(top, (mark.base if mark else "") or (_branch(common) if own != common else ""))
+    branch, head = _branch(look, own), look.line("rev-parse", "-q", "--verify", "HEAD")
+    base = _base(look, (mark.base if mark else "") or (_branch(look, common) if own != common else ""))
     base, busy = "" if base == branch else base, worktrees.busy_with(names)
-    nested = own == common and line(top, "rev-parse", "--show-superproject-working-tree")
+    nested = own == common and look.line("rev-parse", "--show-superproject-working-tree")
     notes = {
         f"{busy.removeprefix('a ')} under way": busy,
         "detached": not branch and not busy,
         "no commits": not head,
         "submodule": nested,
         "shallow": os.path.exists(f"{common}/shallow"),
-        "no base": not base,
+        NO_BASE: not base,
     }
     return Checkout(top, own, common, branch, head, base, tuple(word for word, holds in notes.items() if holds))
 
 
-def line(folder: str, *words: str) -> str:
-    """Return what git prints, without the last line break; empty when it fails."""
-    ran = git.run(folder, *words)
-    return os.fsdecode(ran.out.removesuffix(b"\n")) if ran.ok else ""
+def _branch(look: Look, git_folder: str) -> str:
+    return look.line(f"--git-dir={git_folder}", "symbolic-ref", "-q", "HEAD").removeprefix(_HEADS)
 
 
-def _branch(folder: str) -> str:
-    return line(folder, "symbolic-ref", "-q", "HEAD").removeprefix(_HEADS)
-
-
-def _base(top: str, noted: str) -> str:
+def _base(look: Look, noted: str) -> str:
     """Return the noted branch, else origin's default branch, else `main` or `master` if only one of them exists."""
-    noted = noted or line(top, "symbolic-ref", "-q", f"{_ORIGIN}HEAD").removeprefix(_ORIGIN)
+    noted = noted or look.line("symbolic-ref", "-q", f"{_ORIGIN}HEAD").removeprefix(_ORIGIN)
     wanted = [_HEADS + name for name in ((noted,) if noted else ("main", "master"))]
-    found = [ref for ref in line(top, "for-each-ref", "--format=%(refname)", *wanted).split("\n") if ref in wanted]
+    found = [ref for ref in look.line("for-each-ref", "--format=%(refname)", *wanted).split("\n") if ref in wanted]
     return found[0].removeprefix(_HEADS) if len(found) == 1 else ""

@@ -1,0 +1,62 @@
+"""Programs that hold none of a repository's locks, and so can be killed with their children when their time is over."""
+
+from __future__ import annotations
+
+import os
+import time
+from contextlib import suppress
+
+from sot_tui.base.errors import Unreadable
+from sot_tui.work.git import READ_S, REPOSITORY_VARIABLES
+
+_UNSET = (*REPOSITORY_VARIABLES, "GIT_DIFF_OPTS", "GH_REPO", "GH_FORCE_TTY", "GH_DEBUG", "CLICOLOR_FORCE")
+_LOOKING = {"LC_ALL": "C", "GIT_OPTIONAL_LOCKS": "0", "GIT_ALLOW_PROTOCOL": ""}
+"""With no protocol allowed, a partial clone fetches nothing."""
+_SETTINGS = ("fsmonitor=", "hooksPath=/dev/null", "splitIndex=false", "safecrlf=false", "bigFileThreshold=10m")
+
+
+def run(command: list[str], folder: str, more: dict[str, str], bound: float, feed: bytes) -> tuple[int, bytes, str]:
+    """Return a program's exit code, output and complaints; raises TimeoutError and other OSErrors."""
+    import signal  # noqa: PLC0415  (as below)
+    import subprocess  # noqa: PLC0415  (slow to import, and few verbs start a process)
+
+    if bound <= 0:
+        raise TimeoutError
+    environ, pipe = {name: value for name, value in os.environ.items() if name not in _UNSET} | more, subprocess.PIPE
+    with subprocess.Popen(
+        command, cwd=folder, env=environ, stdin=pipe, stdout=pipe, stderr=pipe, start_new_session=True
+    ) as process:
+        try:
+            out, err = process.communicate(feed, timeout=bound)
+        except subprocess.TimeoutExpired:
+            raise TimeoutError from None
+        finally:
+            if process.returncode is None:
+                with suppress(OSError):
+                    os.killpg(process.pid, signal.SIGKILL)
+    return process.returncode, out, err.decode("utf-8", "replace").strip()
+
+
+class Look:
+    """Questions to git in one folder, with one time limit for all of them."""
+
+    def __init__(self, folder: str, bound: float = READ_S) -> None:
+        self.folder, self.environ, self._until = folder, dict(_LOOKING), time.monotonic() + bound
+
+    def ask(self, *words: str, feed: bytes = b"") -> bytes:
+        """Return what git prints, which is nothing when it silently says no; raises Unreadable."""
+        command = ["git", *(word for setting in _SETTINGS for word in ("-c", f"core.{setting}")), *words]
+        try:
+            code, out, said = run(command, self.folder, self.environ, self._until - time.monotonic(), feed)
+        except TimeoutError:
+            raise Unreadable("git took too long") from None
+        except OSError as error:
+            raise Unreadable(f"git could not be run: {error.strerror}") from error
+        faults = [line.partition(" ")[2] for line in said.split("\n") if line.startswith(("fatal:", "error:"))]
+        if code not in {0, 1} or (code and faults):
+            raise Unreadable(faults[0] if faults else f"git {words[0]} ended with {code}")
+        return out
+
+    def line(self, *words: str) -> str:
+        """Return the same as text, without the last line break."""
+        return os.fsdecode(self.ask(*words).removesuffix(b"\n"))
