@@ -1,0 +1,79 @@
+"""`sot-tui changes`: what an agent has changed since its base. It does not count as a look of the person's."""
+
+from __future__ import annotations
+
+import os
+import time
+
+from sot_tui.base import options
+from sot_tui.base.errors import Exit, Refused
+from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.text import visible
+from sot_tui.comm.home import home_here
+from sot_tui.verbs.shared import agent_folder, fleet_look
+from sot_tui.verbs.shared.console import failed, misused, say, say_json
+from sot_tui.work import changes, summary
+from sot_tui.work.pulls import Pulls
+
+if TYPE_CHECKING:
+    from typing import Any
+
+    from sot_tui.comm.home import Home
+
+USAGE = """\
+Examples:
+  sot-tui changes @Docs-box           show an agent's branch and the files it has changed
+  sot-tui changes @Docs-box --json    the same as JSON (docs/json.md)
+  sot-tui changes shop-4f             for an agent that has not joined, use its listed name or its ID
+
+Usage: sot-tui changes @HANDLE [--json]
+"""
+_GITHUB_S, _LIST_S, _THREADS = 5, 10, 4
+
+
+def main(argv: list[str]) -> int:
+    """Print the changes; the exit code is 0, 1 (no such agent, no repository, git failed) or 2 (usage)."""
+    given = options.read(argv, USAGE)
+    if given.wrong or len(given.words) != 1:
+        return misused(USAGE, f"sot-tui changes: {given.wrong or 'one handle is needed'}")
+    home = home_here()
+    fleet = fleet_look.read(home)
+    if fleet is None:
+        return Exit.FAILED
+    try:
+        folder = agent_folder.folder(fleet, agent_folder.named(fleet, given.words[0]))
+    except Refused as refused:
+        return failed(f"FAILED: {refused.sentence}")
+    facts = changes.read(folder)
+    answer = Pulls(home, os.environ).ask(facts.where, _GITHUB_S).get(facts.where.common) if facts.where.base else None
+    if given.has("--json"):
+        say_json(summary.as_json(facts, answer))
+    elif facts.files is not None:
+        now = home.clock.now()
+        lines = [" · ".join(summary.words(facts, None, now)), summary.pull(facts, answer, now, whole=True)]
+        for one in facts.files:
+            (added, removed), about = summary.size(one.added, one.removed), summary.about(one)
+            lines.append(f"{added:>7} {removed:>6}  {one.path}{about and f'  ({about})'}")
+        say("".join(f"{visible(line)}\n" for line in lines if line))
+    return failed(f"FAILED: {folder}: {facts.notes[-1]}") if facts.files is None else Exit.OK
+
+
+def add_git(home: Home, agents: list[dict[str, Any]]) -> None:
+    """Give each agent of a `--json` its key `git`, within one time limit for all, and without asking GitHub."""
+    import threading  # noqa: PLC0415  (few verbs need it)
+
+    folders = iter({one["root"] for one in agents if one["here"] and one["root"]})
+    until, answers, found = time.monotonic() + _LIST_S, Pulls(home, os.environ).known(), {}
+
+    def read() -> None:
+        for folder in folders:
+            facts = changes.read(folder, until - time.monotonic())
+            found[folder] = summary.as_json(facts, answers.get(facts.where.common))
+
+    threads = [threading.Thread(target=read, daemon=True) for _ in range(_THREADS)]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join(until + 1 - time.monotonic())  # a dead mount never answers
+    for one in agents:
+        one["git"] = found.get(one["root"]) if one["here"] else None
