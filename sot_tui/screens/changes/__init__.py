@@ -1,0 +1,1 @@
+"""What an agent has changed: its facts in the list, its diff, and the comments on it."""

@@ -1,0 +1,277 @@
+"""All diffs in one scroll, with each comment under its line.
+
+Long lines wrap. Only what is in sight is painted, and its colours are worked out in a thread afterwards, from the file
+itself and not from the diff, which may begin in the middle of a string.
+"""
+
+from __future__ import annotations
+
+import os
+from bisect import bisect_left
+from contextlib import suppress
+from functools import lru_cache
+from itertools import chain, groupby, repeat
+from typing import TYPE_CHECKING, ClassVar, NamedTuple
+
+from rich.cells import chop_cells
+from textual import work
+
+from sot_tui.base.errors import SotError
+from sot_tui.screens import show
+from sot_tui.screens.changes.watch import off_loop
+from sot_tui.screens.widgets.lines import Lines, Numbered, Piece
+from sot_tui.work import diff, review, summary
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from rich.style import Style
+
+    from sot_tui.work.changes import File
+    from sot_tui.work.review import Comment
+
+_BLOCK, _LONGEST, _LONGEST_COLOURED = 600, 4000, 400
+"""Lines that are coloured at a time; characters of a line that are shown, and that are coloured."""
+_TOKENS = {
+    "Keyword": "keyword",
+    "Operator.Word": "keyword",
+    "Comment": "dim",
+    "Literal.String": "literal",
+    "Literal.Number": "literal",
+    **dict.fromkeys(("Name.Function", "Name.Class", "Name.Tag", "Name.Decorator", "Generic.Heading"), "name"),
+}
+_GROUNDS = {diff.ADDED: "plus", diff.REMOVED: "minus"}
+HEAD = -1
+
+
+class Spot(NamedTuple):
+    """One row of the screen."""
+
+    file: int
+    row: int
+    """Which row of the file's diff it belongs to: `HEAD` for the name, one past the last for the gap below."""
+    start: int = 0
+    """Where it starts in a wrapped line; of a comment, which of its rows it is."""
+    end: int | None = None
+    comment: str = ""
+
+
+def _shown(text: str) -> str:
+    more = len(text) - _LONGEST
+    return show.paragraph(text if more <= 0 else f"{text[:_LONGEST]}… ({more:,} more characters)")
+
+
+@lru_cache(256)
+def _part(token: object) -> str:
+    return next((part for name, part in _TOKENS.items() if str(token).startswith(f"Token.{name}")), "")
+
+
+def colours(path: str, lines: list[str]) -> list[list[str]]:
+    """Return the colour of each character of some lines; nothing for an unknown language."""
+    from pygments.lexers import find_lexer_class_for_filename  # noqa: PLC0415  (slow, and not needed at rest)
+
+    lexer = find_lexer_class_for_filename(os.path.basename(path))
+    text = "\n".join(_shown(line.removesuffix("\r")) if len(line) <= _LONGEST_COLOURED else "" for line in lines)
+    found: list[list[str]] = [[]]
+    for token, value in lexer(stripnl=False).get_tokens(text) if lexer else ():
+        first, *others = ([_part(token)] * len(piece) for piece in value.split("\n"))
+        found[-1] += first
+        found += others
+    return found
+
+
+class DiffView(Lines):
+    """`content` returns the lines of a blob, and blocks; `written` returns the rows of a comment for a width."""
+
+    COMPONENT_CLASSES: ClassVar[set[str]] = {
+        f"lines--{name}" for name in ("plus", "minus", "plus-word", "minus-word", "remark", "range", *_TOKENS.values())
+    }
+
+    def __init__(self, content: Callable[[str], list[str]], written: Callable[[str, int], list[str]]) -> None:
+        super().__init__(self._pieces, id="diff")
+        self._content, self._written = content, written
+        self.files: tuple[File, ...] = ()
+        self.rows: dict[str, list[diff.Row]] = {}
+        self.spots: list[Spot] = []
+        self.closed: set[str] = set()
+        """The files that are folded to their names."""
+        self.range_from: Spot | None = None
+        self._code: list[Spot] = []
+        self._anchors: dict[str, tuple[int, int]] = {}
+        self._digits = self._laid_for = 0
+        self._partners: dict[str, dict[int, int]] = {}
+        self._colours: dict[tuple[str, int], list[list[str]]] = {}
+        self._colouring = False
+        self._drawn: dict[Spot, list[tuple[str, str, bool]]] = {}
+
+    @property
+    def at(self) -> int:
+        """Return the row of the cursor."""
+        return int(self.selected or 1) - 1
+
+    @property
+    def spot(self) -> Spot | None:
+        """Return what the cursor is on."""
+        return self.spots[self.at] if self.at < len(self.spots) else None
+
+    @property
+    def margin(self) -> int:
+        """Return the cells before the code."""
+        return 2 * self._digits + 5
+
+    @property
+    def room(self) -> int:
+        """Return the cells for the code."""
+        return max(8, self._laid_for - self.margin - 1)
+
+    def row(self, spot: Spot | None) -> diff.Row | None:
+        """Return the row of the diff at a spot."""
+        rows = self.rows[self.files[spot.file].path] if spot else []
+        return rows[spot.row] if spot and 0 <= spot.row < len(rows) else None
+
+    def chosen(self) -> list[diff.Row]:
+        """Return the lines of code in the range, or the one at the cursor."""
+        spot = self.spot
+        if spot is None or (self.range_from or spot).file != spot.file:
+            return []
+        first, last = sorted((spot.row, (self.range_from or spot).row))
+        return [row for row in self.rows[self.files[spot.file].path][max(0, first) : last + 1] if row.sign in diff.CODE]
+
+    def find(self, file: int, row: int) -> int:
+        """Return the first row on the screen of a row of a diff."""
+        return bisect_left(self.spots, (file, row), key=lambda spot: spot[:2])
+
+    def go(self, at: int, above: int | None = None) -> None:
+        """Put the cursor on a row, with so many rows above it."""
+        if above is not None:
+            self.scroll_to(y=max(0, at - above), animate=False, immediate=True, force=True)
+        self.select(str(min(at + 1, len(self.spots))))
+
+    def rows_of(self, comment: str) -> list[int]:
+        """Return the rows on the screen of a comment."""
+        if comment not in self._anchors:
+            return []
+        file, row = self._anchors[comment]
+        return [at for at in range(self.find(file, row), self.find(file, row + 1)) if self.spots[at].comment == comment]
+
+    def place_in_file(self) -> tuple[str, int]:
+        """Return the file at the cursor and its line; for a removed line, the one that took its place."""
+        spot = self.spots[self.at]
+        path, at = self.files[spot.file].path, max(0, spot.row)
+        rows = chain(self.rows[path][at:], reversed(self.rows[path][:at]))
+        return path, next((row.new for row in rows if row.new), 1)
+
+    def to_change(self, by: int) -> bool:
+        """Go to the start of the next change in a direction; tell whether there is one."""
+
+        def is_changed(at: int) -> bool:
+            return (row := self.row(self.spots[at])) is not None and row.sign not in {diff.SAME, diff.FOLD}
+
+        for at in range(self.at + by, len(self.spots) if by > 0 else 0, by):
+            if is_changed(at) and not is_changed(at - 1):
+                self.go(at, self.size.height // 3)
+                return True
+        return False
+
+    # -- laying out ----------------------------------------------------------------------------------------------------
+
+    def lay_out(self, width: int) -> None:
+        """Work out the rows of the code; `place` has to follow."""
+        self._digits = len(str(max((max(r.old, r.new) for rows in self.rows.values() for r in rows[-2:]), default=0)))
+        self._laid_for, self._partners, self._drawn = width, {}, {}
+        self._code = list(self._spots(self.room))
+
+    def _spots(self, room: int) -> Iterator[Spot]:
+        for number, one in enumerate(self.files):
+            yield Spot(number, HEAD)
+            for at, row in enumerate(() if one.path in self.closed else self.rows[one.path]):
+                if row.sign not in diff.CODE or (
+                    row.text.isascii() and len(row.text) + 3 * row.text.count("\t") <= room
+                ):
+                    yield Spot(number, at)
+                    continue
+                start = 0
+                for part in chop_cells(_shown(row.text), room) or [""]:
+                    yield Spot(number, at, start, start := start + len(part))
+            yield Spot(number, len(self.rows[one.path]))
+
+    def place(self, comments: list[Comment]) -> None:
+        """Put comments under their lines; one whose line is gone stands under the name of its file."""
+        was, self._anchors = self.spot, {}
+        self.spots, numbers = self._code[:-1], {one.path: number for number, one in enumerate(self.files)}
+        for one in (one for one in comments if one.path in numbers):
+            row = None if one.path in self.closed else review.anchor(one, self.rows[one.path])
+            file, row = self._anchors[one.id] = numbers[one.path], HEAD if row is None else row
+            at, count = self.find(file, row + 1), len(self._written(one.id, self.room))
+            self.spots[at:at] = [Spot(file, row, part, None, one.id) for part in range(count)]
+        self.show(Numbered(len(self.spots)))
+        if was and was != self.spot:
+            self.go(self.spots.index(was) if was in self.spots else self.find(*was[:2]))
+
+    # -- painting ------------------------------------------------------------------------------------------------------
+
+    def _pieces(self, key: str, width: int, selected: bool) -> tuple[Piece, ...]:
+        spot = self.spots[int(key) - 1]
+        one, row, bar = self.files[spot.file], self.row(spot), Piece("▌" if selected and self.has_focus else " ", "bar")
+        if spot.comment:
+            text = "".join(self._written(spot.comment, self.room)[spot.start : spot.start + 1])
+            edge = Piece("▌ ".rjust(self.margin - 1), "remark bar")
+            return bar, edge, Piece(show.fit(text, width), "remark" if spot.start else "remark second")
+        if spot.row == HEAD:
+            name = "▸ " * (one.path in self.closed) + show.plain(one.path)
+            return bar, Piece(name, "strong"), Piece(f"  {show.plain(summary.about(one))}", "dim")
+        if row is None:
+            return (bar,)
+        if row.sign not in diff.CODE:
+            fold = f"▸ {show.counted(row.hides, 'line')} without a change" if row.hides else "▸ to the end of the file"
+            return bar, Piece(" " * (self.margin - 1) + (show.plain(row.text.strip()) or fold), "dim")
+        ground = _GROUNDS.get(row.sign, "")
+        word = f"{ground}-word"
+        ends = sorted(end[:2] for end in (self.range_from, self.spot) if end)
+        if self.range_from and ends[0] <= spot[:2] <= ends[-1]:
+            bar, ground = Piece("▌", "bar"), "range"
+        elif selected and self.has_focus:
+            ground = ""
+        numbers = "".join(f"{'' if spot.start else number or '':>{self._digits}} " for number in (row.old, row.new))
+        return (
+            bar,
+            Piece(numbers, f"{ground} dim"),
+            Piece(f"{row.sign} ", f"{ground} {'added' if row.sign == diff.ADDED else 'removed'}"),
+            *(Piece(text, f"{word if marked else ground} {part}") for text, part, marked in self._words(spot, row)),
+            Piece(" " * width, ground),
+        )
+
+    def _words(self, spot: Spot, row: diff.Row) -> list[tuple[str, str, bool]]:
+        """Return the code of a row in runs, each with its colour and whether it is marked as changed."""
+        if spot not in self._drawn:
+            one, text = self.files[spot.file], _shown(row.text)
+            if one.path not in self._partners:
+                self._partners[one.path] = diff.partners(self.rows[one.path])
+            other = self._partners[one.path].get(spot.row)
+            marks = [] if other is None else diff.changed_words(text, _shown(self.rows[one.path][other].text))
+            blob, (block, line) = one.blobs[bool(row.new)], divmod((row.new or row.old) - 1, _BLOCK)
+            if (blob, block) not in self._colours and not self._colouring:
+                self._colouring = True
+                self.call_after_refresh(self._colour, one.path, blob, block)
+            parts = chain(*self._colours.get((blob, block), [])[line : line + 1], repeat(""))
+            chars = list(zip(text, parts, chain(marks, repeat(False)), strict=False))[spot.start : spot.end]
+            runs = groupby(chars, key=lambda char: char[1:])
+            self._drawn[spot] = [("".join(char[0] for char in run), *look) for look, run in runs]
+        return self._drawn[spot]
+
+    @work(exit_on_error=False)
+    async def _colour(self, path: str, blob: str, block: int) -> None:
+        found = []
+        with suppress(SotError):  # a submodule has no content
+            found = await off_loop(lambda: colours(path, self._content(blob)[block * _BLOCK :][:_BLOCK]))
+        self._colours[blob, block], self._colouring, self._drawn = found, False, {}
+        self.repaint()
+
+    def watch_has_focus(self, _has_focus: bool) -> None:
+        """Keep the styles: none depends on the focus, and there are many."""
+
+    def _style_of(self, base: str, part: str) -> Style:
+        names = part.split()
+        if base and self.get_component_styles(base).text_style.reverse:
+            return super()._style_of(base, "")
+        return self.get_visual_style(*filter(None, [base]), *(f"lines--{name}" for name in names)).rich_style

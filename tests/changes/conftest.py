@@ -1,0 +1,16 @@
+import pytest
+
+from tests.changes.repos import Gh, repository
+from tests.screens.pilot import patient_pilot
+
+__all__ = ["patient_pilot"]
+
+
+@pytest.fixture
+def repo(tmp_path):
+    return repository(tmp_path / "shop")
+
+
+@pytest.fixture(autouse=True)
+def gh(tmp_path, monkeypatch):
+    return Gh(tmp_path / "stand-in", monkeypatch)

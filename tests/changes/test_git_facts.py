@@ -1,0 +1,167 @@
+"""What is read of real repositories, and that reading leaves them alone."""
+
+import json
+import os
+import shutil
+
+import pytest
+
+from sot_tui.work import adding, changes, diff, review
+from tests.changes.repos import CODE, commit, files_below, git, repository
+from tests.e2e.box import Box
+from tests.e2e.verbs.test_json import asked
+from tests.screens.real import put
+
+
+def sizes(found):
+    return {one.path: (one.status, one.note, one.added, one.removed) for one in found.files}
+
+
+def look(folder, view=review.SINCE_SEEN, *, writes=True):
+    kept = review.Review(os.environ, str(folder), writes=writes)
+    kept.open()
+    found = kept.compare(kept.read(), view)
+    kept.saw(found.facts)
+    kept.close()
+    return found
+
+
+def test_changes_when_of_every_kind_then_each_is_listed_and_the_repository_is_untouched(tmp_path):
+    repo = repository(tmp_path / 'a: "b\\\nc')
+    commit(repo, gone="gone\n", run="run\n", link="link\n", folder="folder\n")
+    git(repo, "branch", "-f", "main")
+    commit(repo, done="a\nb\n")
+    (repo / "cart.py").rename(repo / "basket.py")
+    for name in ("gone.py", "link.py", "folder.py"):
+        (repo / name).unlink()
+    (repo / "link.py").symlink_to("nowhere")
+    (repo / "folder.py").mkdir()
+    (repo / "folder.py/in").write_text("x")
+    (repo / "run.py").chmod(0o755)
+    (repo / "logo").write_bytes(b"\0\1")
+    (repo / "dump").touch()
+    os.truncate(repo / "dump", changes.FILE_BYTES + 1)
+    (repo / ":(top)*\t\n\x1b").write_bytes(b"diff --git a b\n@@ -1 +1 @@\n\xff\x0c\rx\n")
+    git(repo, "init", "inner")
+    os.utime(repo / "done.py", (1, 1))  # git would like to refresh its index
+    before = files_below(repo / ".git")
+    found = look(repo)
+    assert sizes(found) == {
+        ":(top)*\t\n\x1b": ("added", "", 3, 0),
+        "basket.py": ("renamed", "", 0, 0),
+        "done.py": ("added", "", 2, 0),
+        "dump": ("added", "too large", None, None),
+        "folder.py": ("deleted", "", 0, 1),
+        "folder.py/in": ("added", "", 1, 0),
+        "gone.py": ("deleted", "", 0, 1),
+        "inner": ("added", "repository", None, None),
+        "link.py": ("modified", "link", 1, 1),
+        "logo": ("added", "binary", None, None),
+        "run.py": ("modified", "mode +x", 0, 0),
+    }
+    for one in found.files:
+        signs = [row.sign for row in found.rows[one.path]]
+        assert (signs.count("+"), signs.count("-")) == (one.added or 0, one.removed or 0)
+    assert (found.facts.base, found.facts.ahead, found.facts.behind, found.facts.clean) == ("main", 1, 0, False)
+    assert "done.py" not in sizes(look(repo, review.UNCOMMITTED))
+    assert files_below(repo / ".git") == before
+
+
+@pytest.mark.parametrize(
+    ("steps", "folder", "notes", "ahead"),
+    [
+        ([], "..", ("no repository",), None),
+        ([], "nowhere", ("folder is gone",), None),
+        (["checkout --detach"], "", ("detached",), 1),
+        (["checkout main"], "", ("no base",), None),
+        (["branch master"], "", ("no base",), None),
+        (["rebase -x false main"], "", ("rebase under way",), 1),
+        (["init new"], "new", ("no commits", "no base"), None),
+        (["checkout --orphan other", "commit -m Other"], "", ("no common history",), None),
+        (["clone --no-local --depth 1 . flat"], "flat", ("shallow",), 0),
+        (["submodule add ./ sub"], "sub", ("submodule",), 0),
+    ],
+)
+def test_checkout_when_unusual_then_a_word_says_so(repo, steps, folder, notes, ahead):
+    commit(repo, more="x\n")
+    for step in steps:
+        git(repo, *step.split(), check=False)
+    facts = changes.read(str(repo / folder))
+    assert (facts.notes, facts.ahead) == (notes, ahead)
+
+
+def test_conflict_and_submodule_when_there_then_both_are_shown(repo):
+    git(repo, "checkout", "main")
+    commit(repo, cart="theirs\n")
+    git(repo, "checkout", "work")
+    git(repo, "submodule", "add", "./", "sub")
+    commit(repo, cart="ours\n")
+    git(repo, "merge", "main", check=False)
+    (repo / "sub/cart.py").write_text("dirty")
+    found = look(repo, review.UNCOMMITTED)
+    assert found.facts.notes == ("merge under way",)
+    assert sizes(found) == {"cart.py": ("modified", "", 4, 0), "sub": ("modified", "submodule", None, None)}
+
+
+def test_git_when_it_hangs_then_nothing_is_guessed(repo, gh):
+    shutil.copy(gh.folder / "gh", gh.folder / "git")
+    gh.does("sleep 1000")
+    facts = changes.read(str(repo), 0.1)
+    assert (facts.notes, facts.files, facts.clean) == (("changes not known: git took too long",), None, None)
+
+
+def test_last_look_when_work_goes_on_then_only_the_agents_new_lines_are_shown(repo):
+    (repo / "new.py").write_text("one\n")
+    assert sizes(look(repo, writes=False)) == sizes(look(repo)) == {"new.py": ("added", "", 1, 0)}
+    commit(repo, new="one\ntwo\n")
+    git(repo, "checkout", "main")
+    commit(repo, others="x\n")
+    git(repo, "rebase", "main", "work")
+    assert sizes(look(repo, writes=False)) == sizes(look(repo)) == {"new.py": ("modified", "", 1, 0)}
+    assert not look(repo).files
+    git(repo, "commit", "--amend", "-m", "Other words")
+    git(repo, "update-ref", "-d", "ORIG_HEAD")
+    git(repo, "reflog", "expire", "--expire=now", "--all")
+    git(repo, "gc", "--prune=now")
+    found = look(repo)
+    assert "no longer stored" in found.note
+    assert sizes(found) == {"new.py": ("added", "", 2, 0)}
+
+
+def test_folds_when_all_are_opened_then_both_versions_are_whole(repo):
+    new = CODE.replace("= 10\n", "= 10\nmore\n").replace("value_30 = 30\n", "")
+    commit(repo, cart=new)
+    rows = look(repo).rows["cart.py"]
+    rows = [one for row in rows for one in (diff.unfolded(row, new.splitlines()) if row.sign == diff.FOLD else [row])]
+    assert [(row.old, row.text) for row in rows if row.old] == list(enumerate(CODE.splitlines(), 1))
+    assert [(row.new, row.text) for row in rows if row.new] == list(enumerate(new.splitlines(), 1))
+
+
+def test_diff_when_too_long_then_the_small_files_are_still_shown(repo):
+    commit(repo, huge="x\n" * (diff.MOST_LINES + 1), small="y\r\n")
+    rows = look(repo).rows
+    assert [row.text for row in rows["huge.py"] + rows["small.py"]] == ["Too many lines to show here", "y"]
+
+
+def test_words_when_lines_are_alike_then_only_the_new_ones_are_marked():
+    assert diff.changed_words("f(a, new)", "f(a, old)") == [sign == "^" for sign in "     ^^^ "]
+    assert not diff.changed_words("return total", "import os")
+
+
+def test_command_when_the_agent_runs_nowhere_then_it_and_the_list_tell_its_changes(repo, tmp_path, comm_home):
+    tree = tmp_path / adding.add(str(repo), "fix").path
+    commit(tree, fix="a\n")
+    commit(repo, other="b\n")
+    box = Box(tmp_path)
+    put(comm_home, fix={"root": str(tree)}, plain={"root": str(box.work)}, far={"root": "/nowhere", "host": "far"})
+    said = asked(box, "changes", "@fix")
+    assert [said[key] for key in ("branch", "base", "ahead", "behind", "clean")] == ["wt/fix", "work", 1, 1, True]
+    assert [(one["path"], one["added"], one["removed"]) for one in said["files"]] == [("fix.py", 1, 0)]
+    listed = {one["handle"]: one["git"] for one in asked(box, "list")["agents"]}
+    assert (listed["fix"]["files"], listed["plain"]["notes"], listed["far"]) == (said["files"], ["no repository"], None)
+    assert "wt/fix · 1 file changed +1 · 1 ahead, 1 behind work · clean" in box.run("changes", "fix")[1].decode()
+    for name, why in {"plain": b"no repository", "far": b"is on far", "fox": b"perhaps @fix"}.items():
+        code, out, err = box.run("changes", name)
+        assert (code, out, why in err) == (1, b"", True)
+    assert json.loads(box.run("changes", "plain", "--json")[1])["files"] is None
+    assert box.run("changes")[0] == 2

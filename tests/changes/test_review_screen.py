@@ -1,0 +1,115 @@
+"""The changes screen, on a real engine and a real repository."""
+
+import json
+import os
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import pytest
+
+from sot_tui.base import paths
+from sot_tui.comm import cursor
+from sot_tui.screens.changes import outside
+from tests.changes.repos import CODE, commit, git, pull
+from tests.screens.real import joined, put
+
+CHANGED = CODE.replace("= 20\n", "= twenty()\nextra = '[b]\x1b[2J'\n")
+
+
+async def sees(opened, *texts):
+    await opened.until(lambda: all(text in opened.screen_text() for text in texts), str(texts))
+
+
+@asynccontextmanager
+async def reviewing(comm_home, repo, size=(120, 40)):
+    put(comm_home, shop={"root": str(repo), "state": "idle"})
+    async with joined(comm_home, size) as opened:
+        opened.nav.select("shop")
+        await opened.pilot.press("f")
+        await sees(opened, "work · ")
+        yield opened
+
+
+async def test_comments_when_sent_then_one_message_quotes_the_code_and_its_reading_is_shown(comm_home, repo):
+    commit(repo, cart=CHANGED)
+    async with reviewing(comm_home, repo) as opened:
+        await sees(opened, "16 lines without a change", "'[b]␛[2J'")
+        await opened.pilot.press("c", "q", "enter", "j", "V", "j", "c", "a", "alt+enter", "b", "enter")
+        await opened.pilot.press("j", "c", "x", "escape", "ctrl+s")
+        await sees(opened, "lines 20-21 · Delivered, not read yet", "line 22 · Draft")
+        (line,) = Path(opened.home.inbox("shop")).read_bytes().splitlines()
+        assert json.loads(line)["msg"].split("\n\n")[1:] == [
+            "cart.py:20 (in the old file)\n> -value_20 = 20\nq",
+            "cart.py:20-21\n> +value_20 = twenty()\n> +extra = '[b]␛[2J'\na\nb",
+        ]
+        Path(opened.home.cursor("shop")).write_text(cursor.text(1, line))
+        await sees(opened, "lines 20-21 · Delivered, read")
+
+
+async def test_comment_when_the_window_closes_or_the_send_fails_then_it_is_kept(comm_home, repo):
+    commit(repo, cart=CHANGED)
+    async with reviewing(comm_home, repo, (50, 20)) as opened:
+        await opened.pilot.press("j", "c", *"Why")
+    (kept,) = Path(paths.own_state(os.environ)).glob("reviews/*/[0-9]*.json")
+    kept.with_name("1.json").write_text("{")
+    async with reviewing(comm_home, repo) as opened:
+        await sees(opened, "Nothing has changed since you last looked", "Why")
+        assert "1.json" in opened.app.desk.said.sentence
+        put(comm_home, shop={"root": str(repo), "last_seen": "2020-01-01T00:00:00Z"})
+        await opened.pilot.press("tab")
+        await sees(opened, "line 20 · Draft")
+        await opened.pilot.press("j", "c", "ctrl+s")
+        await opened.until(lambda: "Your comments are kept" in opened.app.desk.said.sentence)
+        await sees(opened, "line 20 · Not sent yet")
+    assert kept.with_name("1.json").read_text() == "{"
+
+
+async def test_mouse_when_it_clicks_then_folds_open_and_a_long_file_is_there_to_its_end(comm_home, repo):
+    commit(repo, cart=CHANGED, long="x\n" * 49_999 + "项" * 60 + " the_end\n")
+    async with reviewing(comm_home, repo, (80, 24)) as opened:
+        screen = opened.app.screen
+        await opened.click_in(screen.diff, "2")
+        await sees(opened, "value_1 = 1")
+        await opened.click_in(screen.files, "file:1")
+        await sees(opened, "long.py  new")
+        await opened.pilot.press("right", "G")
+        await sees(opened, "50000 +", "the_end")
+        await opened.pilot.click("#changes-views", offset=(opened.says("#changes-views").index("Not") + 2, 0))
+        await sees(opened, "Everything is committed")
+        await opened.pilot.press("c", "o", "enter", "V", "D", "]")
+        assert opened.app.desk.said.sentence == "There are no changes here"
+
+
+async def test_facts_when_a_turn_ends_or_git_changes_or_it_is_selected_then_they_are_read(comm_home, repo, gh):
+    gh.lists([pull(7, "work", git(repo, "rev-parse", "HEAD"))])
+    put(comm_home, shop={"root": str(repo), "state": "working"})
+    async with joined(comm_home, (200, 50)) as opened:
+        opened.nav.select("shop")
+        opened.app.follow_git(opened.home)
+        await sees(opened, "work · no changes", "PR #7 open")
+        (repo / "one.py").write_text("1\n")
+        put(comm_home, shop={"root": str(repo), "state": "idle"})
+        await sees(opened, "1 file changed +1", "not committed", "one.py")
+        assert "+1" in opened.line_of("shop")
+        (repo / "two.py").write_text("2\n")
+        await opened.pilot.press("j", "k")
+        await sees(opened, "2 files changed +2")
+        await opened.pilot.press("f")
+        await sees(opened, "two.py  new")
+        commit(repo, three="3\n")
+        await sees(opened, "1 ahead of main · clean", "three.py  new")
+
+
+@pytest.mark.parametrize(
+    ("editor", "viewer", "words"),
+    [
+        ("vim", "", ["vim", "+7", "FILE"]),
+        ("code -w", "", ["code", "-w", "--goto", "FILE:7"]),
+        ("vim", "lazygit", ["lazygit"]),
+        ("vim", "show {base} {file}", ["show", "abc", "FILE"]),
+    ],
+)
+def test_file_when_opened_outside_then_its_name_stays_one_word(tmp_path, editor, viewer, words):
+    (file := tmp_path / "$(x) {line}'").touch()
+    found = outside.command(editor, viewer, file=str(file), line="7", base="abc", folder="/")
+    assert found == [word.replace("FILE", str(file)) for word in words]
