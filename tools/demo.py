@@ -26,6 +26,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import demo_code
 from demo_session import CAST, YOU, dead_lock_stands, has_joined
 
 from sot_tui.base import paths
@@ -37,7 +38,7 @@ from sot_tui.engine.client import CreateRow
 from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone
 from sot_tui.engine.service import Engine
 from sot_tui.screens.list import layout
-from sot_tui.work import adding, git
+from sot_tui.work import adding
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -53,7 +54,21 @@ ROW_SECS = 60.0
 """How long the demo's own engine may take until it runs rows; it takes a fraction of that."""
 GENTLE_SECS = 3.0
 """How long a process is given to end by itself before it is killed."""
-_ANOTHERS = ("SOT_", "COMM_", "CLAUDE", "CODEX", "COPILOT", "GEMINI", "STEWARD_", "GIT_", "ZDOTDIR", "HISTFILE", "XDG_")
+_ANOTHERS = (
+    "SOT_",
+    "COMM_",
+    "CLAUDE",
+    "CODEX",
+    "COPILOT",
+    "GEMINI",
+    "STEWARD_",
+    "GIT_",
+    "GH_",
+    "GITHUB_",
+    "ZDOTDIR",
+    "HISTFILE",
+    "XDG_",
+)
 """What would make a session of the demo behave as the one it was started from, or use the person's own."""
 
 
@@ -103,6 +118,7 @@ class Demo:
             os.environ[name] = str(path)
         os.environ["STEWARD_NTFY_DISABLED"] = "true"
         (self.folder / "home/.claude").mkdir()
+        (self.folder / "home/.gitconfig").write_text("[user]\nname = Demo\nemail = demo@example.com\n", "utf-8")
         script = Path(__file__).resolve().with_name("demo_session.py")
         (self.folder / "turn").touch()
         self._alive = os.open(self.folder / "alive", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
@@ -123,14 +139,16 @@ class Demo:
         """Make a repository, or a worktree of one that came before; without git, a plain folder."""
         repo, _, branch = name.partition("-wt-")
         source = self.folder / "home/src"
+        path = source / name
         if branch:
             with suppress(SotError):
-                return adding.add(str(source / repo), branch).path
-        (source / name).mkdir(parents=True)
-        (source / name / "README.md").write_text(f"# {name}\n", encoding="utf-8")
-        for words in ("init", "symbolic-ref HEAD refs/heads/main", "add .", "commit -m Start"):
-            git.run(str(source / name), "-c", "user.name=Demo", "-c", "user.email=demo@example.com", *words.split())
-        return str(source / name)
+                path = Path(adding.add(str(source / repo), branch).path)
+        if not path.exists():
+            demo_code.start(path, [part[2] for other, part in CAST.items() if other.partition("-wt-")[0] == repo])
+        _, task, file, _ = CAST[name]
+        if branch or name not in {"shop", "billing"}:
+            demo_code.work(path, file, task, commit=bool(branch) or name == "docs")
+        return str(path)
 
     def proves_deaths(self) -> bool:
         """Tell whether a dead holder's lock can be cleared here; where it cannot, nobody dies."""

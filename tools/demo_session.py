@@ -20,6 +20,7 @@ import subprocess
 import sys
 import time
 import tty
+from contextlib import suppress
 from pathlib import Path
 
 CAST = {
@@ -179,6 +180,18 @@ class Agent:
         self.say(f"\x1b[1mUpdate\x1b[m({file})", f"\x1b[31m{line:4} - {old}\x1b[m", f"\x1b[32m{line:4} + {new}\x1b[m")
         self.say("\x1b[1mBash\x1b[m(make test)", f"└ {214 + step} passed")
 
+    def note(self, task: str) -> None:
+        """Write a task down, so that there is a second round to review; never outside the demo's own folder."""
+        if not Path.cwd().is_relative_to(self.folder):
+            self.say("This is a demo, so no file has changed.")
+            return
+        with open("NOTES.md", "a", encoding="utf-8") as notes:
+            notes.write(f"- {task}\n")
+        for words in (("add", "NOTES.md"), ("commit", "-m", "Note a request")):
+            with suppress(OSError):
+                subprocess.run(["git", *words], stdin=subprocess.DEVNULL, capture_output=True, check=False)
+        self.say("This is a demo, so I only wrote that into NOTES.md.")
+
     def end_turn(self, status: str, words: str) -> None:
         """End a turn, and say what it leaves."""
         self.say(f"Waiting {words}" if status == "waiting" else words)
@@ -194,7 +207,7 @@ class Agent:
             if by_message:
                 self.commands.append(("send", f"@{YOU}", f"Got it: {task[:200]}"))
             self.wait(8, f"Working on: {task[:60]}")
-            self.say("This is a demo, so no file has changed.")
+            self.note(task)
             if not doing:
                 self.end_turn("done", f"Done: {task[:60]}")
 
