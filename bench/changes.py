@@ -1,0 +1,98 @@
+"""A dashboard on 30 worktrees of a repository of 50,000 files: at rest, a card's facts, a long diff, and GitHub.
+
+To save a minute of setting up, 29 of the worktrees are sparse. The one that is measured has all its files.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import time
+from functools import partial
+from itertools import count
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from bench.fleets import COMMAND, IDLE, Fleet
+from bench.idle import share
+from bench.measure import Figure, needs
+from bench.pane import Pane
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+_WORKTREES, _FILES, _LINES, _ROUNDS = 30, 50_000, 10_000, 5
+_numbers = count(1000)
+
+
+def figures(folder: Path) -> Iterator[Figure]:
+    """Yield the four figures."""
+    needs("/proc/self/schedstat")
+    fleet = Fleet(folder, _WORKTREES)
+    trees = _worktrees(fleet)
+    fleet.change({name: IDLE | {"root": str(tree)} for name, tree in zip(fleet.handles, trees, strict=True)})
+    (folder / "gh").write_text(f'#!/bin/sh\nprintf x >> "{folder}/asked"; echo []\n')
+    (folder / "gh").chmod(0o755)
+    environ = fleet.environ | {"PATH": f"{folder}:{fleet.environ['PATH']}"}
+    with Pane([COMMAND], environ, str(folder)) as pane:
+        pane.until("no changes")
+        peer = Fleet(folder / "peer", _WORKTREES)
+        peer.change(dict.fromkeys(peer.handles, IDLE))
+        with peer.dashboard() as plain:
+            plain.until("folder is gone")
+            _until_still(pane)
+            shares = partial(share, pane), partial(share, plain)
+            yield Figure("at rest with 30 worktrees, of a core", *shares, 1, "<= 2 %", rounds=2, peer="no repositories")
+        card, diff = partial(_card, pane, trees[0]), partial(_diff, pane, trees[0])
+        yield Figure("selection to fresh facts, 50,000 files", card, None, 1, "<= 300 ms", rounds=_ROUNDS)
+        yield Figure("f to a diff of 10,000 lines, 50,000 files", diff, None, 1, "<= 200 ms", rounds=_ROUNDS)
+        asked = os.path.getsize(folder / "asked") / ((time.perf_counter() - pane.began) // 60 + 1)
+        yield Figure("gh started meanwhile, each minute", lambda: asked, None, 1, "<= 1 forks", rounds=2)
+
+
+def _worktrees(fleet: Fleet) -> list[Path]:
+    def git(where: Path, *words: str, feed: str = "") -> None:
+        subprocess.run(
+            ["git", *words], cwd=where, input=feed.encode(), env=fleet.environ, check=True, capture_output=True
+        )
+
+    main, trees = fleet.folder / "main", [fleet.folder / f"w{number}" for number in range(_WORKTREES)]
+    git(fleet.folder, "init", "--bare", "-b", "main", "main")
+    start = "blob\nmark :1\ndata 0\ncommit refs/heads/main\ncommitter B <b@example.com> 0 +0000\ndata 0\n"
+    git(main, "fast-import", feed=start + "".join(f"M 644 :1 src/{at // 100}/{at}.py\n" for at in range(_FILES)))
+    git(main, "worktree", "add", str(trees[0]))
+    for tree in trees[1:]:
+        git(main, "worktree", "add", "--no-checkout", str(tree))
+        git(tree, "sparse-checkout", "set", "--cone", "--sparse-index", "src/0")
+        git(tree, "checkout")
+    git(trees[0], "status")
+    return trees
+
+
+def _until_still(pane: Pane, secs: float = 1.0) -> None:
+    """Wait until no child of the dashboard has ended for so long."""
+    was = None
+    while was != (was := Path(f"/proc/{pane.pid}/stat").read_text().rpartition(")")[2].split()[8]):
+        pane.drain(secs)
+
+
+def _timed(pane: Pane, key: bytes, pattern: str) -> float:
+    _until_still(pane, 0.3)
+    pane.forget()
+    began = time.perf_counter()
+    pane.press(key)
+    return pane.until(pattern) - began
+
+
+def _card(pane: Pane, tree: Path) -> float:
+    _timed(pane, b"j", "w1 ")
+    (tree / "src/0/0.py").write_text("x\n" * (lines := next(_numbers)))
+    return _timed(pane, b"k", rf"changed \+{lines}")
+
+
+def _diff(pane: Pane, tree: Path) -> float:
+    number = next(_numbers)
+    (tree / "src/0/0.py").write_text("".join(f"v{number} = f({at}, 'text')\n" for at in range(_LINES // 2)))
+    took = _timed(pane, b"f", rf"\+{_LINES // 2}(?s:.*) - [vx]| \+ v{number}")
+    _timed(pane, b"\x1b", "quiet")
+    return took
