@@ -11,7 +11,7 @@ import os
 
 from sot_tui.base.errors import Refused, Unreadable
 from sot_tui.base.light import NamedTuple
-from sot_tui.work import git, worktrees
+from sot_tui.work import worktrees
 from sot_tui.work.bounded import Look
 
 NO_REPOSITORY, NO_FOLDER, NO_BASE = "no repository", "folder is gone", "no base"
@@ -70,12 +70,6 @@ def of(folder: str, look: Look | None = None) -> Checkout:
         NO_BASE: not base,
     }
     return Checkout(top, own, common, branch, head, base, tuple(word for word, holds in notes.items() if holds))
-
-
-def line(folder: str, *words: str) -> str:
-    """Return what git prints, without the last line break; empty when it fails."""
-    ran = git.run(folder, *words)
-    return os.fsdecode(ran.out.removesuffix(b"\n")) if ran.ok else ""
 
 
 def _branch(look: Look, git_folder: str) -> str:
