@@ -17,6 +17,7 @@ VERBS = {
     "poll": "show new messages and mark them as read",
     "list": "list the agents and what they are doing",
     "explain": "show the evidence for an agent's status",
+    "changes": "show an agent's branch and changed files",
     "needs": "list the requests that are waiting for you",
     "answer": "answer a request",
     "away": "turn away mode on or off",
@@ -176,6 +177,7 @@ def _run(words: list[str]) -> int:
 
 def module_of(verb: str) -> str:
     """Return the name of the module that is the verb."""
+    verb = f"worktree-{verb}" if verb in {"changes", "merge"} else verb
     return ELSEWHERE.get(verb, f"sot_tui.verbs.{verb.replace('worktree-', 'worktree.').replace('-', '_')}")
 
 

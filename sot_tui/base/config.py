@@ -110,6 +110,13 @@ KEYS = (
     ),
     Key("editor", Kind.TEXT, "vi", "The editor command for writing and viewing messages.", ("VISUAL", "EDITOR")),
     Key(
+        "viewer",
+        Kind.TEXT,
+        "",
+        "The command that `o` runs in an agent's changes instead of the editor, such as `lazygit` or `delta`. "
+        "It may contain `{file}`, `{line}`, `{base}` and `{folder}`.",
+    ),
+    Key(
         "on_leave",
         Kind.CHOICE,
         "rows",

@@ -24,6 +24,7 @@ from sot_tui.engine.client import (
     EndRow,
     Events,
     KeepDraft,
+    Known,
     LayOut,
     Leave,
     Listed,
@@ -59,6 +60,7 @@ from sot_tui.engine.mail import search
 from sot_tui.engine.remote_rows import Elsewhere
 from sot_tui.fleet import set_aside, state as rules
 from sot_tui.fleet.values import Fleet, MailCount, Stance
+from sot_tui.session import scratch, told
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -224,7 +226,8 @@ class Commands:
             case OpenMail():
                 # A cursor moves only where the person's mail is polled: at the one dashboard that hosts.
                 asked = command if self._core.fleet.stance is Stance.HOST else replace(command, poll=False)
-                return self._rung_in(await self._core.run("inbox", lambda: self._mailroom.opened(asked)))
+                page = await self._core.run("inbox", lambda: self._mailroom.opened(asked))
+                return await self._told_in(self._rung_in(page))
             case ReadLetter(letter):
                 return await self._core.run("inbox", lambda: self._mailroom.body(letter))
             case Search():
@@ -285,6 +288,18 @@ class Commands:
         if isinstance(written, registry.NotWritten):
             return Outcome(good=False, sentence=written.sentence)
         return Outcome(good=True, sentence=f"marked @{handle} as seen" if written is not None else "")
+
+    async def _told_in(self, page: Page) -> Page:
+        """Return a page whose messages also count as told where a door or a hook did that."""
+        one = self._core.fleet.agents.get(page.handle)
+        if one is None or (session := rules.session_of(self._core.fleet, one)) is None:
+            return page
+        said = await self._core.run("inbox", lambda: scratch.read(self._home, told.mark_of(session.id))[:18])
+        last = int(said) if said.isdecimal() and int(said) <= page.total else 0
+        known = (
+            replace(it, rung=Known.YES) if it.line <= last and not it.read and it.to else it for it in page.letters
+        )
+        return replace(page, letters=tuple(known))
 
     def _rung_in(self, page: Page) -> Page:
         """Return a page whose messages say whether a wake was typed for them, where that is known."""

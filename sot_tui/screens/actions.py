@@ -21,6 +21,8 @@ class Where(Enum):
     NAV = "in the list of agents"
     ROW = "while you look at a terminal"
     WALL = "on the wall"
+    CHANGES = "in an agent's changes"
+    COMMENT = "while you write a comment"
     MAIL = "in messages"
     COMPOSE = "while you write a message"
     UNSENT = "in drafts"
@@ -76,6 +78,7 @@ TABLE = (
     Action(Where.NAV, "clear_done", ("d",), "mark seen", "Mark finished work as seen, as a click does.", writes=True),
     Action(Where.NAV, "unclear", ("backspace",), "undo", 'Undo the last "mark seen".', writes=True),
     Action(Where.NAV, "next_need", ("space",), "next need", "Go to the next agent who needs you."),
+    Action(Where.NAV, "changes", ("f",), "changes", "Show what this agent has changed, and comment on it."),
     Action(Where.NAV, "new", ("n",), "new agent", "Start an agent.", writes=True),
     Action(Where.NAV, "reply", ("r",), "write", "Write a message to this agent, or to all marked ones.", writes=True),
     Action(
@@ -132,6 +135,27 @@ TABLE = (
     Action(Where.WALL, "next_need", ("space",), "next need", "Go to the next agent who needs you."),
     Action(Where.WALL, "recover", ("ctrl+r",), "", _RECOVER),
     Action(Where.WALL, "back", ("escape", "w"), "back", "Go back to the list."),
+    Action(
+        Where.CHANGES, "comment", ("c",), "comment", "Comment on the line or range, or edit a comment.", writes=True
+    ),
+    Action(Where.CHANGES, "send", ("ctrl+s",), "send", "Send your comments as one message.", writes=True),
+    Action(Where.CHANGES, "view", ("tab",), "view", "Switch: since you last looked, all, not committed."),
+    Action(Where.CHANGES, "merge", ("M",), "merge", "Merge this work. Shows what will happen first.", writes=True),
+    Action(Where.CHANGES, "to_files", ("left",), "files", "Go to the list of files and comments."),
+    Action(Where.CHANGES, "to_diff", ("right",), "", "Go to the diff."),
+    Action(Where.CHANGES, "open_outside", ("o",), "editor", "Open this line in your editor or viewer.", writes=True),
+    Action(Where.CHANGES, "range", ("V",), "range", "Start a range of lines to comment on.", writes=True),
+    Action(Where.CHANGES, "fold", ("enter",), "fold", "Show folded lines. On a file's name, fold or unfold the file."),
+    Action(Where.CHANGES, "delete", ("delete", "D"), "delete", "Delete the comment. Asks first.", writes=True),
+    Action(Where.CHANGES, "next_change", ("right_square_bracket",), "next change", "Go to the next change."),
+    Action(Where.CHANGES, "previous_change", ("left_square_bracket",), "", "Go to the previous change."),
+    Action(Where.CHANGES, "copy", ("y",), "", "Copy the comments that are ready to send."),
+    Action(Where.CHANGES, "reload", ("R",), "refresh", "Read the changes again."),
+    Action(Where.CHANGES, "recover", ("ctrl+r",), "", _RECOVER),
+    Action(Where.CHANGES, "back", ("escape",), "back", "End the range, or else go back. Comments are kept."),
+    Action(Where.COMMENT, "keep", ("enter",), "keep the comment", "Keep the comment, ready to send."),
+    Action(Where.COMMENT, "new_line", ("alt+enter", "ctrl+j"), "new line", "Start a new line."),
+    Action(Where.COMMENT, "back", ("escape",), "leave it as a draft", "Stop writing. A draft is kept, but not sent."),
     Action(Where.LOCKS, "recover", ("ctrl+r", "enter"), "clear lock", _RECOVER),
     Action(Where.LOCKS, "reload", ("R",), "refresh", "Check all locks again."),
     Action(Where.LOCKS, "back", ("escape",), "back", "Go back."),
@@ -250,7 +274,7 @@ DIALOGS = frozenset(
     }
 )
 """What lies over another place and takes its keys: of those that work everywhere the palette's alone is left there."""
-TYPING = frozenset({Where.FILTER, Where.HITS, Where.WORDS})
+TYPING = frozenset({Where.FILTER, Where.HITS, Where.WORDS, Where.COMMENT})
 """Where a field has the keys: they are signs, but for those that end the typing."""
 _RUN_AT_ONCE = frozenset({Where.EVERYWHERE, Where.LINES})
 """Where an action belongs to the app or to a list, and is never refused."""
@@ -273,6 +297,8 @@ _SPOKEN = {
     "ctrl+o": "^o",
     "slash": "/",
     "plus": "+",
+    "left_square_bracket": "[",
+    "right_square_bracket": "]",
     "exclamation_mark": "!",
     "tab": "tab",
     "left": "←",

@@ -196,6 +196,13 @@ class SotApp(App[None]):
             self._loaded_as = self.desk.fleet.stance
             self.run_worker(self.desk.drafts.load(), group="drafts", exit_on_error=False)
 
+    def follow_git(self, home: Home) -> None:
+        """Start keeping the facts of git."""
+        from sot_tui.screens.changes.watch import GitWatch
+
+        self.desk.git = GitWatch(self.desk, home, self._changed)
+        self.run_worker(self.desk.git.run(), group="git", exit_on_error=False)
+
     def _send_first_tasks(self) -> None:
         """Send what waits for a session to join in its row."""
         if self.desk.drafts.waiting():
@@ -231,6 +238,8 @@ class SotApp(App[None]):
         self._entitle()
         self._alert()
         self._look_for_pushes()
+        if self.desk.git:
+            self.desk.git.fleet_changed()
         for place in self._places():
             place.fleet_changed()
             place.said()
@@ -348,7 +357,7 @@ async def _dashboard(*, readonly: bool) -> int:
         bell=config.switch("bell"),
     )
     app.desk.marks, app.desk.marks_file, app.desk.set_theme = marks, marks_file, config.of("theme")
-    app.desk.home = home
+    app.desk.home, app.desk.viewer = home, config.of("viewer")
     app.desk.keys, fault = own_keys.read(config)
     app.desk.refuse(fault or marks.fault)
     for number in _SIGNALS:
@@ -399,6 +408,7 @@ async def _host(home: Home, app: SotApp, client: EarlyClient, ended: asyncio.Eve
             if not ended.is_set():
                 from sot_tui.screens.dialogs import set_up
 
+                app.call_later(app.follow_git, home)
                 await set_up.offer(app.desk, home)
             # What is loaded stays; to look through it again and again would hold up a key now and then.
             gc.freeze()

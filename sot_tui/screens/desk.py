@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import Client
     from sot_tui.fleet.glance import Glance, Line
     from sot_tui.fleet.values import Fleet
+    from sot_tui.screens.changes.watch import GitWatch
     from sot_tui.screens.dialogs.spawn_form import Form
 
 SAID_FOR_SECS = 8.0
@@ -70,6 +71,10 @@ class Desk:
     marks_file: MarksFile | None = None
     home: Home | None = None
     """Only the real dashboard has one, and so can set up hooks and pushes."""
+    git: GitWatch | None = None
+    """The facts of git, once the first frame stands."""
+    viewer: str = ""
+    """The command that shows changes in the editor's place."""
     offers: dict[str, str] = field(default_factory=dict)
     """What a first start offers to set up, each with its words."""
     marked: set[str] = field(default_factory=set)

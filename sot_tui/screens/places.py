@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 PLACES = {
     "wall": ("terminal.wall", "WallScreen"),
     "remote row": ("terminal.remote_row", "RemoteRowScreen"),
+    "changes": ("changes.screen", "ChangesScreen"),
     "mail": ("messages.mail", "MailScreen"),
     "search": ("messages.mail_search", "SearchScreen"),
     "threads": ("messages.mail_search", "ThreadsScreen"),

@@ -23,6 +23,7 @@ _ROLES = {"error": 1, "done": 2, "working": 4, "waiting": 4, "you": 5, "idle": 8
 """Which of a terminal's sixteen colours each state has. Amber is none of them: it belongs to who asks."""
 _OWN = {"state-blocked": ("#f2b45c", "#a84c00"), "second": ("#a3aebc", "#4d5661"), "faint": ("#8b95a4", "#5f6873")}
 """On a dark ground, and on a light one."""
+_OWN["literal"] = ("#6fcbd3", "#0d6a76")
 _NAMES = (*_OWN, *(f"state-{role}" for role in _ROLES))
 _IN_ANSI = {
     "blocked": "yellow",

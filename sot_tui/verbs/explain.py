@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from sot_tui.base import options, typed
+from sot_tui.base import options
 from sot_tui.base.clock import age_text
-from sot_tui.base.errors import Exit
+from sot_tui.base.errors import Exit, Refused
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.base.text import visible
 from sot_tui.comm.home import home_here
 from sot_tui.fleet import as_json, explanation, state as rules
-from sot_tui.verbs.shared import fleet_look
+from sot_tui.verbs.shared import agent_folder, fleet_look
 from sot_tui.verbs.shared.console import failed, misused, say, say_json
+from sot_tui.verbs.worktree.changes import add_git
 
 if TYPE_CHECKING:
     from sot_tui.fleet.values import Agent, Fleet
@@ -34,25 +35,17 @@ def main(argv: list[str]) -> int:
     fleet = fleet_look.read(home)
     if fleet is None:
         return Exit.FAILED
-    handle = typed.handle(given.words[0], [*fleet.agents, *map(rules.called, rules.lines(fleet))])
-    one = fleet.agents.get(handle) or _unjoined(fleet, handle)
-    if one is None:
-        return failed(f"FAILED: the registry lists no @{handle}{_meant(fleet, handle)}; nothing was explained")
+    try:
+        one = agent_folder.named(fleet, given.words[0])
+    except Refused as refused:
+        return failed(f"FAILED: {refused.sentence}; nothing was explained")
     now = home.clock.now()
     if given.has("--json"):
-        say_json({**as_json.agent_object(fleet, one, now), "reasons": _reasons(fleet, one, now)})
+        add_git(home, [said := as_json.agent_object(fleet, one, now)])
+        say_json({**said, "reasons": _reasons(fleet, one, now)})
     else:
         say(_told(fleet, one, now))
     return Exit.OK
-
-
-def _unjoined(fleet: Fleet, name: str) -> Agent | None:
-    """Return the line that has this name in the list, or whose row or session has this id."""
-    for one in rules.lines(fleet) if name else ():
-        session = rules.session_of(fleet, one)
-        if name in {one.label, one.workspace_id, session and session.id}:
-            return one
-    return None
 
 
 def _reasons(fleet: Fleet, one: Agent, now: float) -> list[dict[str, str]]:
@@ -68,10 +61,3 @@ def _told(fleet: Fleet, one: Agent, now: float) -> str:
     wide = max(len(reason.label) for reason in reasons)
     lines += [f"  {reason.label:<{wide}}  {reason.text}" for reason in reasons]
     return "".join(visible(line) + "\n" for line in lines)
-
-
-def _meant(fleet: Fleet, handle: str) -> str:
-    from difflib import get_close_matches  # noqa: PLC0415  (only a slip of the keys needs it)
-
-    close = get_close_matches(handle, fleet.agents, n=1)
-    return f", perhaps @{close[0]} is meant" if close else ""

@@ -55,11 +55,14 @@ def _as_json(home: Home, me: str) -> Exit:
     """Print the whole fleet as the nav has it, in its order."""
     from sot_tui.fleet import as_json  # noqa: PLC0415  (the listing in words needs none of it)
     from sot_tui.verbs.shared import fleet_look  # noqa: PLC0415  (as above)
+    from sot_tui.verbs.worktree.changes import add_git  # noqa: PLC0415  (as above)
 
     seen = fleet_look.read(home)
     if seen is None:
         return Exit.FAILED
-    say_json({"me": me or None, **as_json.fleet_object(seen, home.clock.now())})
+    said = as_json.fleet_object(seen, home.clock.now())
+    add_git(home, said["agents"] + said["sessions"])
+    say_json({"me": me or None, **said})
     return Exit.OK
 
 

@@ -6,10 +6,12 @@ from pathlib import Path
 
 import pytest
 
+from sot_tui.engine.client import Known, OpenMail
 from sot_tui.session.told import NOTICE
 from tests.doors.scripted import SILENT
 from tests.e2e.box import COMMAND
 from tests.machine import until
+from tests.screens.real import joined
 
 pytestmark = pytest.mark.e2e
 WOKEN = (2, "", f"{NOTICE}\n")
@@ -30,6 +32,14 @@ def test_bell_when_text_is_in_it_then_only_new_mail_brings_the_fixed_sentence(cl
     assert claude.hook("bell", file_path=bell).result() == SILENT
     mail(comm_home)
     assert [claude.hook("bell", file_path=path).result() for path in ("/other", bell, bell)] == [SILENT, WOKEN, SILENT]
+
+
+async def test_message_when_a_bell_has_told_of_it_then_the_dashboard_knows(claude, bell, comm_home):
+    mail(comm_home)
+    assert claude.hook("bell", file_path=bell).result() == WOKEN
+    async with joined(comm_home) as opened:
+        await opened.until(lambda: "Api-box" in opened.fleet.sessions)
+        assert [one.rung for one in (await opened.engine.do(OpenMail("Api-box"))).letters] == [Known.YES]
 
 
 def test_mail_when_it_comes_in_a_turn_then_the_next_tool_tells_and_no_bell_or_subagent(claude, bell, comm_home):

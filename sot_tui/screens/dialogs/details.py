@@ -51,6 +51,7 @@ class Details(Dialog[None]):
             ("your note", line.mark.note),
             ("address", "" if one.label else rules.named(one)),
             ("machine", one.host),
+            *(self.desk.git.details(line) if self.desk.git else ()),
             ("needs you", glance.reason(line.why) if line.why else ""),
             *(fact for fact in explanation.explain(fleet, one, now) if fact.label not in {"needs you", "set aside"}),
         ]

@@ -123,11 +123,13 @@ class AgentList(Lines):
         said = show.plain(wording.summary(fleet, line, now, answered=desk.answered_at(slot.key) is not None))
         quiet = line.place[0] is Section.QUIET
         words = "" if line.why else "dim" if quiet else "second"
+        size = desk.git.tail(line) if desk.git and line.state is not State.BLOCKED else []
         if slot.kind is Kind.SECOND:
-            return [bar, Piece(show.fit(f"  {said}", width - 1), words)]
+            return [bar, Piece(show.fit(f"  {said}", width - 1 - sum(len(one.text) for one in size)), words), *size]
         shape, part = wording.sign(line)
         marked = Piece("+" if glance.identity(fleet, line.one) in desk.marked else " ", "count")
         tail = self._tail(line, narrow=width < layout.BELOW_FROM - 1)
+        tail[-1:-1] = size if width >= layout.BELOW_FROM - 1 else []
         room = width - 3 - sum(len(piece.text) for piece in tail)
         cells = (
             room if slot.kind is Kind.FIRST else max(_NAME_CELLS[0], min(self._longest + 1, width // 3, _NAME_CELLS[1]))

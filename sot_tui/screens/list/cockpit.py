@@ -142,6 +142,8 @@ class Cockpit(Place[None]):
     def _show_pane(self) -> None:
         fleet, line, shape = self.desk.fleet, self.desk.line(self.lines.selected), self.shape
         self._identity = glance.identity(fleet, line.one) if line else ""
+        if self.desk.git:
+            self.desk.git.look_at(line)
         instead = Content("")
         if self.desk.has_nobody:
             line, instead, shape = None, wording.nobody(fleet), layout.Shape("below", 1)

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 _ABOUT_ROW = frozenset({"end", "run_again", "look", "to_terminal", "zoom", "type"})
 _ABOUT_MAIL = frozenset({"open_mail", "reply", "copy"})
-_NOT_YOU = frozenset({"reply", "end", "shell", "mark", "rename", "pin"})
+_NOT_YOU = frozenset({"reply", "end", "shell", "mark", "rename", "pin", "changes"})
 _ABOUT_ONE = frozenset({"open", "clear_done", "aside", "answer", "details"}) | _ABOUT_ROW | _ABOUT_MAIL | _NOT_YOU
 
 
@@ -74,7 +74,7 @@ class NavScreen(Answering):
                 if line.why
                 else f"{line.name} does not need you, so there is nothing to snooze"
             )
-        if name == "shell" and not (rules.is_here(fleet, one) and (one.root or rules.row_of(fleet, one))):
+        if name in {"shell", "changes"} and not (rules.is_here(fleet, one) and (one.root or rules.row_of(fleet, one))):
             return f"{line.name} has no folder on this machine"
         return "That is not a valid address" if name == "copy" and not is_handle(one.handle) else ""
 
@@ -93,6 +93,9 @@ class NavScreen(Answering):
         """Tell whether the key line shows an action: Enter where it types, the wall where there is something on it."""
         if name in {"open", "wall"}:
             return self.can_type() if name == "open" else len(self.desk.fleet.rows) > 1
+        if name == "changes":
+            facts = self.desk.git.of(self.selected) if self.desk.git and self.selected else None
+            return bool(facts and facts.where.top)
         return super().offers(name)
 
     # -- going somewhere ---------------------------------------------------------------------------------------------
@@ -143,6 +146,12 @@ class NavScreen(Answering):
         """Open the mail of the selected handle."""
         self.viewed(self._chosen(), asked=False)
         self.visit("mail", self._chosen().one.handle)
+
+    def action_changes(self) -> None:
+        """Show what the selected agent has changed."""
+        line = self._chosen()
+        self.viewed(line, asked=False)
+        self.visit("changes", self._identity, line.name, line.one.root)
 
     def action_next_need(self) -> None:
         """Select the next line that needs the person."""

@@ -92,7 +92,7 @@ def status(fleet: Fleet, line: Line, now: float) -> str:
     return words if words.startswith(word) or line.state in _OURS | {State.ENDED} else f"{word}: {words}"
 
 
-def card(fleet: Fleet, line: Line, now: float, facts: str, width: int) -> Content:
+def card(fleet: Fleet, line: Line, now: float, facts: str, width: int, git: Sequence[str] = ()) -> Content:
     """Return the line above the terminal; `facts` are those of the view."""
     one, row, session = line.one, rules.row_of(fleet, line.one), rules.session_of(fleet, line.one)
     folder = (row and (row.folder or row.root)) or (session and session.folder) or one.root
@@ -101,6 +101,7 @@ def card(fleet: Fleet, line: Line, now: float, facts: str, width: int) -> Conten
     program = session.agent if session else rules.program_of(row)
     about = [
         word,
+        *git,
         program if program != word.lower() else "",
         "~" + folder[len(home) :] if folder.startswith(f"{home}/") else folder,
     ]

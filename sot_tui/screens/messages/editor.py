@@ -42,13 +42,16 @@ def words_of(command: str) -> list[str] | str:
 async def edit(app: App[None], command: str, path: str) -> str:
     """Open a file in the editor and wait for its end; return what went wrong, or nothing."""
     words = words_of(command)
-    if isinstance(words, str):
-        return words
+    return words if isinstance(words, str) else await run(app, [*words, path])
+
+
+async def run(app: App[None], words: list[str], folder: str | None = None) -> str:
+    """Give the terminal to a program until it ends; return what went wrong, or nothing."""
     try:
         # Nothing is painted meanwhile: the driver has no one who writes, and would wait for one for ever.
         with _unmoved(), app.batch_update(), app.suspend():
             terminal = _terminal()
-            fault = await _run([*words, path], terminal)
+            fault = await _run(words, terminal, folder)
             if terminal is not None and _is_gone(terminal):
                 app.exit()  # the signal that says so went to the editor
             return fault
@@ -56,9 +59,11 @@ async def edit(app: App[None], command: str, path: str) -> str:
         return "An editor cannot be opened from this window"
 
 
-async def _run(words: list[str], terminal: int | None) -> str:
+async def _run(words: list[str], terminal: int | None, folder: str | None) -> str:
     try:
-        process = await asyncio.create_subprocess_exec(*words, process_group=0 if terminal is not None else None)
+        process = await asyncio.create_subprocess_exec(
+            *words, cwd=folder, process_group=None if terminal is None else 0
+        )
     except (OSError, ValueError) as error:
         return f"{words[0]} could not be started: {getattr(error, 'strerror', None) or error}"
     try:

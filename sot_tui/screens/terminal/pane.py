@@ -113,9 +113,16 @@ class Pane(Horizontal):
         if known:  # else an age that ticks has the whole pane painted
             needed = known.get_height({}, max(1, self._words["card"].size.width - 1)) + 1
             self._words["known"].styles.max_height = max(needed, _KNOWN_ROWS)
-        self._words["card"].say(wording.card(fleet, line, now, self._facts(asked), width) if line else Content(""))
+        git = self._desk.git
+        about = git.card(line) if git and line else ()
+        card = wording.card(fleet, line, now, self._facts(asked), width, about) if line else Content("")
+        self._words["card"].say(card)
         if self._words["panel"].display:
-            self._words["panel"].say(self._messages(line, width) if line and not known else Content(""))
+
+            def messages(cells: int) -> Content:
+                return self._messages(line, cells) if line and not known else Content("")
+
+            self._words["panel"].say(git.panel(line, width, messages) if git and line else messages(width))
         here, hits = view.found
         found = f" {here} of {hits}" if hits else " No matches" if self.searched.value else ""
         self._words["row-found"].say(Content.styled(found, "$second"))

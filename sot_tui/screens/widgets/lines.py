@@ -122,6 +122,8 @@ class Lines(ScrollView, can_focus=True):
         "lines--second",
         "lines--error",
         "lines--count",
+        "lines--added",
+        "lines--removed",
         "lines--warn",
         "lines--blocked",
         "lines--done",
@@ -147,6 +149,8 @@ class Lines(ScrollView, can_focus=True):
     Lines > .lines--second { color: $second; }
     Lines > .lines--error { color: $state-error; text-style: bold; }
     Lines > .lines--count { color: $accent; text-style: bold; }
+    Lines > .lines--added { color: $state-done; }
+    Lines > .lines--removed { color: $state-error; }
     Lines > .lines--warn { color: $error; text-style: bold; }
     Lines > .lines--blocked { color: $state-blocked; text-style: bold; }
     Lines > .lines--done { color: $state-done; text-style: bold; }

@@ -13,6 +13,7 @@ from sot_tui.comm import registry
 from sot_tui.screens import actions
 from sot_tui.screens.actions import TABLE, Where
 from sot_tui.screens.app import SotApp
+from sot_tui.screens.changes.screen import ChangesScreen
 from sot_tui.screens.dialogs.confirm import Confirm
 from sot_tui.screens.dialogs.details import Details
 from sot_tui.screens.dialogs.help import HelpScreen
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
 WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
 SCREENS: dict[Where, type[Place[Any]]] = {
     Where.NAV: NavScreen,
+    Where.CHANGES: ChangesScreen,
     Where.MAIL: MailScreen,
     Where.COMPOSE: ComposeScreen,
     Where.UNSENT: UnsentScreen,
@@ -177,7 +179,7 @@ def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None
         keys = {"escape"} if action.where in {Where.HELP, Where.DETAILS} else set(action.keys)
         if (action.where, action.name) == (Where.WALL, "back"):
             keys.discard("w")  # what opens it closes it
-        if (action.where, action.name) in {(Where.NAME, "next"), (Where.WALL, "right")}:
+        if (action.where, action.name) in {(Where.NAME, "next"), (Where.WALL, "right"), (Where.CHANGES, "view")}:
             keys -= {"tab", "up", "down"}  # they go on to the next field or tile
         # In a field of one line, Enter sends.
         if (action.where, action.name) in {(Where.LOCKS, "recover"), (Where.OWN_WORDS, "send")}:
@@ -195,6 +197,7 @@ def _meaning(action: actions.Action) -> str:
         "pane_left": "beside", "pane_right": "beside", "other": "beside", "other_next": "beside",
         "further_up": "up", "further_down": "down", "start": "send", "keep": "go in", "open": "go in", "type": "go in",
         "to_terminal": "beside", "to_list": "beside", "left": "beside", "right": "beside", "copy_text": "copy",
+        "comment": "compose", "fold": "go in", "to_files": "beside", "to_diff": "beside",
     }  # fmt: skip
     return about.get(action.name, action.name)
 
