@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
     from sot_tui.comm.home import Home
     from sot_tui.comm.registry_text import Registry
+    from sot_tui.fleet.values import Fleet
 
 TICK_SECS = 2.0
 """Seconds between two looks at which rows run (docs/wire.md)."""
@@ -53,6 +54,11 @@ class Passes:
     def done(self, handles: tuple[str, ...]) -> None:
         """Note a pass; one that failed counts too, and is tried again when the next is due."""
         self._handles, self._at, self._stamped = handles, self._clock.monotonic(), self._clock.now()
+
+
+def askers(fleet: Fleet) -> list[str]:
+    """Return the running sessions outside rows that wait for the person's answer, however long that takes."""
+    return sorted({one.session for one in fleet.mail_of(fleet.operator).questions} & fleet.sessions.keys())
 
 
 def stamp_rows(home: Home, handles: Sequence[str], host: str) -> str:

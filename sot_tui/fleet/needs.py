@@ -8,13 +8,13 @@ from sot_tui.base.clock import stamp
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.fleet import explanation, state as rules
 from sot_tui.fleet.state import Why
-from sot_tui.fleet.values import Request
+from sot_tui.fleet.values import MAIL, Agent, Request
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import Any
 
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.values import Fleet
 
 HOOK, SERVER, KEYS = "hook", "server", "keys"
 """The doors of an answer."""
@@ -31,16 +31,19 @@ def listed(fleet: Fleet, by_keys: Mapping[str, Request], now: float) -> list[dic
     for need in rules.needs_you(fleet, now):
         one = rules.line_of(fleet, need.handle)
         asked = rules.requests_of(fleet, one) if one else []
-        if not asked:
+        if not asked and not (one and rules.verdict(fleet, one, now).source == MAIL):
             words = (rules.derive(fleet, one, now).summary if one else "") or need.why.value
             name = id_of(need.handle, need.why.name, one and need.since)
             plain = Request(name, "", "", need.since or 0.0, need.why.name.lower(), words, (words,), ())
             asked = [by_keys.get(need.handle, plain)]
+        asked += rules.questions_of(fleet, one) if one else []
         found += [_object(fleet, one, request, is_blocked=need.why is Why.BLOCKED) for request in asked]
     return sorted(found, key=lambda need: not need["door"])
 
 
 def _object(fleet: Fleet, one: Agent | None, asked: Request, *, is_blocked: bool) -> dict[str, Any]:
+    if asked.door == MAIL:
+        one = fleet.agents.get(asked.session, Agent(asked.session))
     row, session = (rules.row_of(fleet, one), rules.session_of(fleet, one)) if one else (None, None)
     where = f"row '{row.label}'" if row else explanation.where(session) if session else one and one.host
     return {

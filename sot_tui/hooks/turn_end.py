@@ -4,13 +4,18 @@ The hook first sets `stop_at` (WAK-12), then checks the inbox. A busy inbox is r
 (RDR-05); any other lock fault, or a failed count, appears in every block and holds one turn end by itself (RDR-07,
 RDR-09). A batch of mail holds one turn end of a session. Once the turn may end, its latest marker decides the stamp
 (WAK-15) and `stop_at` is cleared. Nothing here prints: what holds the turn is remembered only once it was said
-(`told`), so a hook that dies in between says it again.
+(`told`), so a hook that dies in between says it again. An open question holds one turn end too; after that its asker
+is told that there is no answer (decision 0050).
 """
 
 from __future__ import annotations
 
+import os
+from contextlib import suppress
+
+from sot_tui.base.errors import SotError
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
-from sot_tui.comm import inbox
+from sot_tui.comm import inbox, questions
 from sot_tui.comm.facts import Verb
 from sot_tui.comm.registry import NotWritten
 from sot_tui.comm.registry_lock import Wait
@@ -32,6 +37,7 @@ CAP = "CLAUDE_CODE_STOP_HOOK_BLOCK_CAP"
 """The variable by which a person sets how often in a row Claude Code lets a hook hold a turn."""
 CAP_DEFAULT = 8
 """How often it does so otherwise (Claude Code's manual); one hold more, and it ends the turn by itself, unstamped."""
+_NO_ANSWER = questions.Reply(questions.UNANSWERED, questions.NO_ANSWER)
 
 
 class TurnEnd(NamedTuple):
@@ -77,6 +83,8 @@ class _Mail(NamedTuple):
     memory: tuple[tuple[str, str], ...] = ()
     """Scratch files and their text, by which the same thing holds no further turn."""
     note: str = ""
+    told_up_to: int = 0
+    """The line up to which the session has been told of its mail."""
 
 
 def cap_said(environ: Mapping[str, str]) -> int:
@@ -92,14 +100,41 @@ def check(home: Home, here: Context, end: TurnEnd) -> Hold | Ended:
     _mark(home, here)
     scratch.remove(home, _blind_file(end))
     mail = _Mail("") if end.is_anothers else _mail(home, here.name, end.session)
-    notes = (mail.note,) if mail.note else ()
+    notes: tuple[str, ...] = (mail.note,) if mail.note else ()
     told_before = _told_in_this_turn(home, end)
     is_left = end.told_later and [name for name, _ in mail.memory] == [mark_of(end.session)]
-    if mail.reason and not is_left and not 0 < end.cap <= len(told_before):
-        hold = _hold(home, end, mail)
+    # A question that the session is yet to be told of belongs to its next turn.
+    owed = [] if end.is_anothers else [one for one in _owed(home, here.name) if one.read or one.line <= mail.told_up_to]
+    news = mail if mail.reason and not is_left else _reminder(home, here.name, owed)
+    if news.reason and not 0 < end.cap <= len(told_before):
+        hold = _hold(home, end, news)
         if hold is not None:
             return hold._replace(notes=notes)
-    return Ended((*notes, *_pass(home, here, end, told_before)))
+    notes += _pass(home, here, end, told_before)
+    for one in owed:
+        from sot_tui.session import replying  # noqa: PLC0415  (most turns owe nothing)
+
+        with suppress(SotError):  # tried again when the next turn ends
+            replying.send(home, os.environ, here.project.repo, one, _NO_ANSWER)
+    return Ended(notes)
+
+
+def _owed(home: Home, handle: str) -> list[questions.Question]:
+    """Return the questions whose askers have heard nothing yet."""
+    try:
+        asked = questions.put_to(home, handle, recent=True)
+        heard = questions.marked(home, handle, (questions.ANSWER, questions.UNANSWERED)) if asked else ()
+    except SotError:
+        return []
+    return [one for one in asked.values() if one.id not in heard]
+
+
+def _reminder(home: Home, handle: str, owed: list[questions.Question]) -> _Mail:
+    """Remind of each question once. Its words are left out: an agent trusts a hook more than it should trust mail."""
+    ticks = {f"reminded-{handle}.{one.id}.tick": one for one in owed}
+    new = {tick: one for tick, one in ticks.items() if not scratch.exists(home, tick)}
+    lines = (f"@{one.asker} is waiting for your answer to question {one.id}: {one.command}" for one in new.values())
+    return _Mail("\n".join(lines), tuple((tick, "") for tick in new))
 
 
 def check_blind(home: Home, here: Context, end: TurnEnd) -> Hold | Ended:
@@ -168,7 +203,7 @@ def _mail(home: Home, handle: str, session: str) -> _Mail:
             reasons.append(warning)
         reasons.append(f"New sot-comm mail for @{handle} — run comm-poll.sh now, act on it, then end the turn.")
         memory.append((mail_file, total))
-    return _Mail("\n".join(reasons), tuple(memory))
+    return _Mail("\n".join(reasons), tuple(memory), told_up_to=0 if reasons else int(total or 0))
 
 
 def _hold(home: Home, end: TurnEnd, mail: _Mail) -> Hold | None:

@@ -22,7 +22,7 @@ async def read(dialogs: Dialogs, rows: Rows, fleet: Fleet, now: float) -> dict[s
 
     async def of(one: Agent) -> Request | None:
         row, found = rules.row_of(fleet, one), rules.verdict(fleet, one, now)
-        if row is None or found.state is not State.BLOCKED or rules.requests_of(fleet, one):
+        if row is None or found.state is not State.BLOCKED or rules.answerable(fleet, one, now):
             return None
         seen = await dialogs.offer(rows, row.id, whole=True)
         if isinstance(seen, str):

@@ -68,6 +68,8 @@ class Answering(Entering):
 
     def _why_no_question(self, line: Line) -> str:
         fleet = self.desk.fleet
+        if line.state is State.STALE and rules.questions_of(fleet, line.one):
+            return f"{line.name} is offline and cannot get an answer. Press z to snooze it, or x to remove it"
         if line.state is not State.BLOCKED:
             return f"{line.name} is not asking anything"
         if self.pane.asked.request is None and rules.row_of(fleet, line.one) is None:
@@ -89,6 +91,10 @@ class Answering(Entering):
         """Give an answer to what the selected line asks."""
         self._answering.add(self._chosen().one.handle)
         self._answer(self._chosen(), self.pane.asked, key)
+
+    def answer_in_words(self) -> None:
+        """Open the field for an answer to the selected line's request."""
+        self._answer(self._chosen(), self.pane.asked._replace(in_sight=True), self.pane.asked.dialog.keys[-1])
 
     @work(group="answer", exit_on_error=False)
     async def _answer(self, line: Line, asked: Asked, key: str) -> None:
@@ -125,7 +131,7 @@ class Answering(Entering):
         # What an agent reports now is a new question; only the registry's word lags behind the answer.
         if request is None and rules.verdict(desk.fleet, now.one, desk.now()).fact:
             desk.have_answered(now.one.handle)
-        return request is None or all(one.id == request.id for one in rules.requests_of(desk.fleet, now.one))
+        return request is None or all(one.id == request.id for one in rules.answerable(desk.fleet, now.one, desk.now()))
 
     def _go_on(self, answered: str) -> None:
         """Go to the next need, unless the person has gone elsewhere meanwhile."""

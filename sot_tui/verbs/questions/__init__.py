@@ -1,0 +1,1 @@
+"""The verbs that ask, and that wait for an answer."""
