@@ -16,16 +16,18 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog
 from sot_tui.base import jsonline, paths, stored
 from sot_tui.base.errors import Refused, Unreadable
-from sot_tui.comm import cursor, inbox, peeks
+from sot_tui.comm import cursor, inbox, peeks, questions
 from sot_tui.engine.duties import until
 from sot_tui.engine.executors import Executor
 from sot_tui.engine.rows import launch
+from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import MailCount
 from sot_tui.hooks import hook_entries, settings as hook_settings
 from sot_tui.notify import (
     decision_log,
     delivery,
     engine_pushes,
+    event as events,
     quiet_queue,
     running_senders,
     sender,
@@ -33,6 +35,9 @@ from sot_tui.notify import (
     settings,
     unhooked_needs,
 )
+from sot_tui.notify.decide import BLOCKED, Notice
+from sot_tui.notify.phone import switch
+from sot_tui.notify.phone.budget import Budget
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -84,10 +89,16 @@ class Pusher:
         self._home, self._environ, self._what = home, environ, what
         self._fleet, self._told, self._stands = fleet, told, stands
         self._tick_s, self._wedged_s = tick_s, wedged_s
-        self._host, self._base = settings.host(home), settings.state_base(environ)
+        self.host, self._base = settings.host(home), settings.state_base(environ)
         self._path = settings.socket_path(environ)
         self._gate = quiet_queue.gate_of(home, environ, self._base)
-        self._sender = sender.Sender.sharing(home, self._base, target, self._host)
+        self.sender = sender.Sender.sharing(home, self._base, target, self.host)
+        self.budget = Budget(home, self._base, self.sender)
+        self.switch: switch.Switch | None = None
+        self.switched = asyncio.Event()
+        """Set when answers from away were switched on or off."""
+        self.buttons_fail = False
+        """While their duty fails, needs are pushed without buttons."""
         self._paused_until = 0.0
         self._listens, self._works, self._disk = Executor("notify"), Executor("push"), Executor("notify-disk")
         self._book: Book | None = None
@@ -117,9 +128,10 @@ class Pusher:
             """Say nothing: what a rehearsal prints, and a log that could not be written, is nobody's here."""
 
         served = delivery.served(
-            self._home, self._environ, self._base, self._host, self._sender.delivers, self._gate, say=nothing, warn=log
+            self._home, self._environ, self._base, self.host, self.sender.delivers, self._gate, say=nothing, warn=log
         )
-        serving = server.Server(served.channel, log, cancel=served.cancel, drain_secs=DRAIN_SECS)
+        channel = served.channel._replace(has_buttons=self._has_buttons, post=self._post)
+        serving = server.Server(channel, log, cancel=served.cancel, drain_secs=DRAIN_SECS)
         work = asyncio.ensure_future(self._listens.run(partial(serving.serve, listening.listener)))
         try:
             self._stand(f"the hooks' pushes are taken at {self._path}")
@@ -161,13 +173,49 @@ class Pusher:
             self._standing = words
             self._stands(words)
 
+    # -- answers from away ---------------------------------------------------------------------------------------------
+
+    @property
+    def _with_buttons(self) -> bool:
+        return bool(self.switch) and not self.buttons_fail
+
+    def _has_buttons(self, event: events.Event) -> bool:
+        fleet = self._fleet()
+        if not self._with_buttons or event.kind != events.INPUT:
+            return False
+        lines = (rules.line_of(fleet, key) for key, one in fleet.sessions.items() if one.id == event.session_id)
+        return any(rules.requests_of(fleet, one) or unhooked_needs.shows_dialog(fleet, one) for one in lines if one)
+
+    def _post(self, notice: Notice) -> str:
+        if self._with_buttons:
+            return self.budget.post(notice)
+        return "" if self.sender.delivers(notice) else decision_log.NOT_SENT
+
+    def is_quiet_for_needs(self) -> bool:
+        """Tell whether quiet hours hold needs back now; it reads the settings."""
+        return self._gate.holds(BLOCKED)
+
+    async def send_now(self, about: str, notice: Notice, actions: str) -> bool:
+        """Send a push that the budget has allowed. The log gets neither its buttons nor the command in its body."""
+        agreed = self.switch
+
+        def send() -> bool:
+            is_on = agreed == switch.read(self._home, self._environ, self.sender.target)
+            came = "" if is_on and self.sender.send(notice, actions).delivered else decision_log.NOT_SENT
+            decision_log.append_own(self._home, self._base, about, notice._replace(body=""), came)
+            return not came
+
+        return await self._works.run(send)
+
     # -- our own events, and the end of quiet hours --------------------------------------------------------------------
 
     async def push(self, changed: asyncio.Event, well: Callable[[], None]) -> None:
         """Push what is new in the fleet, and the digest after quiet hours; `changed` says when to look."""
         while True:
             changed.clear()
-            await self._works.run(self._follow_topic)
+            if (found := await self._works.run(self._follow_topic)) != self.switch:
+                self.switch = found
+                self.switched.set()
             for words in await self._works.run(self._open):
                 self._told(words, False)
             await self._works.run(partial(self._take_in, self._fleet()))
@@ -177,18 +225,19 @@ class Pusher:
             if self._home.clock.monotonic() >= self._release_at:
                 self._release_at = self._home.clock.monotonic() + quiet_queue.RELEASE_SECS
                 await self._under_way(self._release)
-            pause, now = await self._works.run(self._sender.pause), self._home.clock.now()
+            pause, now = await self._works.run(self.sender.pause), self._home.clock.now()
             if pause.refusals and pause.until != self._paused_until:
                 self._paused_until = pause.until
                 self._told(pause.sentence(now), False)
             well()
             await until(changed, self._tick_s)
 
-    def _follow_topic(self) -> None:
-        """Take up an address that was changed at a dashboard."""
+    def _follow_topic(self) -> switch.Switch | None:
+        """Take up an address that was changed at a dashboard; return its switch for answers, if that is on."""
         kept = settings.kept_topic(self._home, self._environ)
         if kept and (found := running_senders.engines_target(self._home, self._environ, self._what)):
-            self._sender.turn_to(self._home, self._base, found)
+            self.sender.turn_to(self._home, self._base, found)
+        return switch.read(self._home, self._environ, self.sender.target)
 
     async def _under_way(self, work: Callable[[], str | None]) -> str | None:
         """Send something; a push that is under way when the engine ends has its first attempt."""
@@ -222,11 +271,11 @@ class Pusher:
         counted = bool(handle) and mail.trust is MailCount.COUNTED
         if counted and (handle, mail) != self._seen:
             new, marks = self._new_lines(book, handle, mail.total)
-            book = engine_pushes.with_mail(book, handle, new, marks, self._host, now)
-        book = engine_pushes.with_lock(book, fleet.lock, self._host, now, self._wedged_s)
-        book = engine_pushes.with_needs(
-            book, unhooked_needs.pushes(fleet, self._host, now, cache(self._hooks_push)), unhooked_needs.over(fleet)
-        )
+            new = [one for one in new if not (self._with_buttons and questions.question_in(one.line, handle))]
+            book = engine_pushes.with_mail(book, handle, new, marks, self.host, now)
+        book = engine_pushes.with_lock(book, fleet.lock, self.host, now, self._wedged_s)
+        needs = unhooked_needs.pushes(fleet, self.host, now, cache(self._hooks_push), dialogs=not self._with_buttons)
+        book = engine_pushes.with_needs(book, needs, unhooked_needs.over(fleet))
         if book != self._book:
             self._keep(book)
         if counted:
@@ -271,9 +320,7 @@ class Pusher:
         if push is None or self._over:
             return None
         self._keep(engine_pushes.begun(book, push))
-        came = decision_log.HELD_BACK
-        if not self._gate.keep(push.notice):
-            came = "" if self._sender.delivers(push.notice) else decision_log.NOT_SENT
+        came = decision_log.HELD_BACK if self._gate.keep(push.notice) else self._post(push.notice)
         if came == decision_log.NOT_SENT:
             after = engine_pushes.failed(self._opened(), push, self._home.clock.now())
         else:
@@ -286,7 +333,9 @@ class Pusher:
 
     def _release(self) -> None:
         try:
-            released = self._gate.release(self._host, self._sender.delivers)
+            released = self._gate.release(self.host, self.sender.delivers)
+            if self.switch and not self._gate.is_quiet():
+                self.budget.release(self.host)
         except OSError as error:
             raise Unreadable(f"{self._gate.path} could not be read: {error.strerror}") from error
         if released is not None and not released.delivered:

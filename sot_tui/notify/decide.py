@@ -23,6 +23,8 @@ DONE = "done"
 """A turn is over."""
 INFO = "info"
 """Neither; nothing that a hook says is."""
+WARNING = "warning"
+"""A tap on a button did not work."""
 
 NOTHING_SAID = "turn complete"
 """The body of a completion whose assistant said nothing that can be shown."""

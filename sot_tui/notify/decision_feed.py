@@ -174,5 +174,7 @@ def _words(said: Decided) -> tuple[str, bool]:
             return f"{what} was not delivered ({reason}){again}", False
         case Came.HELD_BACK:
             return f"{what} is held back until the quiet hours are over ({reason})", True
+        case Came.OVER_LIMIT:
+            return f"{what} will come in a digest, to stay within the server's limit ({reason})", True
         case Came.SENT:
             return f"{what} was sent ({reason})", True

@@ -28,6 +28,7 @@ class Came(Enum):
     SENT = "sent"
     FAILED = "not delivered"
     HELD_BACK = "held back"
+    OVER_LIMIT = "held back by the limit"
 
 
 class Decided(NamedTuple):
@@ -81,7 +82,11 @@ def moment(at: str) -> float | None:
 def _came(outcome: str, reason: str) -> tuple[Came, str]:
     if outcome != decide.SEND:
         return Came.UNPUSHED, reason
-    for ending, came in ((decision_log.NOT_SENT, Came.FAILED), (decision_log.HELD_BACK, Came.HELD_BACK)):
+    for ending, came in (
+        (decision_log.NOT_SENT, Came.FAILED),
+        (decision_log.HELD_BACK, Came.HELD_BACK),
+        (decision_log.OVER_LIMIT, Came.OVER_LIMIT),
+    ):
         if reason.endswith(ending):
             return came, reason.removesuffix(ending)
     return Came.SENT, reason

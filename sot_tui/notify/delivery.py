@@ -50,6 +50,10 @@ class Channel(NamedTuple):
     """Finds the label and composes; None where that is not done."""
     keep: Callable[[Notice], bool] | None = None
     """Keeps a push back within quiet hours and tells whether it did; None where there are none."""
+    has_buttons: Callable[[Event], bool] | None = None
+    """Tells whether the engine pushes this need itself."""
+    post: Callable[[Notice], str] | None = None
+    """Sends in place of `send`, or holds back; returns what the log adds."""
 
 
 class Served(NamedTuple):
@@ -86,6 +90,8 @@ def deliver(channel: Channel, frame: Frame) -> bool:
     event = frame.event
     decision = decide.decide(event)
     is_dry = frame.dry_run or channel.send is None
+    if not is_dry and channel.has_buttons and channel.has_buttons(event):
+        decision = decide.Decision(decide.SILENT, "", "the daemon pushes this need with its answers")
     if decision.outcome != decide.SEND:
         _log(channel, event, Entry(decision.outcome, decision.reason, dry_run=is_dry))
         return True
@@ -96,6 +102,8 @@ def deliver(channel: Channel, frame: Frame) -> bool:
         came = ""
     elif channel.keep is not None and channel.keep(notice):
         came = HELD_BACK
+    elif channel.post is not None:
+        came = channel.post(notice)
     else:
         came = "" if channel.send(notice) else NOT_SENT
     _log(channel, event, _entry(event, decision, notice, words, came)._replace(dry_run=is_dry))

@@ -40,6 +40,7 @@ LIFE_SECS = 86400.0
 """A push that could not be sent for a day is no news any more."""
 
 MAIL, LOCK, DIGEST, TEST, NEED, FINISHED = "Mail", "WedgedLock", "Digest", "Test", "Need", "Finished"
+ASKED, TAPPED, LIMITED = "Request", "Tap", "LimitDigest"
 """What a push is about, as the decision log names it."""
 REASONS = {
     MAIL: "mail to the operator",
@@ -47,9 +48,12 @@ REASONS = {
     DIGEST: "quiet hours are over",
     NEED: "a need that no hook tells of",
     FINISHED: "finished but for a background command",
+    ASKED: "a request that waits for you",
+    TAPPED: "what came of a button",
+    LIMITED: "held back by the server's limit",
     TEST: "asked for as a test",
 }
-TRIED_AGAIN = frozenset({MAIL, LOCK, DIGEST, NEED, FINISHED})
+TRIED_AGAIN = frozenset({MAIL, LOCK, DIGEST, NEED, FINISHED, ASKED, TAPPED, LIMITED})
 """What is sent again when the topic did not take it; a person who asks for a test is told, and asks again."""
 HARNESS = "sot-tui"
 """Whose events these are, as the decision log names it."""

@@ -68,7 +68,7 @@ def said(hours: Hours) -> str:
     return "-".join(f"{minute // 60:02}:{minute % 60:02}" for minute in (hours.start, hours.end))
 
 
-def digest(held: Sequence[Notice], host: str) -> Notice:
+def digest(held: Sequence[Notice], host: str, why: str = "") -> Notice:
     """Return the one push that tells of what was held back; it is as urgent as the most urgent of them."""
     lines = [text.head(f"{one.title}: {one.body}", LINE_BYTES) for one in held[-DIGEST_LINES:]]
     more = len(held) - len(lines)
@@ -76,4 +76,4 @@ def digest(held: Sequence[Notice], host: str) -> Notice:
         lines.insert(0, f"and {more} before these")
     urgency = next((word for word in _LOUDEST if any(one.urgency == word for one in held)), INFO)
     count = "1 push" if len(held) == 1 else f"{len(held)} pushes"
-    return Notice(f"{count} held back in quiet hours · {host}", "\n".join(lines), urgency)
+    return Notice(f"{count} held back {why or 'in quiet hours'} · {host}", "\n".join(lines), urgency)

@@ -47,9 +47,9 @@ class Released(NamedTuple):
 class Gate:
     """The quiet hours of one process; safe to call from any thread."""
 
-    def __init__(self, home: Home, base: str, hours: Hours | None) -> None:
+    def __init__(self, home: Home, base: str, hours: Hours | None, name: str = NAME) -> None:
         self._home, self._base, self._hours = home, base, hours
-        self.path = f"{base}/{NAME}"
+        self.path = f"{base}/{name}"
 
     def hours(self) -> Hours | None:
         """Return the quiet hours as they are now."""
@@ -61,9 +61,14 @@ class Gate:
 
     def keep(self, notice: Notice) -> bool:
         """Keep a push back if it comes within the quiet hours, and tell whether it was."""
-        hours = self.hours()
-        if hours is None or not quiet.holds(hours, notice.urgency, quiet.minute_of(self._home.clock.now())):
-            return False
+        return self.holds(notice.urgency) and self.hold(notice)
+
+    def holds(self, urgency: str) -> bool:
+        """Tell whether pushes of this urgency are kept back now."""
+        return quiet.holds(self.hours(), urgency, quiet.minute_of(self._home.clock.now()))
+
+    def hold(self, notice: Notice) -> bool:
+        """Keep a push for the digest, and tell whether that worked."""
         line = json.dumps(notice._asdict(), ensure_ascii=False, separators=(",", ":")).encode("utf-8", "replace")
         try:
             paths.make_folder(self._home.disk, self._base)
@@ -84,7 +89,7 @@ class Gate:
         except OSError:
             return None
 
-    def release(self, host: str, send: Callable[[Notice], bool]) -> Released | None:
+    def release(self, host: str, send: Callable[[Notice], bool], about: str = "") -> Released | None:
         """Send one digest of what was held back, if the quiet hours are over; None when there is nothing to tell.
 
         Raises the OSError of a file that cannot be read: what is in it is not known to be nothing.
@@ -98,14 +103,14 @@ class Gate:
             notices = self._read()
             if not notices:
                 return None
-            told = quiet.digest(notices, host)
+            told = quiet.digest(notices, host, about and "by the server's limit")
             delivered = send(told)
             if delivered:
                 self._home.disk.unlink(self.path)
             from sot_tui.notify import engine_pushes  # noqa: PLC0415  (most hooks that deliver by themselves tell of nothing)
 
             came = "" if delivered else decision_log.NOT_SENT
-            decision_log.append_own(self._home, self._base, engine_pushes.DIGEST, told, came)
+            decision_log.append_own(self._home, self._base, about or engine_pushes.DIGEST, told, came)
             return Released(len(notices), told, delivered)
         finally:
             self._home.disk.close(lock)

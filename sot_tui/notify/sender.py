@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import SplitResult, unquote, urlsplit
 
 from sot_tui.base.clock import SystemClock
-from sot_tui.notify.decide import BLOCKED, DONE
+from sot_tui.notify.decide import BLOCKED, DONE, WARNING
 from sot_tui.notify.proxies import proxy_for
 from sot_tui.notify.rate_limit import Pause, PauseFile
 
@@ -36,7 +36,7 @@ BODY_BYTES = 4095
 """ntfy turns a longer message into an attachment, or refuses it."""
 
 _PRIORITIES = {BLOCKED: "5", DONE: "4"}
-_TAGS = {BLOCKED: "question"}
+_TAGS = {BLOCKED: "question", WARNING: "warning"}
 _OTHER_PRIORITY = "3"
 _OTHER_TAG = "white_check_mark"
 _SUCCESS_BELOW = 300
@@ -58,7 +58,7 @@ class Sender:
     """Sends to one topic; safe to call from any thread."""
 
     def __init__(self, target: Target, host: str, clock: Clock | None = None, shared: PauseFile | None = None) -> None:
-        self._target = target
+        self.target = target
         self._host = host
         self._clock = clock or SystemClock()
         self._lock = Lock()
@@ -73,18 +73,18 @@ class Sender:
     def turn_to(self, home: Home, base: str, target: Target) -> None:
         """Send to another topic from now on; the pause of the last one does not hold for it."""
         with self._lock:
-            if target != self._target:
-                self._target, self._shared, self._pause = target, PauseFile(home, base, target), Pause()
+            if target != self.target:
+                self.target, self._shared, self._pause = target, PauseFile(home, base, target), Pause()
 
-    def send(self, notice: Notice) -> Sent:
+    def send(self, notice: Notice, actions: str = "") -> Sent:
         """Send one push and return what came of it; it never raises and takes at most 11 seconds."""
         deadline = self._clock.monotonic() + TOTAL_SECS
         if not self._wait_for_patience(deadline):
             return Sent(delivered=False, status=_TOO_MANY, held=True)
-        status = self._attempt(notice, deadline)
+        status = self._attempt(notice, actions, deadline)
         if status == 0 or status >= _FAULT_FROM:
             self._clock.sleep(min(RETRY_SECS, max(0.0, deadline - self._clock.monotonic())))
-            status = self._attempt(notice, deadline)
+            status = self._attempt(notice, actions, deadline)
         return Sent(0 < status < _SUCCESS_BELOW, status)
 
     def delivers(self, notice: Notice) -> bool:
@@ -115,9 +115,9 @@ class Sender:
             if self._shared and self._shared.write(self._pause):
                 self._pause = Pause()  # from here on the file decides
 
-    def _attempt(self, notice: Notice, deadline: float) -> int:
+    def _attempt(self, notice: Notice, actions: str, deadline: float) -> int:
         """Return the status of one attempt, 0 when there was none within its time."""
-        attempt = _Attempt(self._target, notice, self._host)
+        attempt = _Attempt(self.target, notice, self._host, actions)
         attempt.start()
         attempt.join(min(ATTEMPT_SECS, max(0.0, deadline - self._clock.monotonic())))
         attempt.give_up()
@@ -128,9 +128,9 @@ class Sender:
 class _Attempt(Thread):
     """One request in a thread of its own: nothing else bounds the look-up of a name, or a server that drips."""
 
-    def __init__(self, target: Target, notice: Notice, host: str) -> None:
+    def __init__(self, target: Target, notice: Notice, host: str, actions: str) -> None:
         super().__init__(name="ntfy", daemon=True)
-        self._target, self._notice, self._host = target, notice, host
+        self._target, self._notice, self._host, self._actions = target, notice, host, actions
         self._connection: http.client.HTTPConnection | None = None
         self._given_up = False
         self.status = 0
@@ -155,21 +155,10 @@ class _Attempt(Thread):
                 self._connection.close()
 
     def _request(self) -> None:
-        parts = urlsplit(self._target.url)
-        kinds = {"http": http.client.HTTPConnection, "https": http.client.HTTPSConnection}
-        if parts.scheme not in kinds or not parts.hostname:
-            return
-        proxy = proxy_for(parts, os.environ)
-        host, port = (proxy.hostname or "", proxy.port or 80) if proxy else (parts.hostname, parts.port)
-        connection = self._connection = kinds[parts.scheme](host, port, timeout=ATTEMPT_SECS)
-        path = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
-        headers = _headers(self._target, self._notice, self._host)
-        login = {"Proxy-Authorization": _basic(proxy)} if proxy and proxy.username is not None else {}
-        if proxy and parts.scheme == "https":
-            connection.set_tunnel(parts.hostname, parts.port or 443, login)
-        elif proxy:
-            path = f"http://{parts.netloc.rpartition('@')[2]}{path}"
-            headers += login.items()
+        connection, path, logins = route(self._target)
+        self._connection = connection
+        headers = [*_headers(self._notice, self._host), *logins.items()]
+        headers += [("Actions", self._actions)] if self._actions else []
         connection.connect()
         body = self._notice.body.encode()[:BODY_BYTES].decode(errors="ignore").encode()
         connection.putrequest("POST", path)
@@ -186,19 +175,45 @@ class _Attempt(Thread):
             self.status = answer.status
 
 
-def _headers(target: Target, notice: Notice, host: str) -> list[tuple[str, str]]:
+def route(target: Target) -> tuple[http.client.HTTPConnection, str, dict[str, str]]:
+    """Return a connection that is not open yet, the path to ask for, and the login headers; raises ValueError."""
+    parts, headers = urlsplit(target.url), login(target)
+    kinds = {"http": http.client.HTTPConnection, "https": http.client.HTTPSConnection}
+    if parts.scheme not in kinds or not parts.hostname:
+        raise ValueError("no http or https address")
+    proxy = proxy_for(parts, os.environ)
+    host, port = (proxy.hostname or "", proxy.port or 80) if proxy else (parts.hostname, parts.port)
+    connection = kinds[parts.scheme](host, port, timeout=ATTEMPT_SECS)
+    path = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
+    at_proxy = {"Proxy-Authorization": _basic(proxy)} if proxy and proxy.username is not None else {}
+    if proxy and parts.scheme == "https":
+        connection.set_tunnel(parts.hostname, parts.port or 443, at_proxy)
+    elif proxy:
+        path = f"http://{parts.netloc.rpartition('@')[2]}{path}"
+        headers |= at_proxy
+    return connection, path, headers
+
+
+def login(target: Target) -> dict[str, str]:
+    """Return the header that logs in to a topic, if there is a login."""
+    parts = urlsplit(target.url)
+    if target.token:
+        return {"Authorization": f"Bearer {target.token}"}
+    return {} if parts.username is None else {"Authorization": _basic(parts)}
+
+
+def said(status: int) -> str:
+    """Return a status in words."""
+    return f"the server answered {status}" if status else "no answer"
+
+
+def _headers(notice: Notice, host: str) -> list[tuple[str, str]]:
     tag = _TAGS.get(notice.urgency, _OTHER_TAG)
-    found = [
+    return [
         ("Title", notice.title),
         ("Priority", _PRIORITIES.get(notice.urgency, _OTHER_PRIORITY)),
         ("Tags", f"{tag},{host}" if host else tag),
     ]
-    parts = urlsplit(target.url)
-    if target.token:
-        found.append(("Authorization", f"Bearer {target.token}"))
-    elif parts.username is not None:
-        found.append(("Authorization", _basic(parts)))
-    return found
 
 
 def _basic(url: SplitResult) -> str:

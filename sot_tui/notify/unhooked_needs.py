@@ -27,10 +27,13 @@ NEWS_SECS = 3600.0
 """Seconds after which a need that no engine has seen is no news any more."""
 
 
-def pushes(fleet: Fleet, host: str, now: float, hooks_push: Callable[[], bool]) -> Iterator[engine_pushes.Push]:
+def pushes(
+    fleet: Fleet, host: str, now: float, hooks_push: Callable[[], bool], *, dialogs: bool = True
+) -> Iterator[engine_pushes.Push]:
     """Yield a push for each such need there is; the same need has the same key.
 
-    `hooks_push` tells whether the hooks that push a dialog are installed.
+    `hooks_push` tells whether the hooks that push a dialog are installed. Without `dialogs` those are left to the
+    pushes with buttons.
     """
     for key in (*map(rules.row_key, fleet.rows), *(key for key in fleet.sessions if key in fleet.agents)):
         one = rules.line_of(fleet, key)
@@ -39,6 +42,7 @@ def pushes(fleet: Fleet, host: str, now: float, hooks_push: Callable[[], bool]) 
             one
             and need
             and need.since
+            and (dialogs or need.why is not Why.BLOCKED)
             and now - need.since < NEWS_SECS
             and _is_untold(fleet, one, need, now, hooks_push)
         ):
@@ -50,6 +54,12 @@ def pushes(fleet: Fleet, host: str, now: float, hooks_push: Callable[[], bool]) 
             undated = need.why is Why.BLOCKED and rules.verdict(fleet, one, now).source in {SCREEN, TITLE}
             known_as = _open_dialog(key) if undated else f"{about}:{key}:{need.since:.3f}"
             yield engine_pushes.Push(known_as, about, title, body, now)
+
+
+def shows_dialog(fleet: Fleet, one: Agent) -> bool:
+    """Tell whether a line has a row in which a dialog waits."""
+    known = rules.evidence_of(fleet, one)
+    return known.in_row and not known.ended and (known.spoken.asks or known.screen.asks)
 
 
 def over(fleet: Fleet) -> set[str]:
@@ -70,7 +80,7 @@ def _is_untold(fleet: Fleet, one: Agent, need: Need, now: float, hooks_push: Cal
     known, row, since = rules.evidence_of(fleet, one), rules.row_of(fleet, one), need.since or now
     if need.why is Why.DONE:
         return any(since - part.since < COMMAND_SECS for part in known.spoken.parts)
-    if need.why is Why.BLOCKED and row is not None and (known.spoken.asks or known.screen.asks):
+    if need.why is Why.BLOCKED and row is not None and shows_dialog(fleet, one):
         table = catalog.reporting(known.report.app) or catalog.table_of(row.agent)
         return now - since >= DIALOG_SECS and (
             not table.push_hooks or known.screen.kind in {"trust", "api-key", "login"} or not hooks_push()

@@ -19,6 +19,7 @@ Usage: sot-tui away [on|off]
 
 Copilot CLI, Codex without a server, and Claude Code's background sub-agents can ask in their terminal or in the
 dashboard, but not both. They use the dashboard only while you are away. Pressing A in the dashboard does the same.
+To answer from your phone, also run sot-tui notify answers on.
 """
 
 

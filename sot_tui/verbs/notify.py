@@ -26,13 +26,16 @@ Examples:
   sot-tui notify --harness claude-code < hook.json     send a push for a hook event
   sot-tui notify --harness pi --dry-run < hook.json    print the push instead of sending it
   sot-tui notify test                                  send a test push and show the server's reply
+  sot-tui notify answers on                            answer your agents with buttons on the push
   sot-tui hooks install --notify                       get a push when Claude Code finishes or needs you
 
 Usage: sot-tui notify [--harness claude-code|pi] [--dry-run] [--state-base FOLDER]
        sot-tui notify test
+       sot-tui notify answers [on|off] [--share-login]
 
 Set $STEWARD_NTFY_URL to your ntfy topic, or $STEWARD_NTFY_URL_FILE to a file that contains it. If it needs a token, set
 $STEWARD_NTFY_TOKEN or $STEWARD_NTFY_TOKEN_FILE. STEWARD_NTFY_DISABLED=true turns pushes off.
+--share-login puts that token into each button, for servers that accept no posts without it.
 """
 
 TOTAL_SECS = 80
@@ -59,6 +62,10 @@ def main(argv: list[str]) -> int:
     """Deliver what stdin says; the exit code is 0, or 2 for words that were not understood."""
     if argv == ["test"]:
         return _test(home_here())
+    if argv[:1] == ["answers"]:
+        from sot_tui.verbs.questions import phone  # noqa: PLC0415  (a hook does not need it)
+
+        return phone.main(argv[1:])
     options = options_of(argv, USAGE)
     if isinstance(options, str):
         return misused(USAGE, f"sot-tui notify: {options}")
@@ -188,7 +195,7 @@ def _test(home: Home) -> int:
     if target is None:
         tell("sot-tui notify: no ntfy URL configured: set STEWARD_NTFY_URL, or STEWARD_NTFY_URL_FILE to a file with it")
         return Exit.FAILED
-    from sot_tui.notify import trying  # noqa: PLC0415  (a hook does not need it)
+    from sot_tui.notify import sender, trying  # noqa: PLC0415  (a hook does not need it)
 
     sent, logged, limited = trying.push(home, os.environ, target)
     if not logged:
@@ -196,7 +203,7 @@ def _test(home: Home) -> int:
     if sent.delivered:
         say(f"delivered: the server answered {sent.status}\n")
         return Exit.OK
-    tell(f"sot-tui notify: not delivered: {f'the server answered {sent.status}' if sent.status else 'no answer'}")
+    tell(f"sot-tui notify: not delivered: {sender.said(sent.status)}")
     if limited:
         tell(f"sot-tui notify: {limited}")
     return Exit.FAILED

@@ -1,0 +1,1 @@
+"""Answers from away: pushes with buttons, and the topic that a tap posts to (decision 0051)."""

@@ -1,0 +1,88 @@
+"""`sot-tui notify answers`: switch answers from away on or off. Only a person can switch them on."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.base import paths, stored, typed
+from sot_tui.base.errors import Exit, Misuse, Refused
+from sot_tui.comm.home import Home, home_here
+from sot_tui.notify import decision_log, engine_pushes, settings
+from sot_tui.notify.decide import INFO, Notice
+from sot_tui.notify.phone import switch
+from sot_tui.session import person
+from sot_tui.verbs.shared.console import answer, tell
+from sot_tui.wire.own_engine import OwnEngine
+
+SHARE = "--share-login"
+POWERS = """\
+Whoever knows your push topic, or runs its server, can now read what your agents ask, commands included, and press \
+the buttons: answer a question, or allow or deny a command, once and within {minutes} minutes.
+They cannot type words of their own, choose "always allow", or allow a command that is marked risky. \
+Whoever knows only the answer topic can answer nothing.{login}
+To switch this off: sot-tui notify answers off"""
+_LOGIN = "\nEach button contains your ntfy login, so they can use that too."
+_DAEMON_SECS = 15.0
+
+
+def main(words: list[str]) -> int:
+    """Switch, or say how it stands; raises Refused and Misuse."""
+    home, share_login = home_here(), SHARE in words
+    wanted, target = typed.truth(" ".join(word for word in words if word != SHARE)), settings.target(home, os.environ)
+    if (words and wanted is None) or (share_login and not wanted):
+        raise Misuse(f"notify answers takes on, off, or on {SHARE}")
+    if wanted:
+        _switch_on(home, target, share_login=share_login)
+    elif words:
+        with suppress(FileNotFoundError):
+            home.disk.unlink(switch.file(os.environ))
+    if switch.read(home, os.environ, target):
+        answer("Answers from away are on." + " A test push was sent: tap its button." * bool(wanted))
+        if why := _why_unheard(home, _DAEMON_SECS if wanted else 0.0):
+            tell(f"note: nothing listens for the buttons: {why}")
+    elif home.disk.exists(switch.file(os.environ)):
+        answer("Answers from away were switched on, but not for this shell's push topic.")
+    else:
+        answer("Answers from away are off.")
+    return Exit.OK
+
+
+def _switch_on(home: Home, target: settings.Target | None, *, share_login: bool) -> None:
+    from sot_tui.notify import sender  # noqa: PLC0415  (no verb loads HTTP before it needs it)
+    from sot_tui.notify.phone import buttons, listener, offers  # noqa: PLC0415  (as above)
+
+    if why := person.why_not(home, os.environ, home.procs.pid()):
+        raise Refused(f"only a person may do this, and not this process: {why}")
+    if target is None:
+        raise Refused("pushes are off or not set up: press P in the dashboard, or see sot-tui notify --help")
+    host, base, code = settings.host(home), settings.state_base(os.environ), offers.new_code()
+    on = switch.Switch(switch.digest(target.url), switch.PREFIX + offers.new_code(), switch.digest(code), share_login)
+    try:
+        tapped = on.for_buttons(target)
+    except ValueError:
+        raise Refused("the push topic's address is not valid") from None
+    if (status := listener.status_of(on.answers(target))) != 200:
+        raise Refused(f"topics named {switch.PREFIX}* cannot be read ({sender.said(status)}); nothing was changed")
+    if not (sent := sender.Sender(tapped, host).send(Notice("test", "test", INFO))).delivered:
+        advice = f"let everyone write to the topics {switch.PREFIX}*, or add {SHARE} to put your login into each button"
+        raise Refused(f"a button could not post its answer ({sender.said(sent.status)}); {advice}")
+    powers = POWERS.format(minutes=offers.LIFE_SECS // 60, login=_LOGIN * share_login)
+    notice = Notice(f"Answers from away · {host}", powers, INFO)
+    sent = sender.Sender.sharing(home, base, target, host).send(notice, buttons.header(tapped, [("Try it", code)]))
+    if not sent.delivered:
+        raise Refused(f"the test push was not delivered ({sender.said(sent.status)}); nothing was changed")
+    paths.make_own_state(home.disk, os.environ)
+    stored.write(home.disk, f"{switch.file(os.environ)}.{home.procs.pid()}", switch.file(os.environ), on._asdict())
+    decision_log.append_own(home, base, engine_pushes.TEST, notice)  # the daemon follows this log, and looks again
+    answer(powers)
+
+
+def _why_unheard(home: Home, seconds: float) -> str:
+    engine, deadline = OwnEngine(home, os.environ), home.clock.monotonic() + seconds
+    try:
+        while (said := engine.ask("tui.person"))["phone"] and not said["live"] and home.clock.monotonic() < deadline:
+            home.clock.sleep(0.2)
+    except Refused as refused:
+        return refused.sentence
+    return "" if said["phone"] else "the daemon has another push topic, or none; sot-tui doctor says what to do"
