@@ -1,0 +1,192 @@
+"""Buttons from push to answer, with a real daemon and the real hooks."""
+
+import json
+import os
+import shutil
+import socket
+import subprocess
+import sys
+import time
+
+import pytest
+
+from sot_tui.comm.home import home_here
+from sot_tui.notify import client, hook, settings
+from sot_tui.notify.frame import Frame
+from sot_tui.notify.phone import listener, switch
+from tests.asking.conftest import events, start
+from tests.asking.crew import COMMAND, Member
+from tests.asking.ntfy_server import TOKEN, TOPIC, Phone, labels
+from tests.doors.test_answers import DIALOG
+from tests.machine import until
+
+pytestmark = [pytest.mark.e2e, pytest.mark.daemon, pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")]
+
+
+def test_question_when_tapped_across_hang_up_and_restart_then_one_answer_and_no_secret_logged(machine, server, phone):
+    start(machine)
+    asker = Member(machine.folder, "asker")
+    first, second = asker.ask("@operator"), asker.ask("@operator", "which port?", ("80", "81", "82", "83"))
+    branch, port = phone.gets("which branch?"), phone.gets("which port?")
+    assert (labels(branch), labels(port)) == (["main", "v2"], ["80", "81", "82"])
+    phone.tap(phone.gets("Whoever knows"), "Try it")
+    phone.gets("Buttons work")
+    server.hang_up()
+    phone.tap(branch, "v2")
+    assert asker.wait("@operator", first) == (0, "answered", "v2")
+    assert server.sinces[-1] in {one["id"] for one in server.cache}
+    machine.stop()
+    phone.tap(port, "81")
+    phone.tap(port, "80")
+    machine.start()
+    phone.gets("already used")
+    assert asker.wait("@operator", second) == (0, "answered", "81")
+    assert asker.run("poll").stdout.count("[answer") == 2
+    assert len(phone.pushes()) == 5
+    assert machine.ask("tui.needs")["needs"] == []
+    until(lambda: "by a push button: sent “81” to @asker" in events(machine))
+    machine.stop()
+    button = port["actions"][0]
+    kept = b"".join(one.read_bytes() for one in machine.folder.rglob("*") if one.is_file() and one.stem != "answers")
+    assert not [one for one in (TOKEN, TOPIC, button["body"], button["url"][-32:]) if one.encode() in kept]
+    assert TOKEN not in json.dumps(server.cache)
+
+
+def test_permission_when_its_hook_notifies_then_one_push_whose_button_fits_no_other(machine, phone, claude):
+    def notifies(session):
+        said = {"hook_event_name": "Notification", "notification_type": "permission_prompt", "message": "plain"}
+        event = hook.prepare(home_here(), hook.parse(json.dumps({**said, "session_id": session}).encode()))
+        path = settings.socket_path(os.environ)
+        until(lambda: client.hand_over(Frame(event, "", False), path, home_here().clock, 60))
+
+    start(machine)
+    machine.do("set_away", away=True)
+    first, old = claude.ask(), phone.gets("make clean")
+    assert labels(old) == ["Yes", "No", "No, and stop the turn"]
+    notifies(claude.id)
+    until(lambda: "pushes this need" in events(machine))
+    notifies("one-without-a-request")
+    phone.gets("plain")
+    claude.becomes("busy")
+    first.result()
+    second, new = claude.ask(), phone.gets("make clean", 2)
+    phone.tap(old, "Yes")
+    phone.gets("Too late")
+    phone.tap(new, "No")
+    assert second.decision()["behavior"] == "deny"
+    assert len(phone.pushes("plain")) == 1
+
+
+def test_keys_when_answers_are_forged_foreign_or_repeated_then_only_the_true_one_is_typed(machine, phone):
+    start(machine)
+    machine.do("set_away", away=True)
+    row = machine.row(
+        "none", sys.executable, "-c", DIALOG.replace("input()", "print('then', sys.stdin.read(1)); input()")
+    )
+    before = phone.gets("1. Yes")
+    machine.run("notify", "answers", "on")
+    push = phone.gets("1. Yes", 2)
+    book = json.loads((machine.folder / "state/sot/tui/buttons.json").read_text())
+    name, code = machine.ask("tui.needs")["needs"][0]["id"], push["actions"][0]["body"]
+    stored = next(iter(book["offers"][-1]["answers"]))
+    for body in ("1", "Yes", f"{name} 1", code[:-1], stored, before["actions"][0]["body"], "\x1b[" * 999):
+        phone.tap(push, "Yes", body=body)
+    phone.tap(before, "Yes")
+    for label in ("No", "No", "Yes"):
+        phone.tap(push, label)
+    phone.gets("already used")
+    row.shows("got 2")
+    row.type("x")
+    row.shows("then x")
+
+
+def test_switch_when_an_agent_asks_or_the_server_is_closed_then_it_stays_off(machine, server, claude):
+    assert "only a person" in claude.start(COMMAND, "notify", "answers", "on").result()[2]
+    server.closed = True
+    with pytest.raises(AssertionError, match=r"403.*--share-login"):
+        machine.run("notify", "answers", "on")
+    assert "are off" in machine.run("notify", "answers")
+    assert "your ntfy login" in machine.run("notify", "answers", "on", "--share-login")
+    Phone(server.url).tap(server.cache[-1], "Try it")
+    target = settings.Target(server.url, "")
+    assert switch.read(home_here(), os.environ, target)
+    assert not switch.read(home_here(), os.environ, target._replace(url=f"{server.url}2"))
+
+
+@pytest.mark.torture
+def test_question_when_limited_expired_killed_and_switched_off_then_each_is_told(machine, server, phone):
+    start(machine)
+    asker, server.daily = Member(machine.folder, "asker"), 0
+    name = asker.ask("@operator")
+    until(lambda: server.refused)
+    asker.run("send", "@operator-box", "by the way")
+    until(lambda: "in a digest" in events(machine), lambda: events(machine))
+    server.daily = 250
+    assert "held back" in phone.gets("by the way")["title"]
+    old = phone.pushes()[1]
+    machine.daemon.kill()
+    machine.stop()
+    path = machine.folder / "state/sot/tui/buttons.json"
+    book = json.loads(path.read_text())
+    book["offers"][-1]["made"] -= 901
+    path.write_text(json.dumps(book))
+    phone.tap(old, "main")
+    server.burst = -99
+    machine.start()
+    until(lambda: "cannot be heard (the server answered 429)" in events(machine))
+    server.burst = 60
+    phone.gets("15 minutes. A new push")
+    new = phone.gets("which branch?", 2)
+    machine.run("notify", "answers", "off")
+    phone.tap(new, "main")
+    assert asker.wait("@operator", name, 3)[0] == 124
+    assert "nobody is there" in asker.run("ask", "@operator", "hello?").stderr
+
+
+@pytest.mark.torture
+@pytest.mark.timeout(900)
+def test_question_when_the_last_window_closed_eleven_minutes_ago_then_it_is_answered(machine, phone, open_dashboard):
+    start(machine)
+    asker, terminal = Member(machine.folder, "asker"), open_dashboard()
+    until(lambda: machine.ask("tui.person")["window"])
+    terminal.press("q")
+    until(lambda: not machine.ask("tui.person")["window"])
+    time.sleep(660)
+    name = asker.ask("@operator")
+    phone.tap(phone.gets("which branch?"), "v2")
+    assert asker.wait("@operator", name) == (0, "answered", "v2")
+
+
+@pytest.mark.torture
+@pytest.mark.skipif(not shutil.which("ntfy"), reason="ntfy is not installed")
+def test_buttons_when_the_server_is_ntfy_itself_then_they_work_over_restarts_of_both(machine, monkeypatch):
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+
+    def serve():
+        options = [f"--cache-file={machine.folder}/cache", "--visitor-request-limit-burst=9999"]
+        process = subprocess.Popen(["ntfy", "serve", f"--listen-http=127.0.0.1:{port}", *options])
+        until(lambda: listener.status_of(settings.Target(phone.url, "")))
+        return process
+
+    phone, odd = Phone(f"http://127.0.0.1:{port}/{TOPIC}"), ['a", b; c=\\', "=?UTF-8?B?Ig==?=", "größer 🙂"]
+    monkeypatch.setenv("STEWARD_NTFY_URL", phone.url)
+    ntfy = serve()
+    machine.start()
+    machine.run("notify", "answers", "on")
+    asker = Member(machine.folder, "asker")
+    for number, label in enumerate(odd):
+        name, push = asker.ask("@operator", f"round {number}", odd), phone.gets(f"round {number}")
+        assert labels(push) == odd
+        if number == 1:
+            ntfy.terminate()
+            ntfy.wait()
+            ntfy = serve()
+        if number == 2:
+            machine.stop()
+        phone.tap(push, label)
+        machine.start()
+        assert asker.wait("@operator", name) == (0, "answered", label)
+    assert len(phone.pushes()) == 4
+    ntfy.terminate()
+    ntfy.wait()

@@ -1,0 +1,107 @@
+"""`ask`, `answer` and `wait` between real processes, and questions in the list."""
+
+import fcntl
+import os
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from sot_tui.base.disk import Disk
+from sot_tui.base.errors import Refused
+from sot_tui.comm import mounts, questions
+from sot_tui.comm.home import ensure_home, home_here
+from sot_tui.session import replying
+from tests.asking.conftest import events
+from tests.asking.crew import COMMAND, Member
+from tests.machine import until
+
+pytestmark = pytest.mark.e2e
+
+
+@pytest.fixture
+def pair(machine):
+    ensure_home(home_here())
+    mounts.record_lock_manager(home_here(), named_hub=True)
+    return Member(machine.folder, "a"), Member(machine.folder, "b")
+
+
+def test_answer_when_a_number_words_or_text_then_the_asker_gets_what_was_meant(machine, pair):
+    a, b = pair
+    for words, meant in ((["2"], 'v"] 2'), (["7"], "7"), (["--text", "2"], "2"), (["the", "old\none"], "the old\none")):
+        name = a.ask("@b", choices=("main\\", 'v"] 2'))
+        assert b.run("answer", name, *words).returncode == 0
+        assert a.wait("@b", name) == (0, "answered", meant)
+    for done, why in ((b.run("answer", name, "1"), "already answered"), (a.run("answer", name, "1"), "no question")):
+        assert (done.returncode, why in done.stderr) == (1, True)
+    assert not list(machine.folder.glob("comm/read/*.cursor"))
+
+
+def test_answer_when_many_race_or_the_mark_is_lost_then_one_is_filed(pair):
+    def tries(words):
+        try:
+            return bool(replying.send(home, os.environ, "b", asked, asked.meaning(words)))
+        except Refused:
+            return False
+
+    class ChecksLock(Disk):
+        def open(self, path, flags):
+            if path.endswith("a.lock"):  # about to file
+                with open(questions.marks_file(home, "b")) as marks, pytest.raises(BlockingIOError):
+                    fcntl.flock(marks, fcntl.LOCK_SH | fcntl.LOCK_NB)
+            return super().open(path, flags)
+
+    home, name = home_here()._replace(disk=ChecksLock()), pair[0].ask("@b")
+    asked = questions.put_to(home, "b")[name]
+    with ThreadPoolExecutor(8) as pool:
+        assert sum(pool.map(tries, "12345678")) == 1
+    os.unlink(questions.marks_file(home, "b"))
+    assert not tries("9")
+    assert questions.marked(home, "b") == {name}
+
+
+def test_turn_when_it_ends_without_an_answer_then_one_reminder_and_the_asker_is_told_once(pair):
+    a, b = pair
+    name = a.ask("@b")
+    assert "New sot-comm mail" in b.stop()
+    assert f"sot-tui answer {name}" in b.stop()
+    assert b.stop() == b.stop() == ""
+    assert a.wait("@b", name) == (1, "unanswered", "its turn ended without an answer")
+    assert a.run("poll").stdout.count("without an answer") == 1
+    b.run("answer", name, "1")
+    assert a.wait("@b", name) == (0, "answered", "main")
+
+
+def test_wait_when_each_state_comes_then_it_ends_with_its_code(machine, pair):
+    a, b = pair
+    name = a.ask("@b")
+    Member(machine.folder, "c").run("send", "@a", f"[answer {name} 1] main")
+    assert a.wait("@b", name, 0)[:2] == (124, "timeout")
+    b.run("status", "blocked", "drop it?")
+    assert a.wait("@b") == (4, "blocked", "drop it?")
+    b.run("status", "done", "built")
+    assert a.wait("@b") == (0, "done", "built")
+    b.run("leave")
+    assert a.wait("@b", name)[:2] == (1, "ended")
+    assert a.run("wait", "@b", "--timeout", "inf").returncode == 2
+
+
+def test_list_when_the_person_is_asked_then_a_key_words_or_a_reply_answer_and_no_agent(machine, claude, open_dashboard):
+    machine.start()
+    asker, terminal = Member(machine.folder, "asker"), open_dashboard()
+    until(lambda: (by := machine.ask("tui.person"))["window"] and by["live"])
+    names = [asker.ask("@operator", f"which {what}?") for what in ("branch", "tag", "base")]
+    assert "only a person" in claude.start(COMMAND, "answer", names[0], "1").result()[2]
+    until(lambda: [one["id"] for one in machine.ask("tui.needs")["needs"]] == names)
+    terminal.shows("1 needs you")
+    terminal.press("Space")
+    terminal.answer("2 more waiting", "1")
+    terminal.shows("1 more waiting")
+    terminal.send("rneither\r")
+    assert machine.do("send", to="asker", text=f"@asker wrote:\n> [question {names[2]}] …\n> (To…\n\n2\n")["good"]
+    assert [asker.wait("@operator", name)[2] for name in names] == ["main", "neither", "v2"]
+    terminal.shows("Nobody needs you")
+    assert machine.listed()["counts"]["mail"] == 0
+    until(lambda: "in the list: sent “main”" in events(machine) and "by a reply: sent “v2”" in events(machine))
+    terminal.press("q")
+    until(lambda: not machine.ask("tui.person")["window"])
+    assert "nobody is there" in asker.run("ask", "@operator", "hello?").stderr

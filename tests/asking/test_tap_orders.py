@@ -1,0 +1,89 @@
+"""Random orders of pushes, taps, replays, crashes and time: the book of buttons against a model."""
+
+import json
+import random
+from collections import Counter
+
+import pytest
+
+from sot_tui.notify.phone import offers
+from sot_tui.notify.phone.switch import digest
+
+pytestmark = pytest.mark.daemon
+
+
+class World:
+    def __init__(self, seed):
+        self.random, self.now, self.book = random.Random(seed), 0, offers.Offers({})
+        self.waiting, self.pushes, self.topic = set(), [], []
+        self.given, self.expected, self.judged, self.spent = [], [], 0, set()
+        self.save()
+
+    def save(self):
+        self.disk = json.dumps(self.book.saved())
+
+    def restart(self):
+        self.book = offers.Offers(json.loads(self.disk))
+
+    def ask(self):
+        self.waiting.add(self.random.choice("abc"))  # the same need may come back, as after a refusal
+
+    def answer_at_desk(self):
+        self.waiting.discard(self.random.choice("abc"))
+
+    def pass_time(self):
+        self.now += self.random.choice((1, 450, 901))
+
+    def push(self, fates=("sent", "sent", "refused", "crashed")):
+        for need in sorted(self.waiting - self.book.pushed()):
+            (offer, codes), fate = self.book.add(need, need, (1, 2), self.now), self.random.choice(fates)
+            self.save()
+            if fate != "refused":
+                self.pushes.append((need, self.now, *codes))
+            offer.stands = fate != "refused"
+            self.restart() if fate == "crashed" else self.save()
+
+    def tap(self):
+        if self.pushes:
+            self.topic.append(self.random.choice(self.random.choice(self.pushes[-4:])[2:]))
+
+    def forge(self):
+        self.topic.append(self.random.choice([offers.new_code(), "1", *map(digest, self.topic)]))
+
+    def judge(self, code):
+        for push in [one for one in self.pushes if code in one[2:] and one not in self.spent]:
+            self.spent.add(push)
+            if push[0] in self.waiting and self.now - push[1] <= 900:
+                self.spent |= {one for one in self.pushes if one[0] == push[0]}
+                self.expected.append((push[0], push.index(code) - 1))
+
+    def listen(self):
+        for at in range(self.random.choice((0, self.judged)), len(self.topic)):
+            code, is_new, notes = self.topic[at], at == self.judged, len(self.book.notes)
+            if is_new:
+                self.judge(code)
+                self.judged += 1
+            if offer := self.book.tapped(str(at), code):
+                assert is_new
+                late, crashes = self.book.take(offer, str(at), self.waiting, self.now), self.random.random() < 0.2
+                self.save()
+                if not late:
+                    self.given.append((offer.need, offer.answers[digest(code)]))
+                    self.waiting -= set() if crashes else {offer.need}
+                    self.restart() if crashes else self.book.settle(offer, "")
+                    self.save()
+                assert len(self.book.notes) == notes + bool(late or crashes)
+
+
+@pytest.mark.parametrize("orders", [100, pytest.param(10_000, marks=[pytest.mark.torture, pytest.mark.timeout(900)])])
+def test_buttons_when_anything_happens_in_any_order_then_each_answer_is_the_models_and_no_need_is_left(orders):
+    steps, seen = ("ask", "push", "tap", "listen") * 2 + ("answer_at_desk", "pass_time", "forge", "restart"), Counter()
+    for seed in range(orders):
+        world = World(seed)
+        for step in (*world.random.choices(steps, k=40), "restart", "listen"):
+            getattr(world, step)()
+        world.push(["sent"])
+        assert world.given == world.expected, seed
+        assert world.waiting <= {one[0] for one in world.pushes if one not in world.spent}, seed
+        seen.update(words for _, words in world.book.notes)
+    assert seen.keys() == {offers.USED, offers.GONE, offers.EXPIRED, offers.CUT_SHORT}

@@ -1,0 +1,163 @@
+"""Real agents answered by a button, in the list and in words; and real agents that ask and are asked."""
+
+import time
+
+import pytest
+
+from tests.asking.conftest import phone, server, start
+from tests.asking.crew import Member
+from tests.asking.ntfy_server import labels
+from tests.live.set_ups import COLOURS
+from tests.live.stand_in import Call
+from tests.live.test_answers_live import both, command, everywhere
+from tests.machine import until
+
+__all__ = ["phone", "server"]
+pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
+
+
+def restart(machine):
+    machine.stop()
+    start(machine)
+
+
+def dismiss(one):
+    time.sleep(0.6)  # agents drop the keys of a dialog's first moment
+    one.type("\x1b")
+    one.becomes("idle")
+
+
+def permissions(machine, phone, one, agent):
+    """Go through gone, changed, risky and tapped twice."""
+
+    def pushed(line):
+        one.api.calls[f"do {line[-5:]}"] = command(agent, line)
+        one.say(f"do {line[-5:]}")
+        return phone.gets(line)
+
+    gone = pushed("touch aaaaa")
+    dismiss(one)
+    phone.tap(gone, "Yes")
+    phone.gets("is gone")
+    changed = pushed("touch bbbbb")
+    dismiss(one)
+    push = pushed("touch ccccc")
+    phone.tap(changed, "Yes")
+    phone.gets("is gone", 2)
+    assert not list(machine.project.glob("[abc]*"))
+    phone.tap(push, "Yes")
+    phone.tap(push, "No")
+    phone.gets("already used")
+    until((machine.project / "ccccc").exists)
+    until(lambda: one.line()["state"] in {"done", "idle"})
+    assert [path.name for path in machine.project.glob("[abc]*")] == ["ccccc"]
+    risky = pushed("rm ccccc; touch ddddd")
+    assert "risky (delete)" in risky["message"]
+    assert all(label.lstrip("1234. ").startswith("No") for label in labels(risky))
+    dismiss(one)
+    last = pushed("touch eeeee")
+    machine.stop()
+    phone.tap(last, "Yes")
+    machine.start()
+
+
+@both
+@everywhere
+def test_permission_when_tapped_then_only_the_request_on_the_push_is_answered(machine, phone, session, agent, place):
+    one = session(agent, place)
+    permissions(machine, phone, one, agent)
+    until((machine.project / "eeeee").exists, phone.pushes)
+    assert sum(push["priority"] == 5 for push in phone.pushes()) == 5, phone.pushes()
+
+
+@both
+def test_permission_when_it_has_no_door_then_the_tap_is_typed(machine, phone, set_up, agent):
+    api = set_up(agent)
+    words = '"--permission-mode", "default"' if agent == "claude" else '"--no-daemon"'
+    machine.write(f"../config/sot/agents/{agent}.toml", f"start = [{words}]")
+    one = machine.row(agent)
+    one.api = api
+    one.becomes("idle")
+    permissions(machine, phone, one, agent)
+    until((machine.project / "eeeee").exists, phone.pushes)
+
+
+@both
+def test_dialog_question_when_gone_changed_repeated_or_restarted_then_each_way_answers_once(
+    machine, phone, session, open_dashboard, agent
+):
+    def pushed(word):
+        asked = {**COLOURS, "question": f"Colour of {word}?"} | (
+            {"multiSelect": False} if agent == "claude" else {"id": "a"}
+        )
+        tool = "AskUserQuestion" if agent == "claude" else "request_user_input"
+        one.api.calls[f"paint {word}"] = Call(tool, {"questions": [asked]})
+        one.say(f"paint {word}")
+        return one.asks(word)["id"], phone.gets(f"Colour of {word}?")
+
+    def is_refused(name):
+        return not any(machine.do("answer_need", id=name, **it)["good"] for it in ({"numbers": [1]}, {"text": "x"}))
+
+    one = session(agent)
+    machine.run("away")
+    old, old_push = pushed("nothing")
+    dismiss(one)
+    assert is_refused(old)
+    for count, (way, meant) in enumerate({"key": "Red", "reply": "mauve", "button": "Blue"}.items(), 1):
+        name, push = pushed(way)
+        phone.tap(old_push, "Red")
+        phone.gets("Too late", count)
+        assert is_refused(old)
+        restart(machine)
+        one.asks(way)
+        give(machine, phone, open_dashboard, way, push)
+        one.becomes("done")
+        assert one.api.heard(f'=\\"{meant}' if agent == "claude" else f'[\\"{meant}'), one.text()
+        assert is_refused(name)
+        old, old_push = name, push
+    assert sum(push["priority"] == 5 for push in phone.pushes()) == 4, phone.pushes()
+
+
+def give(machine, phone, open_dashboard, way, push):
+    if way == "button":
+        phone.tap(push, "Blue")
+        phone.tap(push, "Red")
+        return
+    terminal = open_dashboard(120, 40)
+    terminal.shows("1 needs you")
+    terminal.press("Space")
+    terminal.answer("own words", "1" if way == "key" else "r")
+    if way == "reply":
+        terminal.shows("own words:")
+        terminal.type("mauve")
+        terminal.press("Enter")
+    terminal.until(lambda: not terminal.says("own words"), "the answer")
+    terminal.press("q")
+    until(lambda: not machine.ask("tui.person")["window"], terminal.text)
+
+
+@both
+def test_agent_when_it_asks_and_ends_its_turn_then_each_answer_wakes_it(machine, phone, session, open_dashboard, agent):
+    def runs(line):
+        return Call("Bash", {"command": line}) if agent == "claude" else Call("exec_command", {"cmd": line})
+
+    machine.write("../Api/.claude/settings.local.json", {"permissions": {"allow": ["Bash(sot-tui:*)"]}})
+    one = session(agent, "row")
+    one.api.calls |= {"run comm-poll.sh": runs("sot-tui poll"), "sot-tui poll": runs("sot-tui poll")}
+    for way, meant in {"key": " 1] Red", "reply": "] mauve", "button": " 2] Blue"}.items():
+        one.api.calls[f"paint {way}"] = runs(f"sot-tui ask @operator 'Colour of {way}?' --choice Red --choice Blue")
+        one.say(f"paint {way}")
+        push = phone.gets(f"Colour of {way}?")
+        name = machine.ask("tui.needs")["needs"][0]["id"]
+        restart(machine)
+        give(machine, phone, open_dashboard, way, push)
+        until(lambda: one.api.heard(f"[answer {name}{meant}"), one.text)  # noqa: B023
+        machine.run("wait", "@Api-box", "--timeout=60")
+        assert not machine.do("answer_need", id=name, numbers=[1])["good"]
+    other = Member(machine.folder, "other")
+    name = other.ask("@Api-box")
+    assert other.wait("@Api-box", name)[1] == "unanswered", one.text()
+    assert one.api.heard(f"your answer to question {name}")
+    one.api.calls["tell them"] = runs(f"sot-tui answer {name} 2")
+    one.say("tell them")
+    until(lambda: other.wait("@Api-box", name)[2] == "v2", one.text)
