@@ -19,7 +19,9 @@ VERBS = {
     "explain": "show the evidence for an agent's status",
     "changes": "show an agent's branch and changed files",
     "needs": "list the requests that are waiting for you",
-    "answer": "answer a request",
+    "ask": "ask an agent, or the person, a question",
+    "answer": "answer a request or a question",
+    "wait": "wait for an answer, or until an agent is done",
     "away": "turn away mode on or off",
     "status": "report what this session is doing",
     "leave": "unregister this session, or one that no longer exists",
@@ -178,6 +180,8 @@ def _run(words: list[str]) -> int:
 def module_of(verb: str) -> str:
     """Return the name of the module that is the verb."""
     verb = f"worktree-{verb}" if verb in {"changes", "merge"} else verb
+    if verb in {"ask", "wait"}:
+        return f"sot_tui.verbs.questions.{verb}"
     return ELSEWHERE.get(verb, f"sot_tui.verbs.{verb.replace('worktree-', 'worktree.').replace('-', '_')}")
 
 

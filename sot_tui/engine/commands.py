@@ -160,7 +160,8 @@ class Commands:
                 return Outcome(good=True, sentence=f"marked {row.label} as seen")
             case AnswerNeed():
                 try:
-                    return await self._running.requests.answer(command) or await self._rowed(command)
+                    at_door = await self._running.requests.answer(command)
+                    return at_door or await self._answer_by_mail(command) or await self._rowed(command)
                 except Refused as refused:
                     return Outcome(good=False, sentence=refused.sentence)
             case SetAway():
@@ -169,6 +170,11 @@ class Commands:
                 return await self._rowed(command)
             case _:
                 return await self._done(command)
+
+    async def _answer_by_mail(self, given: AnswerNeed) -> Outcome | None:
+        from sot_tui.engine.doors import mail_door  # noqa: PLC0415  (behind the first frame)
+
+        return await mail_door.answer(self._core, self._mailroom, given)
 
     def _reported_done(self, key: str) -> RowSeen | None:
         """Return the row of a line that is done by its agent's report alone."""
@@ -220,6 +226,10 @@ class Commands:
         """Carry out what concerns mail."""
         match command:
             case Send(to, text):
+                from sot_tui.engine.doors import mail_door  # noqa: PLC0415  (behind the first frame)
+
+                if answer := mail_door.answer_in(self._core.fleet, command):
+                    return await self.do(answer)
                 return await self._core.run("send", lambda: self._mailroom.send(to, text))
             case Broadcast():
                 return await self._core.run("send", lambda: self._mailroom.broadcast(command))

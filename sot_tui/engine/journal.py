@@ -119,6 +119,10 @@ def of_command(command: object, outcome: object) -> tuple[Said, ...]:
             return (Said(What.LOCK, sentence, what is not Recovery.REFUSED),)
         case CreateRow() | OpenShell(), RowDone(good, sentence) if sentence:
             return (Said(What.ROW, sentence, good),)
+        case AnswerNeed(way=way), Outcome(good, sentence):
+            return (Said(What.ANSWER, f"{way}: {sentence}", good),)
+        case AnswerDialog(), Outcome(good, sentence):
+            return (Said(What.ROW, f"in the list: {sentence}", good),)
         case _, Outcome(good, sentence) if sentence and type(command) in _ABOUT:
             return (Said(_ABOUT[type(command)], sentence, good),)
         case _:
@@ -133,8 +137,6 @@ _ABOUT: dict[type, What] = {
     SetAside: What.ASIDE,
     EndRow: What.ROW,
     ResumeRow: What.ROW,
-    AnswerDialog: What.ROW,
-    AnswerNeed: What.ANSWER,
     SetAway: What.OPERATOR,
 }
 """The commands whose outcome is worth a line, when it says something."""

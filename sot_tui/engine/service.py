@@ -137,7 +137,7 @@ class Engine:
         self._commands = Commands(self.core, self._observer, self._mailroom, self._store, running, self._row_work.run)
         self._keeper = HomeKeeper(self.core, self._store, self._made, tick_s)
         self._stamps = Stamps(self.core, self.config, self._mailroom, self._made, stamp_s)
-        self._notifying = Notifying(self.core, self._looked, window=window)
+        self._notifying = Notifying(self.core, self._looked, self.do, self._stamps.by_phone, window=window)
         self.decisions = self._notifying.decisions
 
     # -- life --------------------------------------------------------------------------------------------------------
@@ -237,6 +237,7 @@ class Engine:
             self._duties.start("link", self._hold_link)
             self._duties.start("notify", self._notifying.notify)
             self._duties.start("push", self._notifying.push)
+            self._duties.start("answers", self._notifying.answers)
             self._windows_are(0)
             self._duties.start("operator", self._stamps.be_operator)
         if not (hosts and self._window):
@@ -250,10 +251,7 @@ class Engine:
     def _windows_are(self, elsewhere: int) -> None:
         """Take note of the windows in other processes: the person is here as long as any window is open."""
         self.windows = elsewhere
-        if self._window or elsewhere:
-            self._stamps.attended.set()
-        else:
-            self._stamps.attended.clear()
+        self._stamps.by_window(bool(self._window or elsewhere))
 
     async def _see_rows(self, well: Callable[[], None]) -> None:
         """Show the rows that this box's daemon runs, where this engine only looks."""
@@ -318,7 +316,7 @@ class Engine:
             await self._mail_hint.wait()
             self._mail_hint.clear()
             handles = [handle for handle in self.fleet.agents if names.is_file_safe(handle)]
-            counted = await self.core.run("count", partial(self._mailroom.counted, handles))
+            counted = await self.core.run("count", partial(self._mailroom.counted, handles, self.fleet.operator))
             if counted:
                 self.core.tell(MailCounted(counted))
                 self._wake_hint.set()

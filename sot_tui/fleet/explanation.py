@@ -24,7 +24,7 @@ from sot_tui.fleet.state import (
     state_of,
     verdict,
 )
-from sot_tui.fleet.values import Agent, Fleet, Mail, MailCount, State, Unwoken
+from sot_tui.fleet.values import MAIL, Agent, Fleet, Mail, MailCount, State, Unwoken
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
@@ -41,6 +41,7 @@ _SPEAKS = {
     report.SCREEN: "its screen shows",
     report.FILE: "its session file says",
     report.ASKED: "its request says",
+    MAIL: "its question says",
     report.SERVER: "its agent's server says",
 }
 _THAT = {

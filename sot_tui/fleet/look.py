@@ -124,13 +124,18 @@ def fleet(home: Home, environ: Mapping[str, str], settings: Config) -> Fleet | U
 
     Raises Misuse when a variable makes no sense, Refused when the machine has no name.
     """
+    from sot_tui.fleet import open_questions  # noqa: PLC0415  (behind the first frame)
+
     book = registry.read(home)
     if isinstance(book, Unread):
         return book
     seen, kept = states(home, environ, settings, book), unopened_mail.read(home, paths.own_state(environ))
     handles = filter(names.is_file_safe, seen.agents)
+    counts = {name: unopened_mail.counted(mail(home, name), kept.get(name, ())) for name in handles}
+    if (person := seen.operator) in counts:
+        counts[person] = open_questions.counted(home, person, counts[person], kept.get(person, ()), counts)
     return seen._replace(
-        mail=MappingProxyType({name: unopened_mail.counted(mail(home, name), kept.get(name, ())) for name in handles}),
+        mail=MappingProxyType(counts),
         lock=_lock_seen_twice(home),
         aside=set_aside.read(home, environ).by_handle,
         unwoken=MappingProxyType(wake_reasons.read(home, environ)),
@@ -139,6 +144,8 @@ def fleet(home: Home, environ: Mapping[str, str], settings: Config) -> Fleet | U
 
 def states(home: Home, environ: Mapping[str, str], settings: Config, book: Registry) -> Fleet:
     """Read as much of the fleet as says what each line does: entries, rows and sessions. Raises as `fleet` does."""
+    from sot_tui.fleet import open_questions  # noqa: PLC0415  (behind the first frame)
+
     host = names.declared_host(environ, home.procs)
     seen = Fleet(
         home=home.path,
@@ -149,6 +156,8 @@ def states(home: Home, environ: Mapping[str, str], settings: Config, book: Regis
         live_secs=registry.live_secs(),
         doubt_secs=settings.seconds("doubt_secs"),
     )
+    if seen.operator in seen.agents:
+        seen = seen._replace(mail={seen.operator: open_questions.counted(home, seen.operator, Mail(), (), ())})
     found, machine = rows(home, environ, host), Machine(home, environ, settings.of("agent_folders"))
     try:
         sessions, linked = machine.look(), links.read(home, environ, seen.agents)

@@ -18,7 +18,7 @@ from sot_tui.base.clock import age_text, seconds_of
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import is_live_stamp
 from sot_tui.fleet.evidence import NO_LINK, NONE, REGISTRY, Evidence, Verdict, weigh
-from sot_tui.fleet.values import Agent, Aside, Fleet, LockPhase, Request, RowSeen, State
+from sot_tui.fleet.values import MAIL, Agent, Aside, Fleet, LockPhase, Request, RowSeen, State
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -165,6 +165,17 @@ def requests_of(fleet: Fleet, one: Agent) -> list[Request]:
     return [asked for asked in fleet.requests.values() if asked.session == session.id] if session else []
 
 
+def questions_of(fleet: Fleet, one: Agent) -> list[Request]:
+    """Return what a line has asked the person by mail; the person's own has those of askers without a line."""
+    asked = fleet.mail_of(fleet.operator).questions
+    return [it for it in asked if one.handle == (it.session if it.session in fleet.agents else fleet.operator)]
+
+
+def answerable(fleet: Fleet, one: Agent, now: float) -> list[Request]:
+    """Return what the number keys answer on a line, in turn."""
+    return questions_of(fleet, one) if verdict(fleet, one, now).source == MAIL else requests_of(fleet, one)
+
+
 def _session_line(fleet: Fleet, key: str) -> Agent:
     session = fleet.sessions[key]
     project = os.path.basename(session.folder)
@@ -259,6 +270,15 @@ def evidence_of(fleet: Fleet, one: Agent) -> Evidence:
 
 def verdict(fleet: Fleet, one: Agent, now: float) -> Verdict:
     """Return what the evidence of a line comes to, whether its handle is live or not."""
+    found = _weighed(fleet, one, now)
+    if fleet.mail_of(fleet.operator).questions and one.handle != fleet.operator:
+        in_dialog = found.state is State.BLOCKED and found.fact != "question"
+        if (asked := questions_of(fleet, one)) and not in_dialog and not end_of(row_of(fleet, one)):
+            return Verdict(State.BLOCKED, asked[0].title, MAIL, asked[0].since or None)
+    return found
+
+
+def _weighed(fleet: Fleet, one: Agent, now: float) -> Verdict:
     has_more = one.handle in fleet.links or (fleet.sessions and session_of(fleet, one))
     if not has_more and (not fleet.rows or row_of(fleet, one) is None):
         return _by_entry(one)
@@ -284,7 +304,7 @@ def _state(fleet: Fleet, one: Agent, found: Verdict, now: float) -> State:
         return State.YOU
     if one.malformed:
         return State.SILENT
-    remembered = found.source in {REGISTRY, NONE} or (found.state is State.ENDED and row_of(fleet, one) is None)
+    remembered = found.source in {REGISTRY, NONE, MAIL} or (found.state is State.ENDED and row_of(fleet, one) is None)
     return State.STALE if remembered and not one.label and not is_live(fleet, one, now) else found.state
 
 

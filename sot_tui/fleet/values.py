@@ -18,6 +18,9 @@ DOUBT_SECS = 300
 """Seconds after which a `working` is doubted when the settings name no others; a running turn's heartbeat stamps about
 once a minute."""
 
+MAIL = "mail"
+"""The door of a question that came by `sot-tui ask`, and the source of the state that it makes."""
+
 WEDGED_SECS = 2.0
 """Seconds past which a held registry lock is worth a person's glance."""
 
@@ -125,7 +128,7 @@ class Request(NamedTuple):
 
     id: str
     session: str
-    """The id of the session that it is of; for a dialog on a screen, that of the row."""
+    """The id of the session that it is of; for a dialog on a screen, that of the row; for mail, the asker."""
     door: str
     since: float
     kind: str
@@ -166,11 +169,15 @@ class Mail(NamedTuple):
     """Messages to the person that a poll has listed and nobody has opened; 0 for every other handle."""
     waiting_since: str = ""
     """The stamp of the oldest of them."""
+    questions: tuple[Request, ...] = ()
+    """The open questions to the person, oldest first; none for every other handle."""
+    not_news: int = 0
+    """How many of the unread and waiting messages are questions that are answered, or shown as needs."""
 
     @property
     def for_person(self) -> int:
         """Return how many messages its owner has not seen: a listed one counts until it is opened."""
-        return self.unread + self.waiting
+        return max(0, self.unread + self.waiting - self.not_news)
 
     @property
     def first(self) -> str:

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 SESSION_VERBS = (
     "join", "send", "poll", "list", "leave", "status", "context", "session-start", "self-audit", "lock-clear", "relay",
-    "spawn", "despawn", "worktree", "probe",
+    "spawn", "despawn", "worktree", "probe", "ask", "answer", "wait",
 )  # fmt: skip
 """The verbs by which a session acts on the others, or as itself; a word that only begins with one counts too."""
 

@@ -80,7 +80,7 @@ TABLE = (
     Action(Where.NAV, "next_need", ("space",), "next need", "Go to the next agent who needs you."),
     Action(Where.NAV, "changes", ("f",), "changes", "Show what this agent has changed, and comment on it."),
     Action(Where.NAV, "new", ("n",), "new agent", "Start an agent.", writes=True),
-    Action(Where.NAV, "reply", ("r",), "write", "Write a message to this agent, or to all marked ones.", writes=True),
+    Action(Where.NAV, "reply", ("r",), "write", "Write to this agent or all marked ones, or answer it.", writes=True),
     Action(
         Where.NAV, "open_mail", ("m",), "messages", 'Read this agent\'s messages, or your own if "You" is selected.'
     ),

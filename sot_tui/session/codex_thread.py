@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import Home
 
-UNSANDBOXED = frozenset({"join", "send", "poll", "status"})
+UNSANDBOXED = frozenset({"join", "send", "poll", "status", "ask", "answer"})
 """The verbs that `agents/files/sot-tui.rules` lets out."""
 _OF_THE_STARTER = (
     "SOT_WORKSPACE_ID",

@@ -78,6 +78,8 @@ class AnswerNeed(Command[Outcome]):
     id: str
     numbers: tuple[int, ...] = ()
     text: str = ""
+    way: str = "in the list"
+    """How it was given, for the event log."""
 
 
 @dataclass(frozen=True, slots=True)

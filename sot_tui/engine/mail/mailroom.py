@@ -46,16 +46,22 @@ class Mailroom:
         # From somewhere else in each engine: a window that had another one before must not move a cursor by a number.
         self._last_batch = secrets.randbits(40)
 
-    def counted(self, handles: list[str]) -> dict[str, Mail]:
+    def counted(self, handles: list[str], person: str = "") -> dict[str, Mail]:
         """Return the counts of those handles whose inbox or cursor is another than at the last look."""
+        from sot_tui.fleet import open_questions  # noqa: PLC0415  (behind the first frame)
+
         counted: dict[str, Mail] = {}
         for handle in handles:
             # The stamp first: a line that comes in between is seen by the next look.
             waits = self._store.waiting(handle)
             stamp = (*inbox.mailbox_stamp(self._home, handle), waits)
+            if handle == person:
+                stamp += (open_questions.stamp(self._home, person), handles)
             if self._stamps.get(handle) == stamp:
                 continue
             counted[handle] = unopened_mail.counted(look.mail(self._home, handle, locked=not self.only_looks), waits)
+            if handle == person:
+                counted[handle] = open_questions.counted(self._home, person, counted[handle], waits, handles)
             self._stamps.pop(handle, None)
             if counted[handle].trust is MailCount.COUNTED:
                 self._stamps[handle] = stamp

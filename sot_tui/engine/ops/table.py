@@ -35,6 +35,7 @@ def ops() -> Mapping[str, Op]:
         "tui.fleet": window_ops.fleet,
         "tui.rows": window_ops.rows,
         "tui.needs": window_ops.needs,
+        "tui.person": window_ops.reachable,
         "tui.window": window_ops.window,
         "tui.state": window_ops.state,
         "tui.do": window_ops.do,

@@ -15,11 +15,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 from sot_tui.agents.doors.form import listed
-from sot_tui.engine.client import ANSWERS, FromProcess, Outcome, ReadScreens, RestWrites
+from sot_tui.engine.client import ANSWERS, AnswerNeed, FromProcess, Outcome, ReadScreens, RestWrites
 from sot_tui.engine.ops import deltas, values
 from sot_tui.engine.ops.request import Asked, BadPayload, Control, Reply, refused
-from sot_tui.fleet import as_json
+from sot_tui.fleet import as_json, state as rules
 from sot_tui.fleet.needs import listed as listed_needs
+from sot_tui.notify import settings
+from sot_tui.notify.phone import switch
 from sot_tui.session import person
 
 if TYPE_CHECKING:
@@ -56,6 +58,15 @@ async def needs(control: Control, asked: Asked) -> Reply:
                 break
             found.append(need)
     return Reply({"needs": found, "more": room < 0, "away": control.client.fleet.away})
+
+
+async def reachable(control: Control, _asked: Asked) -> Reply:
+    """Return by which ways a question reaches the person."""
+    home, environ, fleet = control.home, control.environ, control.client.fleet
+    phone = await control.in_thread(lambda: switch.read(home, environ, settings.target(home, environ)))
+    is_open = bool(control.own_window) or any(peer.window for peer in control.roster.peers())
+    is_live = fleet.operator in fleet.agents and rules.is_live(fleet, fleet.agents[fleet.operator], home.clock.now())
+    return Reply({"window": is_open, "phone": bool(phone), "live": is_live})
 
 
 async def unless_person(control: Control, peer: Peer) -> Reply | None:
@@ -109,6 +120,8 @@ async def do(control: Control, asked: Asked) -> Reply:
         return refused("not_a_person", f"{name} is not done for {why}")
     if isinstance(command, FromProcess):
         command = cast("Any", replace(command, asker=asked.peer.pid))
+    if isinstance(command, AnswerNeed) and not text:
+        command = replace(command, way="by a command")
     outcome: object
     if isinstance(command, RestWrites):
         outcome = await _rested(control, asked.peer, command)

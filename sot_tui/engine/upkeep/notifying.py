@@ -1,4 +1,4 @@
-"""The engine's three notifier duties: take the hooks' events, push its own, and log every decision."""
+"""The engine's notifier duties: take the hooks' events, push its own, hear the buttons, and log every decision."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.core import Core
+    from sot_tui.engine.doors.phone import Do
     from sot_tui.engine.pushing import Pusher
 
 SENDER_SECS = 30.0
@@ -28,10 +29,14 @@ DECISIONS_SECS = 2.0
 class Notifying:
     """These duties wait until `looked` is set, so that they do not delay the first frame."""
 
-    def __init__(self, core: Core, looked: asyncio.Event, *, window: bool) -> None:
+    def __init__(
+        self, core: Core, looked: asyncio.Event, do: Do, by_phone: Callable[[bool], None], *, window: bool
+    ) -> None:
+        self._do, self._by_phone = do, by_phone
         self._core, self._home, self._environ = core, core.home, core.environ
         self._looked, self._window = looked, window
         self._pusher: Pusher | None = None
+        self._made = asyncio.Event()
         self._decided = asyncio.Event()
         """Set by each decision: somebody has a topic, so there may be one for this engine now."""
         self.decisions = asyncio.Event()
@@ -64,6 +69,7 @@ class Notifying:
                 told=lambda words, good: self._core.tell(Happened(What.PUSH, words, good)),
                 stands=lambda words: self._core.tell(Happened(What.ENGINE, words)),
             )
+        self._made.set()
         return self._pusher
 
     async def follow(self, well: Callable[[], None]) -> None:
@@ -93,6 +99,19 @@ class Notifying:
     async def notify(self, well: Callable[[], None]) -> None:
         """Take the hooks' events, where a sender is configured and nobody else takes them."""
         await (await self._pushes()).serve(well)
+
+    async def answers(self, well: Callable[[], None]) -> None:
+        """Take answers from away while they are switched on."""
+        await self._made.wait()
+        while pusher := self._pusher:
+            pusher.switched.clear()
+            self._by_phone(bool(pusher.switch))
+            if pusher.switch:
+                from sot_tui.engine.doors import phone  # noqa: PLC0415  (off for most people)
+
+                await phone.keep(self._core, self._do, pusher, well)
+            well()
+            await pusher.switched.wait()
 
     async def push(self, well: Callable[[], None]) -> None:
         """Push what concerns the person and no hook tells of."""

@@ -42,9 +42,19 @@ class Stamps:
     def __init__(self, core: Core, settings: Config, mailroom: Mailroom, made: asyncio.Event, stamp_s: float) -> None:
         self._core, self._home, self._environ = core, core.home, core.environ
         self._config, self._mailroom, self._made, self._stamp_s = settings, mailroom, made, stamp_s
-        self.attended = asyncio.Event()
-        """Set while any window is open."""
+        self._window = self._phone = False
+        self._reachable = asyncio.Event()
         self._readable, self._unlisted = asyncio.Event(), asyncio.Event()
+
+    def by_window(self, is_open: bool) -> None:
+        """Take note of whether any window is open."""
+        self._window = is_open
+        self.by_phone(self._phone)
+
+    def by_phone(self, answers: bool) -> None:
+        """Take note of whether the person answers from away, which keeps their name live too (decision 0051)."""
+        self._phone = answers
+        (self._reachable.set if self._window or answers else self._reachable.clear)()
 
     def nobody_is_here(self) -> None:
         """Name the person's handle, as that of somebody who is not here."""
@@ -64,10 +74,10 @@ class Stamps:
     async def be_operator(self, well: Callable[[], None]) -> None:
         """Join as the person's own handle, and stamp it each minute; an entry that somebody removed is joined anew."""
         await self._made.wait()
-        await _awaited(self.attended, well)
+        await _awaited(self._reachable, well)
         person = operator.operator_of(self._home, self._environ, self._config.of("operator"))
         while True:
-            await _awaited(self.attended, well)
+            await _awaited(self._reachable, well)
             await self._wait_for_registry()
             await self._core.may_write.wait()
             join = partial(operator.join, self._home, self._environ, person)
@@ -79,7 +89,7 @@ class Stamps:
             self._core.look_hint.set()
             well()
             while not await until(self._unlisted, self._stamp_s):
-                if not self.attended.is_set():
+                if not self._reachable.is_set():
                     self._mailroom.person = None
                     self.nobody_is_here()
                     break
@@ -97,7 +107,7 @@ class Stamps:
         passes = liveness.Passes(self._home.clock)
         while True:
             outside = (name for name, one in telling.reachable(self._core.fleet).items() if not one.row)
-            handles = (*await rows.live_handles(), *outside)
+            handles = (*await rows.live_handles(), *outside, *liveness.askers(self._core.fleet))
             if passes.is_due(handles) and not await self._leaves_lock(handles, liveness.TICK_SECS):
                 await self._core.may_write.wait()
                 host = self._core.fleet.host
@@ -111,7 +121,7 @@ class Stamps:
 
     async def _leaves_lock(self, handles: tuple[str, ...], next_s: float) -> bool:
         """Tell whether to skip a stamp because it would clear a dead lock; the next chance comes in `next_s`."""
-        if not self.attended.is_set() or self._config.of("clear_dead_locks") == "auto":
+        if not self._window or self._config.of("clear_dead_locks") == "auto":
             return False
         found = await self._core.run("look", partial(look.lock, self._home))
         clock, seen = self._home.clock, self._core.fleet.lock

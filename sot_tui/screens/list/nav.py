@@ -53,7 +53,7 @@ class NavScreen(Answering):
             deaf := [key for key in self.desk.marked if (one := self.desk.line(key)) and one.one.label]
         ):
             return f"{self.desk.names(deaf)} cannot get messages yet. Press + to unmark"
-        if name not in _ABOUT_ONE or (name == "reply" and self._marked_handles()):
+        if name not in _ABOUT_ONE or (name == "reply" and (self._marked_handles() or self.pane.asked.request)):
             return ""
         line = self.selected
         if line is None or (line.state is State.YOU and name in _NOT_YOU | _ABOUT_ROW):
@@ -192,7 +192,9 @@ class NavScreen(Answering):
             self.visit("write to several", marked)
             return
         line = self._chosen()
-        if line.why is Why.BLOCKED and (asked := rules.verdict(self.desk.fleet, line.one, self.desk.now()).summary):
+        if self.pane.asked.request:
+            self.answer_in_words()
+        elif line.why is Why.BLOCKED and (asked := rules.verdict(self.desk.fleet, line.one, self.desk.now()).summary):
             self.visit("answer", line.one.handle, asked)
         else:
             self.visit("write to", line.one.handle)

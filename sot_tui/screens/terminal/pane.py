@@ -19,7 +19,7 @@ from textual.widgets import Input
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import OpenMail, RowDialog
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values import MAIL, State
 from sot_tui.screens import actions, show
 from sot_tui.screens.list import wording
 from sot_tui.screens.terminal import question
@@ -155,8 +155,11 @@ class Pane(Horizontal):
         """Show what a line asks; return it, and the rows of the window that it stands on."""
         fleet, view, ask = self._desk.fleet, self.view, self._words["ask"]
         asks = line is not None and line.state is State.BLOCKED
-        waiting = rules.requests_of(fleet, line.one) if line and asks else []
-        found = self._on_screen() if asks and (waiting or not view.typing) else None
+        waiting = rules.answerable(fleet, line.one, self._desk.now()) if line and asks else []
+        by_mail = bool(waiting) and waiting[0].door == MAIL
+        if by_mail and self.has_class("entered"):  # it holds nothing up in the terminal
+            waiting = []
+        found = self._on_screen() if asks and not by_mail and (waiting or not view.typing) else None
         # A hook may hold a request without the agent drawing anything of it.
         undrawn = Asked(question.as_dialog(waiting[0], len(waiting) - 1), waiting[0]) if waiting and not found else None
         requests, found = [] if self.has_class("entered") else waiting, None if view.typing else found
@@ -168,7 +171,7 @@ class Pane(Horizontal):
             if dialog
             else []
         )
-        view.display = there and not (requests and (found is None or len(lines) >= room))
+        view.display = there and not (requests and ((found is None and not by_mail) or len(lines) >= room))
         view.end_at(found.rows.start if requests and found else None)
         if dialog is None:
             self._put(

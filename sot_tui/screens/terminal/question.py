@@ -64,7 +64,7 @@ def as_dialog(asked: Request, further: int) -> RowDialog:
     labels = (*asked.options, f"{'Several numbers, or your own words' if asked.several else asked.words} …")
     about = (asked.asker and f"Asked by its sub-agent {asked.asker}", f"{further} more waiting" if further > 0 else "")
     lines = (*filter(None, [" · ".join(filter(None, about))]), *asked.lines, "")
-    keys = tuple(str(number) for number in range(1, len(labels) + 1))
+    keys = tuple("123456789r"[: len(labels)])
     return RowDialog(tuple(map(_one_line, lines)), keys, "", tuple(map(_one_line, labels)))
 
 
