@@ -58,6 +58,7 @@ TABLE = Table(
     telltales=("CLAUDE_PID", "CLAUDECODE"),
     session_variable="CLAUDE_CODE_SESSION_ID",
     accounts="~/.claude-auth",
+    status_line="--settings",
     settings=("settings.json",),
     project_settings=(".claude/settings.json", ".claude/settings.local.json"),
     managed_settings=tuple(

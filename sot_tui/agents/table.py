@@ -92,6 +92,8 @@ class Table(NamedTuple):
     """It is joined before it starts, by default as `<repo>-<this>-<host>`; empty where a hook joins it, or nothing."""
     accounts: str = ""
     """The folder that holds a folder for each further login."""
+    status_line: str = ""
+    """The option that takes settings for one run, if it hands its figures to a status line."""
     hooks_file: str = ""
     hooks: tuple[Entry, ...] = ()
     push_hooks: tuple[Entry, ...] = ()

@@ -58,6 +58,14 @@ def place(environ: Mapping[str, str], agent: str) -> str:
     return f"{HOOKED[agent].folder_in(environ)}/{HOOKED[agent].hooks_file}"
 
 
+def project_root(folder: str) -> str:
+    """Return the root of the repository that a folder is in, else the folder."""
+    root = folder
+    while root.strip("/") and not os.path.exists(f"{root}/.git"):
+        root = os.path.dirname(root)
+    return root if root.strip("/") else folder
+
+
 def program(environ: Mapping[str, str]) -> str:
     """Return this program as the entries name it: by its path, for an agent's search path may lack it."""
     return shell_word(lasting_path(environ))
@@ -120,12 +128,26 @@ def change(
         if after == was.settings or (was.data is None and not make):
             return Unchanged()
         try:
-            backup = _replace(home, home.disk.real_path(path), was.data, text_of(after, was.data))
+            real = home.disk.real_path(path)
+            earlier = None if make else _as_it_was(home, real, after)
+            backup = _replace(home, real, was.data, earlier or text_of(after, was.data))
         except OSError as error:
             raise Unreadable(f"{path} could not be written, and stands as before: {error.strerror}") from error
         if backup is not None:
             return Changed(backup)
     raise Unreadable(f"{path} is left alone: another program keeps changing it")
+
+
+def _as_it_was(home: Home, path: str, settings: dict[str, Any]) -> bytes | None:
+    """Return the newest backup that holds just these settings: an uninstall gives the person's own layout back."""
+    folder, name = os.path.split(path)
+    with suppress(OSError, Refused, Unreadable):
+        for other in sorted(home.disk.listdir(folder), reverse=True):
+            if other.startswith(f"{name}.") and other.endswith(".bak"):
+                old = read(home, f"{folder}/{other}")
+                if json.dumps(old.settings) == json.dumps(settings):
+                    return old.data
+    return None
 
 
 def text_of(settings: dict[str, Any], like: bytes | None) -> bytes:

@@ -11,13 +11,14 @@ from functools import partial
 
 from sot_tui.agents.catalog import HOOKED
 from sot_tui.agents.codex import SANDBOX_STEP
+from sot_tui.agents.sessions.claude_files import usage_folder
 from sot_tui.agents.table import HOOK
-from sot_tui.base import options
+from sot_tui.base import options, paths
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.base.program import as_typed, own_command, refuse_cache
 from sot_tui.comm.home import home_here
-from sot_tui.hooks import hook_entries, settings as hook_settings, skills, switches, targets
+from sot_tui.hooks import hook_entries, settings as hook_settings, skills, status_line, switches, targets
 from sot_tui.hooks.settings import Changed
 from sot_tui.hooks.skills import Skill
 from sot_tui.notify import settings
@@ -25,6 +26,7 @@ from sot_tui.verbs.shared.console import answer, failed, misused, say, say_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from typing import Any
 
     from sot_tui.agents.table import Entry
     from sot_tui.comm.home import Home
@@ -38,11 +40,14 @@ Examples:
   sot-tui hooks status                   show what is installed, and anything that switches it off
   sot-tui hooks uninstall                remove exactly what install added
 
-Usage: sot-tui hooks install|uninstall|status|diff [--agent claude|codex|gemini|copilot] [--notify] [--sandbox] [--json]
+Usage: sot-tui hooks install|uninstall|status|diff [--agent claude|codex|gemini|copilot] [--notify] [--sandbox]
+                     [--usage] [--json]
 
   --notify    also add Claude Code's push notification hooks (the default if a topic is configured);
               with uninstall, remove only those
   --sandbox   with install: let Codex run join, send, poll and status outside its sandbox
+  --usage     also show context and plan usage of Claude Code in other terminals, by a status line that runs yours
+              unchanged; with uninstall, remove only that
   --json      with status: print JSON
 
 Hooks report an agent's state and tell it about new messages; two skills teach it to send and read them. They go into
@@ -52,6 +57,8 @@ A settings file is backed up as *.bak before it is changed. Codex runs new hooks
 status exits with 1 if something is missing or switched off. diff exits with 1 if install would change something,
 unless it would only update a complete install of an earlier release.
 """
+
+_PASSES_ON = "  its status line passes usage on, and runs your own if you have one"
 
 
 def main(argv: list[str]) -> int:
@@ -66,7 +73,8 @@ def main(argv: list[str]) -> int:
         return misused(USAGE, "sot-tui hooks: --json is for status")
     if given.has("--sandbox") and words[0] != "install":
         return misused(USAGE, "sot-tui hooks: --sandbox is for install")
-    do = partial(_install, consents=True) if given.has("--sandbox") else _DO[words[0]]
+    usage = given.has("--usage")
+    do = partial(partial(_install, consents=True) if given.has("--sandbox") else _DO[words[0]], usage=usage)
     home = home_here()
     if words[0] == "install":
         refuse_cache(os.environ)
@@ -74,7 +82,7 @@ def main(argv: list[str]) -> int:
     here = [target for target in known if "--agent" in values or os.path.isdir(target.folder)]
     notify = notify or (words[0] != "uninstall" and settings.target(home, os.environ) is not None)
     if as_json:
-        return _status_as_json(home, here, notify=notify)
+        return _status_as_json(home, here, notify=notify, usage=usage)
     if not here:
         return failed(f"sot-tui hooks: no agent is here: there is no {' and no '.join(one.folder for one in known)}")
     return max(_each(home, target, do, notify=notify) for target in here)
@@ -88,9 +96,23 @@ def _each(home: Home, target: Target, do: Callable[[Home, Target, bool], Exit], 
         return failed(f"{target.name}: {error.sentence}")
 
 
-def _install(home: Home, target: Target, notify: bool, *, consents: bool = False) -> Exit:
+def _installed(was: dict[str, Any], target: Target, *, notify: bool, usage: bool) -> dict[str, Any]:
+    after = hook_entries.installed(was, target.table.key, hook_settings.program(os.environ), notify=notify)
+    return status_line.installed(after, os.environ) if usage and target.table.status_line else after
+
+
+def _lacks_usage(target: Target, there: dict[str, Any]) -> bool:
+    return bool(target.table.status_line) and not status_line.is_installed(there)
+
+
+def _install(home: Home, target: Target, notify: bool, *, usage: bool, consents: bool = False) -> Exit:
     agent, path, program = target.table.key, target.path, hook_settings.program(os.environ)
-    done = hook_settings.change(home, path, lambda was: hook_entries.installed(was, agent, program, notify=notify))
+    if usage and target.table.status_line:
+        try:
+            paths.make_folder(home.disk, usage_folder(os.environ))
+        except OSError as error:
+            return failed(f"{target.name}: {usage_folder(os.environ)} could not be made: {error.strerror}")
+    done = hook_settings.change(home, path, partial(_installed, target=target, notify=notify, usage=usage))
     entries = hook_entries.wanted(hook_settings.read(home, path).settings, agent, notify=notify)
     count = len(entries)
     if isinstance(done, Changed):
@@ -101,6 +123,8 @@ def _install(home: Home, target: Target, notify: bool, *, consents: bool = False
             answer(f"  {HOOKED[agent].after_install}")
     else:
         answer(f"{target.name}: all {count} hooks stand in {path} already")
+    if usage and target.table.status_line:
+        answer(_PASSES_ON)
     pushing = sum(entry in HOOKED[agent].push_hooks for entry in entries)
     if notify or pushing:
         _tell_of_pushes(home, agent, pushing)
@@ -137,14 +161,21 @@ def _tell_of_pushes(home: Home, agent: str, pushing: int) -> None:
         answer("  they push nothing before STEWARD_NTFY_URL, or STEWARD_NTFY_URL_FILE, is set where the agent runs")
 
 
-def _uninstall(home: Home, target: Target, notify: bool) -> Exit:
-    path, what = target.path, "hook that pushes" if notify else "hook"
-    done = hook_settings.change(home, path, lambda was: hook_entries.uninstalled(was, only_notify=notify), make=False)
+def _uninstall(home: Home, target: Target, notify: bool, *, usage: bool) -> Exit:
+    path, what = target.path, "hook that pushes" if notify else "status line of ours" if usage else "hook"
+
+    def without(was: dict[str, Any]) -> dict[str, Any]:
+        was = status_line.uninstalled(was) if usage or not notify else was
+        return hook_entries.uninstalled(was, only_notify=notify) if notify or not usage else was
+
+    done = hook_settings.change(home, path, without, make=False)
     if isinstance(done, Changed):
         answer(f"{target.name}: no {what} stands in {path} any more{_kept(done)}")
     else:
         answer(f"{target.name}: no {what} stood in {path}")
-    if notify:
+    if (usage or not notify) and status_line.is_installed(hook_settings.read(home, path).settings):
+        answer(f'  but "{status_line.KEY}" was edited by hand, so it is left as it is')
+    if notify or usage:
         return Exit.OK
     for name, file in target.files().items():
         found = skills.uninstall(home, file, name)
@@ -153,7 +184,7 @@ def _uninstall(home: Home, target: Target, notify: bool) -> Exit:
     return Exit.OK
 
 
-def _status(home: Home, target: Target, notify: bool) -> Exit:
+def _status(home: Home, target: Target, notify: bool, *, usage: bool) -> Exit:
     agent, path, program = target.table.key, target.path, hook_settings.program(os.environ)
     there = hook_settings.read(home, path).settings
     missing = hook_entries.missing(there, agent, program, notify=notify)
@@ -161,7 +192,9 @@ def _status(home: Home, target: Target, notify: bool) -> Exit:
     answer(f"{target.name}: {count - len(missing)} of {count} hooks stand in {path}")
     for entry in missing:
         answer(f"  missing: {entry.event}{f' ({entry.matcher})' if entry.matcher else ''}: {_said(entry)}")
-    absent = False
+    absent = usage and _lacks_usage(target, there)
+    if absent or status_line.is_installed(there):
+        answer("  missing: the status line that passes usage on" if absent else _PASSES_ON)
     for name, file in target.files().items():
         found = skills.standing(home, file, name)
         answer(f"  {_called(name)} {found.value}")
@@ -174,7 +207,7 @@ def _status(home: Home, target: Target, notify: bool) -> Exit:
     return Exit.OK
 
 
-def _status_as_json(home: Home, here: list[Target], *, notify: bool) -> Exit:
+def _status_as_json(home: Home, here: list[Target], *, notify: bool, usage: bool) -> Exit:
     code = Exit.OK
     found: list[dict[str, object]] = []
     for target in here:
@@ -185,6 +218,8 @@ def _status_as_json(home: Home, here: list[Target], *, notify: bool) -> Exit:
             missing = hook_entries.missing(there, agent, hook_settings.program(os.environ), notify=notify)
             shown["hooks"] = len(hook_entries.wanted(there, agent, notify=notify))
             shown["missing"] = [entry._asdict() for entry in missing]
+            shown["usage"] = status_line.is_installed(there)
+            code = Exit.FAILED if usage and _lacks_usage(target, there) else code
             shown["skills"] = {
                 name: skills.standing(home, target.files()[name], name).name.lower() for name in skills.SKILLS
             }
@@ -197,15 +232,15 @@ def _status_as_json(home: Home, here: list[Target], *, notify: bool) -> Exit:
     return code
 
 
-def _diff(home: Home, target: Target, notify: bool) -> Exit:
+def _diff(home: Home, target: Target, notify: bool, *, usage: bool) -> Exit:
     agent, path = target.table.key, target.path
     was = hook_settings.read(home, path)
-    after = hook_entries.installed(was.settings, agent, hook_settings.program(os.environ), notify=notify)
+    after = _installed(was.settings, target, notify=notify, usage=usage)
     if after == was.settings:
         return Exit.OK
     say(_difference(path, was.data, hook_settings.text_of(after, was.data)))
     is_older = hook_entries.is_older_install(was.settings, agent, own_command(os.environ), notify=notify)
-    return Exit.OK if is_older else Exit.FAILED
+    return Exit.OK if is_older and not usage else Exit.FAILED
 
 
 def _difference(path: str, before: bytes | None, after: bytes) -> str:
@@ -216,7 +251,7 @@ def _difference(path: str, before: bytes | None, after: bytes) -> str:
     return "".join(line if line.endswith("\n") else f"{line}\n\\ No newline at end of file\n" for line in lines)
 
 
-_DO: dict[str, Callable[[Home, Target, bool], Exit]] = {
+_DO: dict[str, Callable[..., Exit]] = {
     "install": _install,
     "uninstall": _uninstall,
     "status": _status,

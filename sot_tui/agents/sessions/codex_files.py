@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
+from itertools import islice
 
 from sot_tui.agents import codex, conversations
 from sot_tui.agents.report import BLOCKED, ERROR, FILE, IDLE, WORKING, Report
@@ -19,9 +20,11 @@ from sot_tui.agents.sessions.session import (
     at,
     moment,
     newest_first,
+    newest_with,
     object_in,
     text,
 )
+from sot_tui.agents.sessions.usage import Usage, Window, percent
 from sot_tui.base import lock_table, processes
 from sot_tui.base.light import TYPE_CHECKING
 
@@ -33,6 +36,8 @@ if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
 
 FOLDER = codex.LOCKS
+_COUNTS = 8
+"""How many counts of tokens are looked at, from the newest."""
 
 
 class Threads:
@@ -53,7 +58,7 @@ class Threads:
             if log:
                 self.logs[thread] = log
             folder, is_part = self._files.read(log, _about)
-            report = self._files.read(log, _report, end=True)
+            report, usage = self._files.read(log, lambda data: (_report(data), _usage(data)), end=True)
             if not log or 0 < report.since < int(opened) - 1:  # what stands there is of a process before this one
                 report = Report(IDLE, "", FILE, opened)
             if not is_part:
@@ -65,6 +70,7 @@ class Threads:
                     report,
                     pid,
                     door=BY_QUEUE,
+                    usage=usage,
                 )
 
     def _held(self) -> Iterator[tuple[str, int, float]]:
@@ -108,6 +114,26 @@ def _report(data: bytes) -> Report:
             return Report(ERROR if error else IDLE, words, FILE, since, INTERRUPTED if kind == "turn_aborted" else "")
     # A log grows in turns alone: where all that was read holds no end of one, it goes on.
     return Report(WORKING if answered or len(data) >= READ_BYTES else IDLE if data else "", "", FILE)
+
+
+def _usage(data: bytes) -> Usage:
+    """Return the newest figures; a count may lack the context or the plan, or be of one model's own allowance."""
+    turn = next((one for one in newest_with(data, b'"turn_context"') if one.get("type") == "turn_context"), {})
+    usage = Usage(text(turn, "payload", "model"), at=moment(turn.get("timestamp")))
+    for event in islice(newest_with(data, b'"token_count"'), _COUNTS):
+        info, limits = at(event, "payload", "info"), at(event, "payload", "rate_limits")
+        told = moment(event.get("timestamp"))
+        context = percent(at(info, "last_token_usage", "total_tokens"), at(info, "model_context_window"))
+        if usage.context is None and context is not None:
+            usage = usage._replace(context=context, at=told)
+        if not usage.windows and text(limits, "limit_id") in {"", codex.TABLE.key}:
+            windows = tuple(
+                Window(int(moment(at(one, "window_minutes"))), used, moment(at(one, "resets_at")), told)
+                for one in (at(limits, "primary"), at(limits, "secondary"))
+                if (used := percent(at(one, "used_percent"))) is not None
+            )
+            usage = usage._replace(windows=windows, at=usage.at or told)
+    return usage
 
 
 def _calling(said: Any, since: float) -> Report:

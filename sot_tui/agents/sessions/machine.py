@@ -51,6 +51,7 @@ class Machine:
         self._young: set[int] = set()
         self._scan_at = self._rescan_at = 0.0
         self._folders: list[tuple[str, str]] = []
+        self._defaults: set[str] = set()
         self._threads: dict[str, codex_files.Threads] = {}
         self.servers: dict[str, Server] = {}
         """The servers of Codex, by their sockets."""
@@ -89,7 +90,8 @@ class Machine:
         readers = {claude.TABLE.key: self._claude, codex.TABLE.key: self._codex, copilot.TABLE.key: self._copilot}
         for agent, folder in self._folders:
             try:
-                found += readers[agent](folder)
+                account = "" if folder in self._defaults else folder
+                found += (one._replace(account=account) for one in readers[agent](folder))
             except OSError as error:
                 self.fault = f"the sessions in {folder} could not be read: {error.strerror}"
         for gone in self.servers.keys() - self._reached:
@@ -109,7 +111,7 @@ class Machine:
 
     def _claude(self, folder: str) -> Iterable[Session]:
         self.watched.add(f"{folder}/{claude_files.FOLDER}")
-        return claude_files.sessions(self._files, self._home.procs, folder)
+        return claude_files.sessions(self._files, self._home.procs, folder, claude_files.usage_folder(self._environ))
 
     def _copilot(self, folder: str) -> Iterable[Session]:
         found = list(copilot_files.sessions(self._files, self._home.procs, folder))
@@ -192,6 +194,7 @@ class Machine:
         self._scan_at, self._young = now + SCAN_SECS, set(pids) - known.keys()
         self._running = {pid: known[pid] if pid in known and pid not in again else self._agent(pid) for pid in pids}
         folders = {(key, folder) for key, table in _TABLES.items() for folder in self._named(table)}
+        self._defaults = {os.path.realpath(table.folder_in(self._environ)) for table in _TABLES.values()}
         self._folders = sorted(folders | set(filter(None, self._running.values())))
         for gone in self._threads.keys() - {folder for _, folder in self._folders}:
             del self._threads[gone]
@@ -217,6 +220,7 @@ def _with_words(served: Session, logged: Session | None) -> Session:
     report = served.report
     if logged is None:
         return served
+    served = served._replace(usage=logged.usage)
     if report.state == IDLE:
         return served._replace(report=report._replace(kind=logged.report.kind if logged.report.state == IDLE else ""))
     if report.state == BLOCKED and logged.report.unsure:

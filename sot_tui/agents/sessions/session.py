@@ -6,6 +6,7 @@ import json
 import os
 
 from sot_tui.agents.report import NOTHING, WORDS_LIMIT, Report
+from sot_tui.agents.sessions.usage import NO_USAGE, Usage
 from sot_tui.base.clock import seconds_of
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
@@ -49,6 +50,9 @@ class Session(NamedTuple):
     """How it can be told something while it is idle; empty when it cannot."""
     maybe_left: bool = False
     """Its terminal may have gone on to another thread, or have closed."""
+    usage: Usage = NO_USAGE
+    account: str = ""
+    """Its agent's folder, which holds the login; empty for the default one."""
 
 
 class Files:
@@ -56,8 +60,8 @@ class Files:
 
     def __init__(self, disk: Disk) -> None:
         self._disk = disk
-        self._known: dict[tuple[str, bool], tuple[object, Any]] = {}
-        self._before: dict[tuple[str, bool], tuple[object, Any]] = {}
+        self._known: dict[tuple[str, bool], tuple[tuple[int, int, int], Any]] = {}
+        self._before: dict[tuple[str, bool], tuple[tuple[int, int, int], Any]] = {}
 
     def next_look(self) -> None:
         """Forget the files that the last look did not ask for."""
@@ -88,6 +92,11 @@ class Files:
         value: T = known[1]
         return value
 
+    def written_at(self, path: str) -> float:
+        """Return when a file was written whose beginning this look has read; 0 for any other."""
+        known = self._known.get((path, False))
+        return moment(known[0][2], 10**9) if known else 0.0
+
     def _bytes(self, path: str, offset: int) -> bytes:
         descriptor = self._disk.open(path, os.O_RDONLY)
         try:
@@ -108,6 +117,14 @@ def object_in(data: bytes) -> dict[str, Any]:
 def newest_first(data: bytes) -> Iterator[dict[str, Any]]:
     """Yield the objects in the lines of a log, from its end."""
     return filter(None, map(object_in, reversed(data.split(b"\n"))))
+
+
+def newest_with(data: bytes, word: bytes) -> Iterator[dict[str, Any]]:
+    """Yield the objects in those lines of a log that have a word, from its end; no other line is parsed."""
+    start = len(data)
+    while (found := data.rfind(word, 0, start)) >= 0:
+        start, end = data.rfind(b"\n", 0, found) + 1, data.find(b"\n", found)
+        yield object_in(data[start : end if end >= 0 else None])
 
 
 def at(said: object, *keys: str) -> Any:

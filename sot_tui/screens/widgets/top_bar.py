@@ -1,4 +1,4 @@
-"""The bar on top of every screen: who needs the person, and their messages. If it is not amber, nobody does."""
+"""The bar on top of every screen: who needs the person, their messages, and how much of their plan is used."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
-from sot_tui.fleet import glance
+from sot_tui.fleet import glance, usage
 from sot_tui.fleet.values import Reading, Stance
 from sot_tui.screens import show
 from sot_tui.screens.terminal import own_keys
@@ -30,6 +30,8 @@ class TopBar(show.Buttons):
         """Say what is so."""
         self.tell()
 
+    on_resize = on_mount
+
     def tell(self) -> None:
         """Show the counts of now."""
         desk, fleet = self._desk, self._desk.fleet
@@ -49,4 +51,8 @@ class TopBar(show.Buttons):
             parts.append((words, "b $error" if failed else "$second", "app.show('unsent')"))
         if fleet.stance is not Stance.HOST:
             parts.append(("Read-only", "$second", ""))
+        room = self.size.width - sum(show.width(words) + 3 for words, _, _ in parts) - 2
+        choices, is_high = usage.headlines(fleet, desk.now())
+        if used := next((words for words in map(show.plain, choices) if show.width(words) <= room), ""):
+            parts.append((" " * (room - show.width(used)) + used, "b" if is_high else "$faint", ""))
         self.offer([(Content.styled(f" {words} ", style), action) for words, style, action in parts], gap=1)
