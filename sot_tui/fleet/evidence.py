@@ -2,13 +2,16 @@
 
 The first of these that fits decides: the run is over; a dialog; a failure; work; an ended turn, of which the registry's
 facts say the rest; the registry's facts alone; a shell; nothing. What an agent tells its terminal comes before what it
-writes down, and that before the hints on its screen. Pure: the moment is an argument.
+writes down, and that before the hints on its screen. A failure or a dialog that is a plan's limit reads `limited`.
+Pure: the moment is an argument.
 """
 
 from __future__ import annotations
 
+from sot_tui.agents import limit_words
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, NOTHING, WORKING, Part, Report
 from sot_tui.agents.sessions.links import QUESTION_CHARS, Link
+from sot_tui.agents.sessions.usage import NO_USAGE, Usage
 from sot_tui.base.clock import seconds_of
 from sot_tui.base.light import NamedTuple
 from sot_tui.fleet.values import Agent, State
@@ -20,6 +23,7 @@ PROCESS, REGISTRY, NONE = "process", "registry", "none"
 """What may speak, beside the ways of `agents.report`."""
 
 NO_STATUS = "no status reported yet"
+NO_REASON = "its turn failed; its terminal says why"
 NO_LINK = Link()
 
 _ASKS = {"permission": "asks for a permission", "question": "asks a question"}
@@ -40,6 +44,7 @@ class Evidence(NamedTuple):
     running: str | None = None
     since: float = 0.0
     in_row: bool = False
+    usage: Usage = NO_USAGE
 
     @property
     def spoken(self) -> Report:
@@ -61,10 +66,32 @@ class Verdict(NamedTuple):
     fact: str = ""
     """The fact of the registry that made the state."""
     unsure: bool = False
+    until: float = 0.0
+    """When its limit resets; 0 when that is not known."""
+
+    def has_reset(self, now: float) -> bool:
+        """Tell whether the limit that has stopped it is known to be over."""
+        return 0 < self.until <= now
 
 
 def weigh(known: Evidence, now: float) -> Verdict:
     """Return the state of a line at `now`."""
+    found, written = _weigh(known, now), known.written
+    if found.state is State.BLOCKED and known.spoken.vague and written.state == ERROR and known.usage.refused_until:
+        found = Verdict(State.ERROR, written.says, written.source, written.since)  # the dialog came with the limit
+    if found.state is State.ERROR or found.fact == "question":  # a hook can only record a failure as a question
+        is_limit = limit_words.is_limit(found.summary)
+    else:
+        is_limit = found.state is State.BLOCKED and known.screen.kind == limit_words.DIALOG and not known.spoken.kind
+    if not is_limit:
+        return found
+    since = found.since or 0.0
+    spent = max((one.resets for one in known.usage.windows if one.used >= 100 and one.resets > since), default=0.0)
+    until = known.usage.refused_until or spent or limit_words.reset_in(found.summary, since)
+    return found._replace(state=State.LIMITED, until=until, fact="")
+
+
+def _weigh(known: Evidence, now: float) -> Verdict:
     entry, said = known.entry, known.spoken
     if known.ended:
         return Verdict(State.ENDED, known.ended, PROCESS, known.since or None)
@@ -87,7 +114,7 @@ def weigh(known: Evidence, now: float) -> Verdict:
 
 def main_turn(said: Report) -> State:
     """Return the state of the main turn alone, which is all that holds a wake back."""
-    return weigh(Evidence(report=said._replace(parts=())), said.since).state
+    return _weigh(Evidence(report=said._replace(parts=())), said.since).state
 
 
 def at_work(said: Report, now: float) -> list[Part]:
@@ -106,7 +133,7 @@ def _blocked(said: Report, screen: Report, entry: Agent) -> Verdict:
 
 
 def _failure(written: Report) -> str:
-    return (written.says if written.state == ERROR else "") or "its turn failed; its terminal says why"
+    return (written.says if written.state == ERROR else "") or NO_REASON
 
 
 def _working(said: Report, busy: list[Part], entry: Agent) -> Verdict:

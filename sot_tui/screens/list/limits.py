@@ -1,0 +1,81 @@
+"""What the list says and does about a plan's limit: who is stopped, `C` to continue, `U` to change the account."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from textual import work
+
+from sot_tui.agents import catalog
+from sot_tui.engine.client import ChangeAccount, ContinueLimited, ListFolders
+from sot_tui.fleet import state as rules, usage
+from sot_tui.fleet.values import State
+from sot_tui.screens import show
+from sot_tui.screens.list.answering import Answering
+from sot_tui.screens.list.entering import OPENING
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.glance import Line
+
+
+class Limits(Answering):
+    """The part of the first screen that deals with limits."""
+
+    def why_not(self, name: str) -> str:
+        """Return why an action can do nothing now."""
+        if (why := super().why_not(name)) or name not in {"go_on", "account", "aside"}:
+            return why
+        fleet, now, line = self.desk.fleet, self.desk.now(), self.selected
+        if name == "go_on":
+            return "" if rules.limited_here(fleet, now) else "No agent on this machine is stopped by a limit"
+        if name == "aside":
+            is_over = line and rules.verdict(fleet, line.one, now).has_reset(now)
+            return "Its limit has reset. Press C to continue" if is_over else ""
+        row = rules.row_of(fleet, line.one) if line else None
+        return "" if row and catalog.table_of(row.agent).accounts else "Select a Claude Code that was started here"
+
+    def offers(self, name: str) -> bool:
+        """Tell whether the key line shows an action: each of ours when it is the thing to do."""
+        now = self.desk.now()
+        if name == "go_on" and all(found.until > now for _, found in rules.limited_here(self.desk.fleet, now)):
+            return False
+        is_limited = self.selected is not None and self.selected.state is State.LIMITED
+        return (name != "account" or is_limited) and super().offers(name)
+
+    @work(group="continue", exit_on_error=False)
+    async def action_go_on(self) -> None:
+        """Let those continue whose limit has reset; where none has, ask first."""
+        now = self.desk.now()
+        stopped = rules.limited_here(self.desk.fleet, now)
+        reset = min((found.until for _, found in stopped), default=0.0)
+        lines = (("Resets", usage.when(reset, now)), ("Stopped", show.counted(len(stopped), "agent")))
+        if reset <= now or await self.ask("confirm", "The limit has not reset yet. Try anyway?", lines, "Continue"):
+            self.desk.say(await self.desk.client.do(ContinueLimited(early=reset > now)))
+
+    @work(group=OPENING, exit_on_error=False)
+    async def action_account(self) -> None:
+        """Move the selected agent to another account, or all that the same limit has stopped."""
+        line, found = self._chosen(), await self.desk.client.do(ListFolders(""))
+        if found.accounts[1:]:
+            self._move(line, found.accounts)
+        else:
+            self.desk.refuse(f"No other account. Add one: CLAUDE_CONFIG_DIR={catalog.DEFAULT.accounts}/NAME claude")
+
+    @work(group="account", exit_on_error=False)
+    async def _move(self, line: Line, accounts: tuple[str, ...]) -> None:
+        desk = self.desk
+        if not (account := await self.ask("account", line, accounts)):
+            return
+        everyone = (line.one, *rules.limited_with(desk.fleet, line.one, desk.now()))
+        rows = [row.id for one in everyone if (row := rules.row_of(desk.fleet, one))]
+        lines = (
+            ("Restart", "Stops the agent and all it started, and runs it again. Text in its prompt is not kept."),
+            ("Kept", f"Its conversation, which is copied to {account}."),
+        )
+        others = f"Move all {len(rows)}" if rows[1:] else ""
+        if said := await self.ask("confirm", f"Move {line.name} to {account}?", lines, "Move", others):
+            for count, key in enumerate(rows[: 1 if said == 1 else None], 1):
+                done = await desk.client.do(ChangeAccount(key, account))
+                desk.report(done, f"Moved {f'{count} agents' if count > 1 else line.name} to the account {account}")
+                if not done.good:
+                    break

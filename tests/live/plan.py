@@ -1,0 +1,28 @@
+"""A subscription at the stand-in API: the headers and refusals from which Claude Code and Codex learn what is left."""
+
+import time
+
+
+class Plan:
+    """It says nothing until `resets` is set."""
+
+    used, resets = 61, 0
+
+    def is_spent(self):
+        return self.used >= 100 and time.time() < self.resets
+
+    def headers(self):
+        week = self.resets + 3 * 86400
+        used, resets = (self.used, self.resets) if time.time() < self.resets else (1, self.resets + 18000)
+        claude = {"status": "rejected" if self.is_spent() else "allowed", "representative-claim": "five_hour"}
+        claude |= {"reset": resets, "5h-utilization": used / 100, "5h-reset": resets}
+        claude |= {"7d-utilization": 0.2, "7d-reset": week}
+        codex = {"primary-used-percent": used, "primary-window-minutes": 300, "primary-reset-at": resets}
+        codex |= {"secondary-used-percent": 20, "secondary-window-minutes": 10080, "secondary-reset-at": week}
+        both = (("anthropic-ratelimit-unified", claude), ("x-codex", codex)) if self.resets else ()
+        return {f"{prefix}-{name}": value for prefix, said in both for name, value in said.items()}
+
+    def refusal(self, api):
+        kind = "rate_limit_error" if api == "messages" else "usage_limit_reached"
+        error = {"type": kind, "message": "Try again later.", "plan_type": "plus", "resets_at": self.resets}
+        return self.is_spent() and {"type": "error", "error": error}
