@@ -1,0 +1,111 @@
+"""Runs the person's own commands (`on_blocked`, `on_done`, ...) for the changes that `fleet.news` finds.
+
+The facts are foreign, so they go into the environment and never into the command. Nothing is tried twice, and no
+command outlives its time or the engine.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import subprocess
+import threading
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.base import paths
+from sot_tui.base.clock import stamp
+from sot_tui.base.text import visible
+from sot_tui.engine.client import What
+from sot_tui.engine.duties import until
+from sot_tui.engine.executors import Pool
+from sot_tui.engine.fold import Happened
+from sot_tui.fleet import news, state as rules
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection
+
+    from sot_tui.base.config import Config
+    from sot_tui.engine.core import Core
+    from sot_tui.fleet.values import Fleet
+
+AT_ONCE, MOST_WAITING, FACT_CHARS = 4, 200, 1000
+PAUSE_SECS = 0.05
+
+
+async def keep(core: Core, settings: Config, rows: Collection[str], well: Callable[[], None]) -> None:
+    """Run them for ever; `rows` are those that were there before this engine."""
+    clock, changed, over = core.home.clock, asyncio.Event(), threading.Event()
+    changes, pool = news.Changes(core.fleet, clock.now(), rows), Pool("on-change", AT_ONCE)
+    running: set[asyncio.Task[None]] = set()
+
+    async def run(key: str, facts: dict[str, str], *, has_room: bool) -> None:
+        work = partial(_run, core, settings.of(key), facts, settings.seconds("command_secs"), over)
+        fault = await pool.run(work) if has_room else f"was skipped: {MOST_WAITING} commands are waiting"
+        core.tell(Happened(What.DUTY, f"{key} for {facts['SOT_NAME']} {fault or 'ran'}", not fault))
+
+    unheard = core.listen(changed.set)
+    try:
+        while True:
+            changed.clear()
+            for change in changes.new(core.fleet, clock.now()):
+                if settings.values.get(key := f"on_{change.state.value}"):
+                    facts = _facts(core.fleet, change, clock.now())
+                    running.add(task := asyncio.create_task(run(key, facts, has_room=len(running) < MOST_WAITING)))
+                    task.add_done_callback(running.discard)
+            well()
+            await asyncio.sleep(PAUSE_SECS)
+            await until(changed, news.SETTLE_SECS)
+    finally:
+        unheard()
+        over.set()
+        await asyncio.gather(*running, return_exceptions=True)
+        pool.close()
+
+
+def _facts(fleet: Fleet, change: news.Change, now: float) -> dict[str, str]:
+    one = change.one
+    row, session, found = rules.row_of(fleet, one), rules.session_of(fleet, one), rules.verdict(fleet, one, now)
+    facts = {
+        "STATE": change.state.value,
+        "PREVIOUS_STATE": change.was.value if change.was else "",
+        "SUMMARY": rules.derive(fleet, one, now).summary,
+        "SINCE": stamp(found.since or now),
+        "UNTIL": stamp(found.until) if found.until else "",
+        "NAME": rules.called(one),
+        "HANDLE": "" if one.label else one.handle,
+        "AGENT": session.agent if session else rules.program_of(row),
+        "FOLDER": session.folder if session else one.root,
+        "ROW": row.id if row else "",
+        "SESSION_ID": session.id if session else "",
+        "CRASHED": "1" if row and row.crashed else "",
+    }
+    return {f"SOT_{name}": visible(value, FACT_CHARS) for name, value in facts.items()}
+
+
+def _run(core: Core, command: str, facts: dict[str, str], secs: float, over: threading.Event) -> str:
+    """Return what went wrong, as the rest of a sentence."""
+    if over.is_set():
+        return "was skipped: the engine is ending"
+    try:
+        process = subprocess.Popen(
+            ["/bin/sh", "-c", command],
+            env={**core.environ, **facts},
+            cwd=paths.home_folder(core.environ),
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+        )
+    except (OSError, ValueError) as error:
+        return f"could not start: {error}"
+    deadline = core.home.clock.monotonic() + secs
+    while core.home.clock.monotonic() < deadline and not over.is_set():
+        with suppress(subprocess.TimeoutExpired):
+            return f"failed (exit {code})" if (code := process.wait(0.5)) else ""
+    with suppress(OSError, subprocess.TimeoutExpired):
+        os.killpg(process.pid, signal.SIGKILL)
+        process.wait(1)
+    return "was stopped: the engine is ending" if over.is_set() else f"was stopped after {secs:g} s"

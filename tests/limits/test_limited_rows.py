@@ -1,0 +1,102 @@
+"""A real daemon and real rows, each with a script that reports and draws as Claude Code does at a limit."""
+
+import pytest
+
+from sot_tui.base import processes
+from tests.e2e.conftest import open_dashboard
+from tests.live.conftest import topic
+from tests.machine import InRow, machine, until
+
+__all__ = ["machine", "open_dashboard", "topic"]
+pytestmark = pytest.mark.e2e
+
+AGENT = r"""#!/bin/bash
+talk=${CLAUDE_CONFIG_DIR:-~/.claude}/projects/p/$4.jsonl; mkdir -p "${talk%/*}"; echo "$3" >>"$talk"
+rule=$(printf '─%.0s' $(seq "$(tput cols)"))
+show() {
+  printf '\e[2J\e[H%s\n\n%s\e[2;1H❯\u00a0' "$rule" "$rule"
+  printf '\e]7501;app=claude-code:state=%s:msg=%s\a' "$1" "$(printf %s "$2" | base64 -w0)"
+}
+show done
+while read -r state words; do
+  echo "$state" >>"$talk"
+  if [ "$state" = continue ]; then show working; else show "$state" "$words"; fi
+done
+"""
+HIT = "error You've hit your limit\r"
+
+
+def start(machine, count):
+    machine.write(".local/bin/claude", AGENT).chmod(0o755)
+    machine.start()
+    rows = []
+    for number in range(count):
+        (root := machine.folder / f"p{number}").mkdir()
+        rows.append(InRow(machine, machine.do("create_row", label="", root=str(root), agent="claude")["row"]))
+        rows[-1].becomes("done")
+    return rows
+
+
+def logged(machine, words):
+    return sum(words in line["text"] for line in machine.do("read_events", after=0)["lines"])
+
+
+def test_rows_when_limited_then_one_need_one_push_and_one_key_that_spares_a_draft(machine, topic, open_dashboard):
+    machine.write("../config/sot/tui.toml", 'on_limited = "true"')
+    *rows, drafted = start(machine, 3)
+    for one in (*rows, drafted):
+        one.type(HIT)
+        one.becomes("limited")
+    drafted.type("my draft")
+    drafted.shows("my draft")
+    assert [need["kind"] for need in machine.ask("tui.needs")["needs"]] == ["limited"]
+    terminal = open_dashboard(120, 40)
+    terminal.shows("1 needs you")
+    until(lambda: topic.got and logged(machine, "on_limited"))
+    terminal.press("C")
+    until(lambda: logged(machine, "Told 2 of 3 agents to continue. Not told: p2"), terminal.text)
+    for one in rows:
+        one.becomes("working")
+    assert "continue" not in drafted.text()
+    assert (len(topic.got), logged(machine, "on_limited")) == (1, 1)
+
+
+def test_account_when_changed_and_changed_back_then_no_word_of_the_conversation_is_lost(machine):
+    machine.write(".claude-auth/work/settings.json", {})
+    machine.write(".claude-auth/broken/projects", "a file")
+    (one,) = start(machine, 1)
+    for account, why in (("../x", "no account"), ("default", "already"), ("broken", "keeps its account")):
+        assert why in machine.do("change_account", row=one.id, account=account)["sentence"]
+    one.becomes("done")
+    one.type(HIT)
+    one.becomes("limited")
+    assert machine.do("change_account", row=one.id, account="work")["good"]
+    one.becomes("working")
+    (first,) = machine.home.glob(".claude/projects/p/*")
+    first.write_text("went on elsewhere")
+    assert machine.do("change_account", row=one.id, account="default")["good"]
+    one.becomes("done")
+    assert first.read_text().split() == ["--session-id", "--resume", "error", "--resume", "continue", "--resume"]
+    assert [path.read_text() for path in first.parent.glob("*.bak")] == ["went on elsewhere"]
+
+
+def test_command_when_a_state_changes_then_run_once_with_the_facts_also_over_a_restart(machine):
+    keep = """on_blocked = 'echo "$SOT_PREVIOUS_STATE $SOT_STATE $SOT_SUMMARY" >>told'\n"""
+    machine.write("../config/sot/tui.toml", keep)
+    (one,) = start(machine, 1)
+    one.type("blocked $(touch hurt)\r")
+    until(lambda: logged(machine, "on_blocked"))
+    machine.stop()
+    machine.start()
+    one.becomes("blocked")
+    one.type("blocked next?\r")
+    until(lambda: "next?" in (machine.home / "told").read_text())
+    told = [line.rpartition("blocked ")[2] for line in (machine.home / "told").read_text().splitlines()]
+    assert told == ["$(touch hurt)", "next?"]
+
+
+def test_command_when_it_hangs_then_it_is_stopped_with_its_children(machine):
+    machine.write("../config/sot/tui.toml", 'on_done = "sleep 987 & wait"\ncommand_secs = 1')
+    start(machine, 1)
+    until(lambda: logged(machine, "was stopped after 1 s"))
+    until(lambda: not any("987" in processes.words_of(pid) for pid in machine.pids()))
