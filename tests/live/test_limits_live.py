@@ -51,10 +51,12 @@ def test_agent_when_it_meets_its_limit_then_limited_and_continued(machine, subsc
     machine.start()
     one = machine.row(agent) if place == "row" else machine.plain("codex --no-daemon")
     one.becomes("done" if agent == "claude" else "idle")
-    one.say("hello")
+    if agent == "codex":  # Claude Code has had its first turn
+        one.say("hello")
     one.shows("\n     it's 1 é" if agent == "claude" else REPLY)
     until(lambda: used(one) == [61, 20] and one.line()["usage"]["model"], one.line)
     stop(one, api)
+    until(lambda: machine.ask("tui.fleet")["counts"]["limited"])
     assert not machine.do("continue_limited")["good"]
     api.plan.used, replies = 5, one.text().count(REPLY)
     assert machine.do("continue_limited", early=True) == {"good": True, "sentence": "Told 1 agent to continue"}
