@@ -77,6 +77,17 @@ class Key(NamedTuple):
         return f"one of {', '.join(self.words)}" if self.words else self.kind.value
 
 
+ON_CHANGE = {
+    "on_blocked": "an agent asks you something",
+    "on_done": "an agent has finished",
+    "on_error": "an agent's turn fails",
+    "on_limited": "a plan's limit is reached, once for all its agents",
+    "on_working": "an agent starts to work",
+    "on_waiting": "an agent waits for something other than you",
+    "on_idle": "an agent becomes idle",
+    "on_ended": "an agent ends or crashes",
+}
+
 KEYS = (
     Key("operator", Kind.TEXT, "", "The name agents use to message you. If empty, `operator-<machine>`."),
     Key(
@@ -155,6 +166,8 @@ KEYS = (
     ),
     Key("bell", Kind.SWITCH, False, "Ring the terminal bell when an agent needs you."),
     Key("quiet_blocked", Kind.SWITCH, False, "Send pushes that need an answer even during quiet hours."),
+    *(Key(name, Kind.TEXT, "", f"A shell command to run when {what}.") for name, what in ON_CHANGE.items()),
+    Key("command_secs", Kind.SECONDS, 30, "Seconds after which a command like `on_done` is stopped."),
 )
 """Every key there is, in the order in which they are shown."""
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from sot_tui.engine.asks.command import Command as Command, Outcome as Outcome
 from sot_tui.engine.asks.events import Events as Events, Happening as Happening, ReadEvents as ReadEvents, What as What
+from sot_tui.engine.asks.limits import ChangeAccount as ChangeAccount, ContinueLimited as ContinueLimited
 from sot_tui.engine.asks.locks import (
     ANOTHER_WRITER as ANOTHER_WRITER,
     Locks as Locks,

@@ -17,8 +17,10 @@ from sot_tui.engine.client import (
     AnswerDialog,
     AnswerNeed,
     Broadcast,
+    ChangeAccount,
     ClearDone,
     Command,
+    ContinueLimited,
     CreateRow,
     DropDraft,
     EndRow,
@@ -70,10 +72,12 @@ if TYPE_CHECKING:
     from sot_tui.engine.desk_store import DeskStore
     from sot_tui.engine.doors.requests import Requests
     from sot_tui.engine.executors import InThread
+    from sot_tui.engine.limits.continuing import Limits
     from sot_tui.engine.mail.mailroom import Mailroom
     from sot_tui.engine.observe import Observer
     from sot_tui.engine.row_commands import RowCommands
     from sot_tui.engine.rows.supervisor import Rows
+    from sot_tui.engine.session_watch import SessionWatch
     from sot_tui.engine.waking import Wakes
     from sot_tui.fleet.values import RowSeen
 
@@ -116,6 +120,7 @@ class Running(NamedTuple):
     rows: Callable[[], Rows | None]
     wakes: Callable[[], Wakes | None]
     requests: Requests
+    sessions: SessionWatch
 
 
 class Commands:
@@ -129,10 +134,13 @@ class Commands:
         self._running, self._row_work = running, row_work
         self._far = Elsewhere(core.home, core.environ)
         self._row_commands: RowCommands | None = None
+        self._limits: Limits | None = None
 
     def close(self) -> None:
         """Let the threads go that ask other boxes."""
         self._far.close()
+        if self._limits:
+            self._limits.close()
 
     async def do(self, command: Command[T]) -> T:
         """Carry out a command and return its outcome; what it changed is looked at at once."""
@@ -164,6 +172,11 @@ class Commands:
                     return at_door or await self._answer_by_mail(command) or await self._rowed(command)
                 except Refused as refused:
                     return Outcome(good=False, sentence=refused.sentence)
+            case ContinueLimited() | ChangeAccount():
+                from sot_tui.engine.limits.continuing import Limits  # noqa: PLC0415  (only a limit needs it)
+
+                self._limits = self._limits or Limits(self._core, self._running.sessions, self._row_work)
+                return await self._limits.carry_out(command, self._running.rows())
             case SetAway():
                 return await away.say(self._core, away=command.away)
             case _ if isinstance(command, _ABOUT_ROWS):

@@ -19,7 +19,9 @@ from sot_tui.engine.client import (
     Body,
     Broadcast,
     BroadcastDone,
+    ChangeAccount,
     ClearDone,
+    ContinueLimited,
     CreateRow,
     DropDraft,
     EndRow,
@@ -203,7 +205,16 @@ def refusal(command: object, why: str) -> object | None:
             return BroadcastDone(good=False, sentence=sentence, left=command.only)
         case ClearDone() | Leave() | SetAside() | SetAway() | KeepDraft() | DropDraft():
             return Outcome(good=False, sentence=f"{why}; nothing was written")
-        case CreateRow() | OpenShell() | EndRow() | ResumeRow() | AnswerDialog() | AnswerNeed():
+        case (
+            CreateRow()
+            | OpenShell()
+            | EndRow()
+            | ResumeRow()
+            | AnswerDialog()
+            | AnswerNeed()
+            | ContinueLimited()
+            | ChangeAccount()
+        ):
             return row_refusal(command, why)
         case Recover():
             return Recovered(Recovery.REFUSED, f"{why}; the lock was left as it is")

@@ -20,7 +20,9 @@ from sot_tui.engine.client import (
     AnswerNeed,
     Broadcast,
     BroadcastDone,
+    ChangeAccount,
     ClearDone,
+    ContinueLimited,
     CreateRow,
     EndRow,
     Happening,
@@ -136,6 +138,8 @@ _ABOUT: dict[type, What] = {
     Leave: What.REGISTRY,
     SetAside: What.ASIDE,
     EndRow: What.ROW,
+    ChangeAccount: What.ROW,
+    ContinueLimited: What.ROW,
     ResumeRow: What.ROW,
     SetAway: What.OPERATOR,
 }

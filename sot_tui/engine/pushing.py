@@ -20,7 +20,7 @@ from sot_tui.comm import cursor, inbox, peeks, questions
 from sot_tui.engine.duties import until
 from sot_tui.engine.executors import Executor
 from sot_tui.engine.rows import launch
-from sot_tui.fleet import state as rules
+from sot_tui.fleet import news, state as rules
 from sot_tui.fleet.values import MailCount
 from sot_tui.hooks import hook_entries, settings as hook_settings
 from sot_tui.notify import (
@@ -276,6 +276,9 @@ class Pusher:
         book = engine_pushes.with_lock(book, fleet.lock, self.host, now, self._wedged_s)
         needs = unhooked_needs.pushes(fleet, self.host, now, cache(self._hooks_push), dialogs=not self._with_buttons)
         book = engine_pushes.with_needs(book, needs, unhooked_needs.over(fleet))
+        for key, _, title, words in news.limits(fleet, now, book.needs):
+            push = engine_pushes.Push(key, engine_pushes.NEED, f"{title} · {self.host}", words, now)
+            book = engine_pushes.with_needs(book, [push], set())
         if book != self._book:
             self._keep(book)
         if counted:

@@ -133,7 +133,7 @@ class Engine:
         self._mailroom = Mailroom(home, environ, self._store)
         self._requests = Requests(self.core)
         self._sessions = SessionWatch(self.core, self._requests, self.config.of("agent_folders"), tick_s)
-        running = Running(lambda: self.rows, lambda: self._wakes, self._requests)
+        running = Running(lambda: self.rows, lambda: self._wakes, self._requests, self._sessions)
         self._commands = Commands(self.core, self._observer, self._mailroom, self._store, running, self._row_work.run)
         self._keeper = HomeKeeper(self.core, self._store, self._made, tick_s)
         self._stamps = Stamps(self.core, self.config, self._mailroom, self._made, stamp_s)
@@ -233,6 +233,8 @@ class Engine:
             self._duties.start("dialogs", self._stamp_dialogs)
             self._duties.start("doors", self._hear_hooks)
             self._duties.start("notices", self._tell_of_mail)
+            if any(map(self.config.of, config.ON_CHANGE)):
+                self._duties.start("your commands", self._run_on_change)
             self._duties.start("socket", self._serve)
             self._duties.start("link", self._hold_link)
             self._duties.start("notify", self._notifying.notify)
@@ -406,6 +408,13 @@ class Engine:
         from sot_tui.engine import dialog_stamps  # noqa: PLC0415  (as above)
 
         await dialog_stamps.keep(self.core, well)
+
+    async def _run_on_change(self, well: Callable[[], None]) -> None:
+        """Run the person's own commands."""
+        await self._rows_are.wait()
+        from sot_tui.engine.upkeep import on_change  # noqa: PLC0415  (as above)
+
+        await on_change.keep(self.core, self.config, [row.id for row in self.rows.listed()] if self.rows else (), well)
 
     async def _see_sessions(self, well: Callable[[], None]) -> None:
         """Show the sessions of this machine, in whatever terminal they run."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from sot_tui.base.clock import stamp
 from sot_tui.base.light import TYPE_CHECKING
-from sot_tui.fleet import explanation, state as rules
+from sot_tui.fleet import explanation, state as rules, usage
 from sot_tui.fleet.values import LockPhase, MailCount
 
 if TYPE_CHECKING:
@@ -78,6 +78,8 @@ def agent_object(fleet: Fleet, one: Agent, now: float) -> dict[str, Any]:
         "row": one.workspace_id or (row.id if row else None),
         "run": _run_object(row),
         "session": session and _session_object(session),
+        "usage": session and usage.as_object(session.usage, now),
+        "limited_until": _moment(found.until or None),
         "repo": one.repo or None,
         "root": one.root or None,
         "expertise": list(one.expertise),

@@ -8,7 +8,7 @@ from sot_tui.agents import catalog, report
 from sot_tui.base.clock import CLOCK_SLACK_SECS, age_text, seconds_of
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts
-from sot_tui.fleet import telling
+from sot_tui.fleet import telling, usage
 from sot_tui.fleet.evidence import NONE, PROCESS, REGISTRY, Verdict
 from sot_tui.fleet.state import (
     OTHER_BOX,
@@ -47,6 +47,7 @@ _SPEAKS = {
 _THAT = {
     State.BLOCKED: "that it waits for you",
     State.ERROR: "that its turn failed",
+    State.LIMITED: "that a limit has stopped it",
     State.WORKING: "that it is at work",
     State.DONE: "that its turn is over",
     State.IDLE: "that no turn runs",
@@ -73,6 +74,7 @@ def explain(fleet: Fleet, one: Agent, now: float) -> tuple[Reason, ...]:
         reasons.append(Reason("live", _live(fleet, one, now)))
         reasons.append(Reason("mail", _mail(fleet.mail_of(one.handle), ended=has_ended(fleet, one.handle, now))))
     session = session_of(fleet, one)
+    reasons += map(Reason._make, usage.details(session.usage, now) if session else ())
     if one.handle in fleet.unwoken and (telling.is_typed(fleet, one) or not (session and session.door)):
         reasons.append(Reason("wake", _wake(fleet.unwoken[one.handle], now)))
     if one.workspace_id or row_of(fleet, one) is not None:

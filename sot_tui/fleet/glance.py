@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 WORDS = {
     State.BLOCKED: "Asking",
     State.ERROR: "Failed",
+    State.LIMITED: "Limited",
     State.DONE: "Finished",
     State.WORKING: "Working",
     State.WAITING: "Waiting",
@@ -38,7 +39,7 @@ WORDS = {
     State.STALE: "Offline",
 }
 """What the screen calls each state."""
-_URGENCY = {Why.BLOCKED: 0, Why.ERROR: 1, Why.CRASHED: 1, Why.DONE: 2, Why.DEAF: 3, Why.MAIL: 4}
+_URGENCY = {Why.BLOCKED: 0, Why.ERROR: 1, Why.CRASHED: 1, Why.LIMITED: 1, Why.DONE: 2, Why.DEAF: 3, Why.MAIL: 4}
 _REASONS = {
     Why.BLOCKED: "it is waiting for your answer",
     Why.DONE: "it has finished",
@@ -103,7 +104,7 @@ def at(fleet: Fleet, marks: Marks, now: float) -> Glance:
         if why is not None:
             place = (Section.NEEDS, _URGENCY[why], (need and need.since) or 0.0, project, one.handle)
         else:
-            rank = 2 if state is State.YOU else int(not mark.pinned)
+            rank = 2 if state is State.YOU else -1 if state is State.LIMITED else int(not mark.pinned)
             place = (Section.WORKING if state in _BUSY else Section.QUIET, rank, 0.0, project, one.handle)
         lines.append(Line(one, name, state, why, mark, place))
     lines.sort(key=lambda line: line.place)

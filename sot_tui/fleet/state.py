@@ -14,10 +14,12 @@ from types import MappingProxyType
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import ASKED, BLOCKED, FILE, NOTHING, Report
+from sot_tui.agents.sessions.usage import NO_USAGE
 from sot_tui.base.clock import age_text, seconds_of
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import is_live_stamp
 from sot_tui.fleet.evidence import NO_LINK, NONE, REGISTRY, Evidence, Verdict, weigh
+from sot_tui.fleet.usage import Plan, limit_summary
 from sot_tui.fleet.values import MAIL, Agent, Aside, Fleet, LockPhase, Request, RowSeen, State
 
 if TYPE_CHECKING:
@@ -37,7 +39,7 @@ OTHER_BOX = "done, its box clears it"
 
 
 _MOST_ENTRIES = 8192
-_ORDER = "BLOCKED ERROR WORKING WAITING DONE IDLE SHELL SILENT YOU ELSEWHERE ENDED STALE"
+_ORDER = "BLOCKED ERROR LIMITED WORKING WAITING DONE IDLE SHELL SILENT YOU ELSEWHERE ENDED STALE"
 _RANK = {State[name]: rank for rank, name in enumerate(_ORDER.split())}
 
 _OVER = {"stopped": "it is not running", "ended_no_respawn": "its run has ended", "terminal": "it was given up"}
@@ -63,6 +65,7 @@ class Why(Enum):
 
     BLOCKED = "it waits on a person"
     ERROR = "its turn failed"
+    LIMITED = "a limit has stopped it"
     CRASHED = "it crashed"
     DONE = "it is done and nobody has viewed it"
     MAIL = "there is mail for you"
@@ -256,7 +259,7 @@ def evidence_of(fleet: Fleet, one: Agent) -> Evidence:
     """Return all that is known of a line."""
     row, session = row_of(fleet, one), session_of(fleet, one)
     link = fleet.links.get(one.handle, NO_LINK) if is_here(fleet, one) else NO_LINK
-    written = NOTHING if session is None else session.report
+    written, usage = (NOTHING, NO_USAGE) if session is None else (session.report, session.usage)
     report = NOTHING if row is None else row.report
     for asked in requests_of(fleet, one)[:1]:  # it has the words, and a hook that hides the dialog is the only sign
         source = written.source if written.asks else ASKED
@@ -264,8 +267,8 @@ def evidence_of(fleet: Fleet, one: Agent) -> Evidence:
         hidden = asked.asker or (session and catalog.table_of(session.agent).hook_hides_dialog)
         report = NOTHING if hidden and not report.asks else report
     if row is None:
-        return Evidence(one, link, written, NOTHING, NOTHING, "", None, 0.0, False)
-    return Evidence(one, link, written, report, row.screen, end_of(row), row.running, row.since, True)
+        return Evidence(one, link, written, NOTHING, NOTHING, "", None, 0.0, False, usage)
+    return Evidence(one, link, written, report, row.screen, end_of(row), row.running, row.since, True, usage)
 
 
 def verdict(fleet: Fleet, one: Agent, now: float) -> Verdict:
@@ -318,6 +321,9 @@ def derive(fleet: Fleet, one: Agent, now: float) -> Shown:
         return Shown(State.SILENT, State.SILENT.value, "its registry entry is no object", None, doubtful=True)
     if state is State.STALE:
         return _stale(fleet, one, now)
+    if state is State.LIMITED:
+        others = len(limited_with(fleet, one, now)) if _leads(fleet, one, now) else 0
+        words = limit_summary(found.until, words, now) + f", with {others} more" * bool(others)
     if is_doubted(fleet, found, now):
         return Shown(state, "working?", words, found.since, doubtful=True)
     if state is State.DONE and not is_here(fleet, one):
@@ -362,6 +368,8 @@ def _stale(fleet: Fleet, one: Agent, now: float) -> Shown:
 def need(fleet: Fleet, one: Agent, now: float) -> Need | None:
     """Return what makes one agent need the person at `now`, or None; what the person set aside is no need."""
     wanted = need_or_aside(fleet, one, now)
+    if wanted and wanted.why is Why.LIMITED and verdict(fleet, one, now).has_reset(now):
+        return wanted  # a limit is snoozed until its reset
     return None if wanted is None or is_set_aside(fleet, one) else wanted
 
 
@@ -385,7 +393,11 @@ def need_or_aside(fleet: Fleet, one: Agent, now: float) -> Need | None:
     if one.handle == fleet.operator:
         return Need(one.handle, Why.MAIL, seconds_of(mail.first)) if mail.for_person else None
     found = verdict(fleet, one, now)
-    if found.state is State.BLOCKED or found.state is State.ERROR:
+    if (
+        found.state is State.BLOCKED
+        or found.state is State.ERROR
+        or (found.state is State.LIMITED and _leads(fleet, one, now))
+    ):
         return Need(one.handle, Why[found.state.name], found.since)
     if found.state is State.ENDED and (row := row_of(fleet, one)) is not None and row.crashed:
         return Need(one.handle, Why.CRASHED, found.since)
@@ -394,6 +406,40 @@ def need_or_aside(fleet: Fleet, one: Agent, now: float) -> Need | None:
     if mail.unread and not is_live(fleet, one, now):
         return Need(one.handle, Why.DEAF, seconds_of(one.last_seen))
     return None
+
+
+_last_limited: list[tuple[Fleet, int, dict[Plan, list[tuple[Agent, Verdict]]]]] = []
+
+
+def limited(fleet: Fleet, now: float) -> Mapping[Plan, list[tuple[Agent, Verdict]]]:
+    """Return who is stopped by each plan's limit; the first carries the one need. Each of them asks, so it is kept."""
+    for known, second, plans in _last_limited:
+        if known is fleet and second == int(now):
+            return plans
+    plans = {}
+    stopped = [(one, found) for one in lines(fleet) if (found := verdict(fleet, one, now)).state is State.LIMITED]
+    for one, found in sorted(stopped, key=lambda pair: (pair[1].has_reset(now), pair[1].since or 0.0, pair[0].handle)):
+        session, table = session_of(fleet, one), catalog.reporting(evidence_of(fleet, one).report.app)
+        unknown = Plan((table or catalog.DEFAULT).key, "", "" if is_here(fleet, one) else one.host or "?")
+        if _state(fleet, one, found, now) is State.LIMITED:
+            plans.setdefault(Plan(session.agent, session.account) if session else unknown, []).append((one, found))
+    _last_limited[:] = [(fleet, int(now), plans)]
+    return plans
+
+
+def limited_here(fleet: Fleet, now: float) -> list[tuple[Agent, Verdict]]:
+    """Return those of this box, whatever their plan."""
+    return [pair for plan, stopped in limited(fleet, now).items() if not plan.host for pair in stopped]
+
+
+def limited_with(fleet: Fleet, one: Agent, now: float) -> list[Agent]:
+    """Return the others that the same limit has stopped."""
+    groups = map(dict, limited(fleet, now).values())
+    return [other for group in groups if one in group for other in group if other != one]
+
+
+def _leads(fleet: Fleet, one: Agent, now: float) -> bool:
+    return any(stopped[0][0].handle == one.handle for stopped in limited(fleet, now).values())
 
 
 def needs_you(fleet: Fleet, now: float) -> tuple[Need, ...]:

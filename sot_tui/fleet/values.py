@@ -32,6 +32,8 @@ class State(Enum):
     """A dialog or a question waits on a person."""
     ERROR = "error"
     """Its turn failed."""
+    LIMITED = "limited"
+    """A plan's limit has stopped its turn."""
     DONE = "done"
     """A turn that a user started has ended, and nobody has viewed it."""
     WORKING = "working"

@@ -52,12 +52,10 @@ def off(home: Home, environ: Mapping[str, str], table: Table) -> list[Off]:
 def _project_folders() -> list[str]:
     """Return the working folder and the root of its repository."""
     try:
-        here = root = os.getcwd()
+        here = os.getcwd()
     except OSError:
         return []
-    while root != "/" and not os.path.exists(f"{root}/.git"):
-        root = os.path.dirname(root)
-    return [here] if root == "/" else [here, root]
+    return [here, settings.project_root(here)]
 
 
 def _set_in(home: Home, path: str, switches: tuple[tuple[str, object], ...]) -> list[str]:

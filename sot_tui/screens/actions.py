@@ -37,6 +37,7 @@ class Where(Enum):
     DETAILS = "in the details"
     NAME = "while you edit a name or note"
     THEME = "while you choose a theme"
+    ACCOUNT = "while you choose an account"
     HELP = "in the help"
     FILTER = "while you type a filter"
     HITS = "while you search a terminal"
@@ -73,8 +74,10 @@ TABLE = (
         writes=True,
         each=True,
     ),
+    Action(Where.NAV, "go_on", ("C",), "continue", "Let all agents continue that a limit has stopped.", writes=True),
     Action(Where.NAV, "open", ("enter",), "type", "Type in the agent's terminal. Without one, open its messages."),
     Action(Where.NAV, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
+    Action(Where.NAV, "account", ("U",), "account", "Move it to another account. Asks first.", writes=True),
     Action(Where.NAV, "clear_done", ("d",), "mark seen", "Mark finished work as seen, as a click does.", writes=True),
     Action(Where.NAV, "unclear", ("backspace",), "undo", 'Undo the last "mark seen".', writes=True),
     Action(Where.NAV, "next_need", ("space",), "next need", "Go to the next agent who needs you."),
@@ -181,6 +184,8 @@ TABLE = (
     Action(Where.NAME, "back", ("escape",), "cancel", "Close without saving."),
     Action(Where.THEME, "keep", ("enter",), "keep", "Use this theme from now on."),
     Action(Where.THEME, "back", ("escape",), "cancel", "Go back to the theme you had."),
+    Action(Where.ACCOUNT, "keep", ("enter",), "choose", "Choose this account."),
+    Action(Where.ACCOUNT, "back", ("escape",), "cancel", "Keep the account it has."),
     Action(Where.FAR, "open_mail", ("m",), "messages", "Read this agent's messages."),
     Action(Where.FAR, "back", ("escape",), "back", "Go back."),
     Action(Where.EVENTS, "filter", ("slash",), "filter", "Filter the log: any text, kind:mail, !not."),
@@ -271,6 +276,7 @@ DIALOGS = frozenset(
         Where.DETAILS,
         Where.NAME,
         Where.THEME,
+        Where.ACCOUNT,
     }
 )
 """What lies over another place and takes its keys: of those that work everywhere the palette's alone is left there."""

@@ -49,8 +49,13 @@ class Needs:
         if not whole:
             return ()
         found, known = rules.needs_you(fleet, now), self._known
-        self._known = frozenset((one.handle, one.why) for one in found)
-        return () if known is None else tuple(one for one in found if (one.handle, one.why) not in known)
+        self._known = frozenset(map(_known_as, found))
+        return () if known is None else tuple(one for one in found if _known_as(one) not in known)
+
+
+def _known_as(need: Need) -> tuple[str, Why]:
+    """A limit stays the same need while it passes from one line to the next."""
+    return "" if need.why is Why.LIMITED else need.handle, need.why
 
 
 class Pushes:

@@ -36,6 +36,7 @@ PLACES = {
     "recover": ("dialogs.recover", "RecoverDialog"),
     "details": ("dialogs.details", "Details"),
     "name and note": ("dialogs.name_and_note", "NameAndNote"),
+    "account": ("dialogs.account", "AccountPicker"),
     "theme": ("dialogs.theme", "ThemePicker"),
     "help": ("dialogs.help", "HelpScreen"),
     "locks": ("locks", "LocksScreen"),

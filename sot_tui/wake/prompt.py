@@ -89,7 +89,7 @@ VIM_MODE = "vim mode is on"
 NO_GLYPH = "no prompt glyph under the cursor"
 
 
-def read(screen: Screen) -> Prompt:
+def read(screen: Screen, typed: str = WAKE_LINE) -> Prompt:
     """Return what a frame of Claude Code says of its prompt."""
     lines = text_of(screen)
     box = _box(screen, lines)
@@ -100,10 +100,10 @@ def read(screen: Screen) -> Prompt:
     if refused:
         return Prompt(Verdict.REFUSED, refused, box, vim)
     held = _held(screen, box)
-    if held == WAKE_LINE:
+    if held == typed:
         if not _is_cursor_behind(screen, box):
             return Prompt(Verdict.REFUSED, NOT_AT_THE_END, box)
-        return Prompt(Verdict.HOLDS, f"it holds {WAKE_LINE}", box)
+        return Prompt(Verdict.HOLDS, f"it holds {typed}", box)
     shown = "".join(cell.data for cell in screen.rows[box.upper + 1])
     if _PLACEHOLDER.search(shown):
         return Prompt(Verdict.REFUSED, PASTED, box)

@@ -14,6 +14,8 @@ from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
+from tests.live.plan import Plan
+
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from io import BufferedIOBase
@@ -57,6 +59,7 @@ class StandIn:
         self.open = threading.Event()
         """Answers wait while it is not set."""
         self.open.set()
+        self.plan = plan = Plan()
 
         def answer(turns: list[dict[str, Any]]) -> tuple[float, Call | None]:
             self.open.wait()
@@ -76,12 +79,19 @@ class StandIn:
                 asked.append(said)
                 turns = said.get(_TURNS[kind], []) if said.get("tools") else []
                 slow, call = answer(turns)
-                if BADLY in _newest(turns):
+                if refusal := plan.refusal(kind):
+                    self._json(refusal, 429)
+                elif BADLY in _newest(turns):
                     self._json({"type": "error", "error": {"type": "invalid_request_error", "message": REFUSAL}}, 400)
                 elif kind == "messages" and not said.get("stream"):
                     self._json(_message(said))
                 else:
                     self._stream(_events(kind, said, call, is_long=slow > 0), slow)
+
+            def end_headers(self) -> None:
+                for name, value in plan.headers().items():
+                    self.send_header(name, str(value))
+                super().end_headers()
 
             def do_GET(self) -> None:
                 self._json({"data": [], "models": []})

@@ -78,11 +78,12 @@ def of(home: Home, environ: Mapping[str, str], session: str) -> Bell:
     return Bell(home, f"{folder(environ)}/{session}" if is_id(session) else "")
 
 
-def sweep(home: Home, environ: Mapping[str, str], open_sessions: Collection[str]) -> None:
-    """Remove the bells and marks of sessions that ended long ago."""
+def sweep(home: Home, environ: Mapping[str, str], open_sessions: Collection[str], place: str = "") -> None:
+    """Remove the bells and marks of sessions that ended long ago, or their files in another place."""
+    place = place or folder(environ)
     with suppress(OSError):
-        for name in home.disk.listdir(folder(environ)):
-            path = f"{folder(environ)}/{name}"
+        for name in home.disk.listdir(place):
+            path = f"{place}/{name}"
             is_old = home.clock.now() - home.disk.stat(path).st_mtime > KEPT_SECS
             if is_old and name.partition(".")[0] not in open_sessions:
                 home.disk.unlink(path)

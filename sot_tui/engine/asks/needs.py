@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from sot_tui.engine.asks.command import Command, Outcome
+from sot_tui.engine.asks.limits import ChangeAccount, ContinueLimited
 from sot_tui.fleet.values import Request  # noqa: TC001  (the wire reads field types at run time)
 
 
@@ -101,5 +102,5 @@ class SetAway(Command[Outcome]):
     away: bool
 
 
-ANSWERS = (AnswerDialog, AnswerNeed, SetAway)
+ANSWERS = (AnswerDialog, AnswerNeed, SetAway, ChangeAccount, ContinueLimited)
 """The commands that are done only for a process that `session.person` lets answer."""

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import codex
 from sot_tui.agents.doors import bells
+from sot_tui.agents.sessions.claude_files import usage_folder
 from sot_tui.agents.sessions.session import BY_BELL, BY_SERVER
 from sot_tui.agents.table import DAY_S
 from sot_tui.base import processes
@@ -70,7 +71,8 @@ class Notices:
             while True:
                 if self._home.clock.now() >= sweep_at:
                     sweep_at, known = self._home.clock.now() + DAY_S, {one.id for one in core.fleet.sessions.values()}
-                    await self._blocking(partial(bells.sweep, self._home, core.environ, known))
+                    for place in (bells.folder(core.environ), usage_folder(core.environ)):
+                        await self._blocking(partial(bells.sweep, self._home, core.environ, known, place))
                 changed.clear()
                 for handle in [handle for handle, task in self._tasks.items() if task.done()]:
                     self._tasks.pop(handle).result()
@@ -138,7 +140,7 @@ class Notices:
             if not told.claim(self._home, session.id, count):
                 return ""
             try:
-                if not (self._by_server(session) if by_server else _by_command(session)):
+                if not (self._by_server(session) if by_server else by_command(session, told.NOTICE)):
                     raise ConnectionError("Codex did not take the notice")
             except (TimeoutError, subprocess.TimeoutExpired):
                 return "queued a notice that Codex has not confirmed yet"
@@ -153,12 +155,12 @@ class Notices:
         return any(one.has(session.id) and one.queue(session.id, told.NOTICE) for one in self._sessions.servers())
 
 
-def _by_command(session: Session) -> bool:
+def by_command(session: Session, message: str) -> bool:
     """Run `codex queue` by the session's own program, on its own folder."""
     program = os.readlink(f"/proc/{session.pid}/exe")
     if os.path.basename(program) != codex.TABLE.program:
         return False
     environ = processes.variables_of(session.pid, ("HOME", codex.TABLE.folder_variable))
-    words = [program, "queue", "--thread", session.id, "--message", told.NOTICE]
+    words = [program, "queue", "--thread", session.id, "--message", message]
     ran = subprocess.run(words, env=environ, cwd="/", input=b"", capture_output=True, timeout=QUEUE_SECS, check=False)
     return ran.returncode == 0

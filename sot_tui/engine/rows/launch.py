@@ -17,12 +17,13 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, conversations, own_files
 from sot_tui.agents.doors import own_server
+from sot_tui.agents.sessions.claude_files import usage_folder
 from sot_tui.agents.table import Table, expanded
 from sot_tui.base import paths, typed
 from sot_tui.base.program import folder as commands_folder
 from sot_tui.comm import names
 from sot_tui.engine.rows import other_projects
-from sot_tui.hooks import targets
+from sot_tui.hooks import status_line, targets
 from sot_tui.setup import scripts
 
 if TYPE_CHECKING:
@@ -157,7 +158,8 @@ def plan(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resum
         word.replace("{id}", conversation).replace("{path}", given["PATH"])
         for word in (*table.start, *(table.resume if old or needs_no_id else table.new))
     )
-    own = words = (_found(table.program, environ, *table.search), *said, *filter(None, [table.first_prompt]))
+    head, first = (_found(table.program, environ, *table.search), *said), [*filter(None, [table.first_prompt])]
+    own, words = (*head, *first), (*head, *status_line.arguments(home, table, given, row.cwd, conversation), *first)
     if table.server and {*table.serverless, table.client[0]}.isdisjoint(own):
         door = paths.door_socket(paths.row_folder(environ, row.id))
         words = (*own_server.launcher(table.key, door), *words)
@@ -176,6 +178,8 @@ def prepare(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, re
     """Return how a row is started, having written what it needs; raises NotFound and OSError."""
     launch = plan(home, row, environ, here, resumes=resumes)
     scripts.provide(home, _scripts_folder(environ))
+    if catalog.table_of(row.agent).status_line:
+        paths.make_folder(home.disk, usage_folder(environ))
     if row.account:
         targets.equip(home, catalog.table_of(row.agent), environ, row.account)
     if row.agent != catalog.SHELL.key:

@@ -287,6 +287,27 @@ class Rows:
             refused = await self._start(kept, resumes=bool(kept.row.run))
         return refused or kept.row
 
+    async def change_account(
+        self, key: str, account: str, asker: int, carry: Callable[[Mapping[str, str]], None]
+    ) -> Refused | None:
+        """End a row's run, have `carry` bring its conversation over, and resume it; as it was, if that fails."""
+        kept, refused = self._kept(key), None
+        if kept is None:
+            return _unknown(key)
+        async with kept.lock:
+            if kept.row.id not in self._rows:
+                return _unknown(key)
+            if not_ended := await self._ended(kept, "moved to another account"):
+                return Refused("capsule_end_not_reached", f"row '{kept.row.slug}' has not ended: {not_ended}")
+            kept.environ = await self._environment(asker)
+            try:
+                await self._blocking(partial(carry, kept.environ))
+                await self._blocking(partial(self._store.save, replace(kept.row, account=account)))
+                kept.row = replace(kept.row, account=account)
+            except OSError as error:
+                refused = Refused("persist_failed", f"{kept.row.label} keeps its account: {error.strerror or error}")
+            return await self._start(kept, resumes=True) or refused
+
     def resume_line(self, key: str, asker: int = 0) -> Line:
         """Return the command that a resume would run, for a person, or why there is none."""
         kept = self._kept(key)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from textual import events, on
 from textual.message import Message
 
-from sot_tui.fleet import glance, state as rules
+from sot_tui.fleet import glance, state as rules, usage
 from sot_tui.fleet.glance import Section
 from sot_tui.fleet.values import MailCount, Reading, State
 from sot_tui.screens import show
@@ -149,7 +149,8 @@ class AgentList(Lines):
         """Return what ends a line: its unread messages and its age, as far as there is room for them."""
         fleet, now = self._desk.fleet, self._desk.now()
         mail, since = fleet.mail_of(line.one.handle), rules.derive(fleet, line.one, now).since
-        tail = []
+        context = usage.full_context(rules.session_of(fleet, line.one), short=narrow)
+        tail = [Piece(context, "strong")] if context else []
         if mail.trust is MailCount.FAULT:
             tail.append(Piece(" !" if narrow else " inbox unreadable", "warn"))
         elif mail.unread and not narrow and line.state not in {State.YOU, State.STALE}:

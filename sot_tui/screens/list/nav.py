@@ -1,7 +1,7 @@
 """The first screen: what each of its keys does to the selected line, and why it cannot.
 
-It stands on `cockpit` (what is shown), `entering` (its terminal) and `answering`. A click on a line means that a person
-viewed it, so it clears `done`; moving by keys clears nothing.
+It stands on `cockpit` (what is shown), `entering` (its terminal), `answering` and `limits`. A click means that a person
+viewed a line, so it clears `done`; moving by keys clears nothing.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.list import wording
 from sot_tui.screens.list.agent_list import AgentList
-from sot_tui.screens.list.answering import Answering
 from sot_tui.screens.list.entering import OPENING
+from sot_tui.screens.list.limits import Limits
 from sot_tui.screens.widgets.lines import Lines
 
 if TYPE_CHECKING:
@@ -33,7 +33,7 @@ _NOT_YOU = frozenset({"reply", "end", "shell", "mark", "rename", "pin", "changes
 _ABOUT_ONE = frozenset({"open", "clear_done", "aside", "answer", "details"}) | _ABOUT_ROW | _ABOUT_MAIL | _NOT_YOU
 
 
-class NavScreen(Answering):
+class NavScreen(Limits):
     """The first screen."""
 
     WHERE = Where.NAV

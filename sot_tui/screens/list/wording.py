@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet, RowSeen
 
 _LINES = Content("\n")
-_OURS = frozenset({State.SILENT, State.YOU, State.ELSEWHERE})
+_OURS = frozenset({State.SILENT, State.YOU, State.ELSEWHERE, State.LIMITED})
 """The states whose summary is never an agent's own."""
 _CODE = re.compile(r"exited with (\d+)|(signal \d+)")
 
@@ -82,7 +82,7 @@ def summary(fleet: Fleet, line: Line, now: float, *, answered: bool = False) -> 
         words = f"Waiting {words}"
     elif state is State.WORKING and shown.doubtful:
         words = f"Working? {words}".strip()
-    before = "Snoozed · " if rules.is_set_aside(fleet, one) else "Answered · " if answered else ""
+    before = "Snoozed · " if rules.is_set_aside(fleet, one) and not line.why else "Answered · " if answered else ""
     return before + (words or WORDS[state])
 
 
@@ -146,6 +146,9 @@ def below_terminal(fleet: Fleet, line: Line, now: float) -> Content:
         return _LINES.join(
             [show.words(found.summary, "$state-blocked"), show.words(how_to_answer(fleet, line, now), "$second")]
         )
+    if line.state is State.LIMITED:
+        step = "After the reset, C continues all" if now < found.until else "Press C to continue all"
+        return show.words(summary(fleet, line, now)) + show.words(f" · {step}", "$second")
     if line.state not in {State.ENDED, State.ERROR}:
         return Content("")
     ago = f", {age_text(now - found.since)} ago" if found.since else ""

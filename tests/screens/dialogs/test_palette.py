@@ -14,6 +14,7 @@ from sot_tui.screens import actions
 from sot_tui.screens.actions import TABLE, Where
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.changes.screen import ChangesScreen
+from sot_tui.screens.dialogs.account import AccountPicker
 from sot_tui.screens.dialogs.confirm import Confirm
 from sot_tui.screens.dialogs.details import Details
 from sot_tui.screens.dialogs.help import HelpScreen
@@ -54,6 +55,7 @@ SCREENS: dict[Where, type[Place[Any]]] = {
     Where.WALL: WallScreen,
     Where.DETAILS: Details,
     Where.NAME: NameAndNote,
+    Where.ACCOUNT: AccountPicker,
     Where.THEME: ThemePicker,
 }
 

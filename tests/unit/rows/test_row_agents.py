@@ -47,7 +47,8 @@ def conversation(config, name, text=""):
 
 def test_claude_when_run_again_then_takes_up_its_own_conversation_and_no_other(programs):
     first = launch.prepare(HOME, ROW, programs, HERE, resumes=False)
-    assert first.words[1:] == ("--permission-mode", "auto", "--session-id", first.conversation, "/sot-session-start")
+    assert first.words[5::2] == ("--settings", "/sot-session-start")
+    assert first.own[1:] == ("--permission-mode", "auto", "--session-id", first.conversation, "/sot-session-start")
     conversation(f"{programs['HOME']}/.claude", OTHER)
     anew = argv(ROW, programs, resumes=True)
     assert anew[3] == "--session-id", "nothing was said in its own"
