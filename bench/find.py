@@ -1,0 +1,42 @@
+"""The search in conversations beside grep, without its index and with it.
+
+It takes 1,500 conversations; `CONVERSATIONS=20000` is the size that the targets are meant for, and takes minutes.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import time
+from functools import partial
+from typing import TYPE_CHECKING
+
+from bench import transcripts
+from bench.measure import Figure
+from bench.verbs import COMMAND
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+
+def figures(folder: Path) -> Iterator[Figure]:
+    """Yield the time to the first hit and to the last, for the rarest word and the commonest."""
+    count = int(os.environ.get("CONVERSATIONS", "1500"))
+    transcripts.fill(folder, count)
+    plain, indexed = ({"HOME": str(folder), "XDG_STATE_HOME": state} for state in (os.devnull, f"{folder}/state"))
+    subprocess.run([COMMAND, "find", "--index"], env=indexed, capture_output=True, check=True)
+    for how, environ in (("no index yet", plain), ("indexed", indexed)):
+        for where, word in (("each", transcripts.EVERY), ("the oldest", transcripts.OLDEST)):
+            name, ours = f"find in {count:,}, {how}, a word in {where}", partial(_run, [COMMAND, "find", word], environ)
+            grep = partial(_run, ["grep", "-rilF", word, f"{folder}/.claude", f"{folder}/.codex"], {})
+            yield Figure(f"{name}: first hit", partial(ours, whole=False), None, 1, "<= 300 ms", rounds=3)
+            yield Figure(f"{name}: all", ours, grep, 1, "<= 3000 ms", rounds=3, peer="grep -ril")
+
+
+def _run(command: list[str], environ: dict[str, str], *, whole: bool = True) -> float:
+    began = time.perf_counter()
+    with subprocess.Popen(command, env=environ, stdout=subprocess.PIPE) as process:
+        assert process.stdout is not None
+        assert process.stdout.read(-1 if whole else 1)
+        return time.perf_counter() - began

@@ -1,0 +1,74 @@
+"""Claude Code's conversations: `projects/<folder>/<id>.jsonl`, with a record for each block of a message."""
+
+from __future__ import annotations
+
+import re
+
+from sot_tui.agents import claude
+from sot_tui.agents.sessions.session import at
+from sot_tui.agents.transcripts import events
+from sot_tui.agents.transcripts.events import texts
+from sot_tui.base.jsonline import text_at
+from sot_tui.base.light import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from typing import Any
+
+_COMMAND = re.compile(r"<command-name>([^<]*)")
+
+
+def _events(record: dict[str, Any]) -> Iterator[events.Event]:
+    kind, content = record.get("type"), at(record, "message", "content")
+    if record.get("isSidechain") or record.get("isCompactSummary") or record.get("isApiErrorMessage"):
+        return
+    if folder := text_at(record, "cwd"):
+        yield events.FOLDER, folder
+        yield events.BRANCH, text_at(record, "gitBranch")
+    if kind == "user":
+        yield from _of_user(record, content)
+    elif kind == "assistant" and at(record, "message", "model") != "<synthetic>" and (said := texts(content)):
+        yield events.ASSISTANT, "\n".join(said)
+        if record.get("requestSessionId") not in (None, record.get("sessionId")):
+            yield events.COPIED, ""
+        if at(record, "message", "stop_reason") == "end_turn":
+            yield events.ENDED, ""
+    elif record.get("subtype") == "turn_duration":
+        yield events.ENDED, ""
+    elif record.get("subtype") == "local_command":
+        yield events.LOCAL, ""
+    elif kind == "custom-title":
+        yield events.NAME, text_at(record, "customTitle")
+    elif at(record, "attachment", "type") == "queued_command":  # typed while the agent worked
+        yield events.prompt(texts(at(record, "attachment", "prompt")))
+
+
+def _of_user(record: dict[str, Any], content: object) -> Iterator[events.Event]:
+    if parts := texts(content):
+        if parts[0].startswith(("<local-command-std", "<bash-std")):
+            yield events.LOCAL, ""
+        yield events.prompt([] if record.get("isMeta") else list(map(_as_typed, parts)))
+    elif isinstance(content, list) and content:
+        yield from events.mail("\n".join(texts(at(content[0], "content"))))
+        result = record.get("toolUseResult")
+        if isinstance(result, dict) and ("structuredPatch" in result or "new_source" in result):
+            yield events.CHANGED, text_at(result, "filePath") or text_at(result, "notebook_path")
+
+
+def _as_typed(part: str) -> str:
+    """Return a slash command without its tags."""
+    if part.startswith("<command-") and (name := _COMMAND.search(part)):
+        return f"{name[1]} {part.partition('<command-args>')[2].partition('</command-args>')[0]}".strip()
+    return part
+
+
+FORMAT = events.Format(
+    claude.TABLE,
+    (("projects", 1),),
+    r"([^.]+)\.jsonl",
+    rb'\{"type": ?"(?!user"|assistant"|custom-title"|attachment"|system")'
+    rb'|\{"parentUuid":[^,]*+, ?"isSidechain": ?false, ?(?:"attachment": ?\{"type": ?"(?!queued_command)'
+    rb'|[^{]{0,200}+\{"role": ?"user", ?"content": ?\[\{"(?:tool_use_id|type": ?"tool_result)"' + events.NO_MAIL + b")",
+    (b'"structuredPatch"', b'"new_source"'),
+    _events,
+)

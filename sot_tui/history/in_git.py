@@ -1,0 +1,113 @@
+"""What git knows of a past turn: its project, more files that it changed, and whether they were merged.
+
+Git is asked once for each folder and branch. A branch that is gone counts as merged only where something says so.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from contextlib import suppress
+
+from sot_tui.base.errors import SotError, Unreadable
+from sot_tui.work import checkout, git
+
+MERGED, NOT_MERGED, UNKNOWN = "merged", "not merged", "not known"
+COMMITTED, NOT_COMMITTED = "committed", "not committed"
+_SQUASHED, _TRAILER = "refs/sot-tui/merged", "Squashed-from: "
+
+
+def removed_worktree(folder: str) -> tuple[str, str]:
+    """Return the top of a worktree that is gone and its repository, by where we or Claude Code put worktrees."""
+    found = re.match(r"(/.*)/\.claude/worktrees/[^/]+|(.*)/worktrees(/[^/]+?)-wt-[^/]+", folder)
+    if found and not os.path.isdir(folder) and os.path.isdir(repository := "".join(found.groups(""))):
+        return found[0], repository
+    return "", ""
+
+
+class Branch:
+    """The branch that some turns worked on, from a moment on."""
+
+    def __init__(self, folder: str, name: str, since: float) -> None:
+        gone, repository = removed_worktree(folder)
+        self.top, self.project = gone or folder, repository or folder
+        self._base, self._state = "", UNKNOWN
+        self._dirty: dict[str, float] = {}
+        self._commits: list[tuple[str, int, list[str]]] = []
+        self._made_here: list[tuple[str, int, list[str]]] = []
+        self._unmerged: set[str] = set()
+        try:
+            here = checkout.of(self.project)
+            self.top, self.project = gone or here.top, git.repository(here.top).project
+            if not gone and name in {"", "HEAD", here.branch}:
+                name = here.branch
+                self._find_dirty()
+            self._base = here.base or here.branch
+            self._state = self._look(here.top, name, f"--since=@{int(since)}")
+        except SotError as error:
+            self._commits, self._state = [], "" if error.sentence == checkout.NO_REPOSITORY else UNKNOWN
+
+    def _find_dirty(self) -> None:
+        for entry in _ask(self.top, "status", "--porcelain", "-z", "--no-renames", "-uall").split("\0")[:-1]:
+            self._dirty[entry[3:]] = 0
+            with suppress(OSError):
+                self._dirty[entry[3:]] = int(os.lstat(f"{self.top}/{entry[3:]}").st_mtime)
+
+    def _look(self, top: str, name: str, since: str) -> str:
+        """Read the branch's commits, and return how it stands as a whole."""
+        refs = _ask(top, "for-each-ref", "--format=%(refname)", "refs/heads", _SQUASHED).split("\n")
+        ref, base = f"refs/heads/{name}", f"refs/heads/{self._base}"
+        squashed = [one for one in refs if one.rpartition("/")[0] == f"{_SQUASHED}/{name}"]
+        if ref in refs:
+            self._commits = _commits(top, since, ref, *squashed)
+            self._made_here = _commits(top, since, "-g", "--grep-reflog=^commit", ref)
+        if name == self._base:
+            self._base = ""
+            return ""
+        merges = _merges(top, name, base, since) + [f"{base}..{one}" for one in squashed]
+        if ref not in refs:
+            self._commits = self._made_here = [commit for one in merges for commit in _commits(top, since, one)]
+            return MERGED if merges else UNKNOWN
+        ahead = _ask(top, "rev-list", ref, "--not", base, *squashed, "--").split()
+        said = _ask(top, "log", since, f"--grep=^{_TRAILER}", "--format=%b", base, "--")
+        tips = [commit for commit in ahead if _TRAILER + commit in said]  # squashed, and not cleaned up yet
+        self._unmerged = set(_ask(top, "rev-list", ref, "--not", base, *squashed, *tips, "--").split())
+        return NOT_MERGED if self._unmerged else MERGED if merges or tips else ""
+
+    def judge(self, edited: tuple[str, ...], began: float, ended: float) -> tuple[tuple[str, ...], str]:
+        """Return the files of a turn and what became of them; empty where there is nothing to merge."""
+        files = {path.removeprefix(f"{self.top}/") for path in edited}
+        files |= {path for path, written in self._dirty.items() if began <= written <= ended}
+        files |= {path for _, at, paths in self._made_here if began <= at <= ended for path in paths}
+        first = {path: commit for commit, at, paths in self._commits if at >= began for path in paths if path in files}
+        state = self._state
+        if any(path not in first or 0 < self._dirty[path] <= ended for path in files & self._dirty.keys()):
+            state = NOT_COMMITTED
+        elif first:
+            state = (MERGED if self._unmerged.isdisjoint(first.values()) else NOT_MERGED) if self._base else COMMITTED
+        elif files and state == MERGED:
+            state = UNKNOWN  # the branch was merged without them
+        return tuple(sorted(files)), state
+
+
+def _ask(folder: str, *words: str) -> str:
+    ran = git.run(folder, "-c", "log.showSignature=false", *words)
+    if not ran.ok:
+        raise Unreadable(ran.why)
+    return os.fsdecode(ran.out)
+
+
+def _merges(top: str, name: str, base: str, since: str) -> list[str]:
+    """Return the commits that each merge of a branch brought, as a range; a fast-forward shows in the reflog alone."""
+    told = _ask(top, "log", "-g", "-n5000", "--format=%H %gs", base, "--")
+    forwards = re.findall(rf"(?m)^(\w+) merge {re.escape(name)}(?::.*)?\n(?=(\w+))", told)
+    told = _ask(top, "log", "--merges", since, "--format=%P %s", base, "--")
+    merges = re.findall(rf"(?m)^(\w+) (\w+) Merge (?:branch '|pull request [^/\n]+/){re.escape(name)}(?:'|$)", told)
+    return [f"{old}..{new}" for new, old in forwards] + [f"{old}..{new}" for old, new in merges]
+
+
+def _commits(top: str, *which: str) -> list[tuple[str, int, list[str]]]:
+    """Return id, time and files of some commits, the newest first. No path begins with the slash that parts them."""
+    said = _ask(top, "log", "-z", "--name-only", "--no-renames", "--no-merges", "--format=/%H %ct", *which, "--")
+    found = re.finditer(r"/([0-9a-f]{40,}) (\d+)\0\n((?:[^/\0][^\0]*\0)*)", said)
+    return [(one[1], int(one[2]), one[3].split("\0")[:-1]) for one in found]

@@ -1,0 +1,140 @@
+"""Finds the conversations in which one message holds all of some words, and reads one around that place.
+
+Case is ignored, and a word may be part of a longer one. A line is parsed only if its bytes may hold the words.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from contextlib import closing
+
+from sot_tui.agents.conversations import is_id
+from sot_tui.agents.sessions.session import moment
+from sot_tui.agents.transcripts import events
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.history import index
+from sot_tui.history.files import Said, said_in
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+    from sot_tui.history.files import Archive, File
+
+EXCERPT_CHARS, MESSAGE_CHARS, PREVIEW_CHARS = 200, 20_000, 300_000
+_HEAD_BYTES = 1 << 18
+"""Bytes at a file's beginning that are kept for its folder and its first prompt."""
+_NEVER_ESCAPED = re.compile(r"[a-z0-9_.,:;!?()#%*=@-]+")
+
+
+class Hit(NamedTuple):
+    """A conversation, and a place in it."""
+
+    file: File
+    folder: str
+    title: str
+    """Its first prompt."""
+    role: str
+    text: str
+    line: int
+    at: float
+
+
+def words_in(typed: str) -> tuple[str, ...]:
+    """Return the words of a search; what stands in double quotes is one."""
+    found = re.findall(r'"([^"]+)"(?!\S)|(\S+)', typed.lower())
+    return tuple(dict.fromkeys(quoted or word for quoted, word in found))
+
+
+def hits(archive: Archive, words: tuple[str, ...], *, may_index: bool = False) -> Iterator[Hit]:
+    """Yield the first place in each conversation, the newest first. Without words, every conversation is a hit."""
+    files, seen = archive.files(), set()
+    wanted_id = words[0] if len(words) == 1 and re.fullmatch(r"[0-9a-f]{8}[0-9a-f-]*", words[0]) else ""
+    named = {key: name for key, name in archive.names.items() if words and holds(name, words)}
+    with closing(index.Reader(archive, words)) as indexed:
+        for file in files:
+            if archive.stopped:
+                return
+            hit = None if file.version in indexed.ruled_out else _first(archive, file, words, indexed.messages(file))
+            if not hit and wanted_id and wanted_id in file.path and file.id.startswith(wanted_id):
+                hit = _first(archive, file, ())
+            if not hit and named and (name := named.get(file.id)) and (hit := _first(archive, file, ())):
+                hit = hit._replace(role=events.NAME, text=excerpt(name, words))
+            if hit and is_id(conversation := file.id) and conversation not in seen:  # two accounts may have a copy
+                seen.add(conversation)
+                yield hit
+    if may_index and words:
+        index.catch_up(archive, sum(file.size for file in files if file.version not in indexed.known))
+
+
+def holds(text: str, words: tuple[str, ...]) -> bool:
+    """Tell whether a text has all the words."""
+    return bool(text) and all(map(text.lower().__contains__, words))
+
+
+def _first(archive: Archive, file: File, words: tuple[str, ...], known: list[Said] | None = None) -> Hit | None:
+    head: list[tuple[int, bytes]] = []
+    for said in said_in(file, _likely(archive.lines(file), words, head)) if known is None else known:
+        if said.kind in events.SAID and holds(said.text, words):
+            about = _about(known or said_in(file, head))
+            if not known and not all(about):
+                about = _about(said_in(file, archive.lines(file)))
+            place = (said.kind, excerpt(said.text, words), said.line, moment(said.stamp))
+            return Hit(file, about[0], about[1], *place) if any(about) else None
+    return None
+
+
+def _likely(
+    lines: Iterable[tuple[int, bytes]], words: tuple[str, ...], head: list[tuple[int, bytes]]
+) -> Iterator[tuple[int, bytes]]:
+    """Yield the lines that may hold the words, and put the first few of all lines into `head`."""
+    needle = max(_NEVER_ESCAPED.findall(" ".join(words)), key=len, default="").encode()
+    room, is_foreign = _HEAD_BYTES, not needle and not "".join(words).isascii()
+    for numbered in lines:
+        line = numbered[1]
+        if room > 0:
+            head.append(numbered)
+            room -= len(line)
+        if (not line.isascii() or b"\\u" in line) if is_foreign else needle in line.lower():
+            yield numbered
+
+
+def _about(all_said: Iterable[Said]) -> tuple[str, str]:
+    """Return a conversation's folder and its first prompt, but for a bare command like `/clear`."""
+    folder = ""
+    for said in all_said:
+        if said.kind == events.FOLDER:
+            folder = folder or said.text[:4096]
+        elif said.kind in {events.USER, events.MAIL} and not re.fullmatch(r"/\S+", said.text):
+            return folder, excerpt(said.text)
+    return folder, ""
+
+
+def cut(text: str, words: tuple[str, ...], chars: int, lead: int) -> str:
+    """Return so many characters of a text, from at most `lead` before the first word on."""
+    place = text.lower().find(words[0]) if words else 0
+    start = 0 if place <= lead else text.find(" ", place - lead, place) + 1 or place - lead
+    return "…" * (start > 0) + text[start : start + chars] + "…" * (start + chars < len(text))
+
+
+def excerpt(text: str, words: tuple[str, ...] = ()) -> str:
+    """Return one line of a text, with the first word in it."""
+    return " ".join(cut(text, words if len(text) > EXCERPT_CHARS else (), EXCERPT_CHARS, 40).split())
+
+
+def preview(archive: Archive, hit: Hit, words: tuple[str, ...]) -> list[Said]:
+    """Return the messages around a hit. One without a kind says that more were left out."""
+    kept: deque[Said] = deque()
+    chars, before, after = 0, [], []
+    for said in said_in(hit.file, archive.lines(hit.file)):
+        if said.kind not in events.SAID or (said.kind == events.NAME and said.line != hit.line):
+            continue
+        if chars > PREVIEW_CHARS:
+            after = [Said("", "Later messages are not shown", 0, "")]
+            break
+        kept.append(said._replace(text=cut(said.text, words, MESSAGE_CHARS, MESSAGE_CHARS // 2)))
+        chars += len(kept[-1].text) + 40
+        while said.line <= hit.line and chars > PREVIEW_CHARS // 2:
+            chars -= len(kept.popleft().text) + 40
+            before = [Said("", "Earlier messages are not shown", 0, "")]
+    return [*before, *kept, *after]

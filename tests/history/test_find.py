@@ -1,0 +1,191 @@
+"""`sot-tui find` on recorded conversations, and on everything else that lies beside them."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import sqlite3
+import tracemalloc
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from bench import transcripts
+from bench.transcripts import write
+from sot_tui.agents.transcripts.events import SAID
+from sot_tui.comm.home import home_here
+from sot_tui.history import index, search
+from sot_tui.history.files import FORMATS, LINE_BYTES, Archive
+from tests.machine import until
+
+both = pytest.mark.parametrize("agent", ["claude", "codex"])
+
+
+@pytest.fixture
+def find(run):
+    """Return the hits of a search, which must be the same before and after the index is updated."""
+
+    def found(*words):
+        before = run("find", "--json", "--", *words)
+        run("find", "--index")
+        assert run("find", "--json", "--", *words) == before
+        os.unlink(index.path_of(os.environ))
+        return before["hits"]
+
+    return found
+
+
+def append(path, data):
+    with path.open("ab") as file:
+        file.write(data)
+
+
+def prompt(text, **more):
+    return json.dumps({"type": "user", "message": {"content": text}, "cwd": "/p", **more}).encode() + b"\n"
+
+
+@both
+def test_find_when_words_were_said_then_it_names_conversation_speaker_and_line(home, find, agent):
+    path = write(
+        home, agent, "/p", "Round the Invoices", answered="Use cents", mailed="first task", session="abcdef12-3"
+    )
+    write(home, agent, "/p", "Round trip", second="invoices")
+    for words, role in (("invoice ROUND", "user"), ("cents", "assistant"), ('"first task"', "message")):
+        (hit,) = find(words)
+        assert (hit["session_id"], hit["agent"], hit["cwd"], hit["role"]) == ("abcdef12-3", agent, "/p", role)
+        assert hit["title"] == "Round the Invoices"
+        assert hit["text"] in path.read_text().splitlines()[hit["line"] - 1]
+    assert len(find("abcdef12")) == 1
+    page = (transcripts.RECORDED.parents[2] / "docs/json.md").read_text()
+    assert [key for key in hit if f"`{key}`" not in page] == []
+    assert not any(map(find, ('"task first"', "toolword", "nobody said", "timestamp", "environment_context")))
+
+
+@pytest.mark.parametrize("escaped", [False, True])
+def test_find_when_words_are_not_plain_then_they_are_found_as_typed(home, find, escaped):
+    text = 'ÜBER Привет 数据库迁移 a\\b say("x") NEAR(y* 100% -rf 🙂'
+    append(path := write(home, "claude", "/p", "" if escaped else text), prompt(text) if escaped else b"")
+    write(home, "codex", "/p", "other")
+    for word in ("über", "привет", "库迁移", "a\\b", 'say("x")', "near(y*", "%", "-rf", "🙂", '"'):
+        assert [hit["file"] for hit in find(word)] == [str(path)], word
+
+
+def test_find_when_there_are_accounts_and_copies_then_each_comes_once_and_the_newest_first(home, find, monkeypatch):
+    write(home, "claude", "/p", "idea", 1000, session="a")
+    write(home, "codex", "/p", "idea", 3000, session="b")
+    write(home / "work", "claude", "/p", "idea", 2000, session="c")
+    write(home / "work", "claude", "/p", "idea", 4000, session="a")
+    monkeypatch.setenv("CLAUDE_CONFIG_DIR", f"{home}/work/.claude")
+    assert [hit["session_id"] for hit in find("idea")] == ["a", "b", "c"]
+
+
+def test_find_when_a_conversation_has_a_name_then_that_finds_it(home, find):
+    write(home, "claude", "/p", "x", named="parser work")
+    write(home, "codex", "/p", "x", session="b")
+    (home / ".codex/session_index.jsonl").write_text('{"id":"b","thread_name":"Parser"}\n')
+    assert [hit["role"] for hit in find("parser")] == ["name", "name"]
+
+
+def test_find_when_files_are_broken_or_foreign_then_the_rest_is_found_and_nothing_is_changed(home, find, run):
+    good = write(home, "claude", "/p", "x")
+    append(good, b'idea\0\xff\n["idea",' + b"[" * 100_000 + b"\n" + prompt("idea ~ \ud800").replace(b"~", b"\xff"))
+    append(write(home, "claude", "/p", "x"), prompt("idea", isSidechain=True) + prompt("idea")[:-9])
+    part = write(home, "codex", "/p", "idea")
+    part.write_text(re.sub(r'"source":"\w+"', '"source":{"subagent":"review"}', part.read_text(), count=1))
+    for name, data in {"--help": prompt("idea"), "empty": b"", "other": b'{"idea":1}\n'}.items():
+        good.with_stem(name).write_bytes(data)
+    os.mkfifo(good.with_stem("pipe"))
+    good.with_stem("folder").mkdir()
+    good.with_stem("gone").symlink_to("nowhere")
+    good.with_stem("loop").symlink_to("loop.jsonl")
+    before = {path: path.lstat().st_ctime_ns for path in home.rglob("*")}
+    assert [hit["file"] for hit in find("idea")] == [str(good)]
+    assert re.search("Not read in full: .*loop.jsonl", run("find", "idea"))
+    assert {path: path.lstat().st_ctime_ns for path in home.rglob("*")} == before
+    assert sorted(path.name for path in home.parent.iterdir() if any(path.iterdir())) == ["home", "state"]
+
+
+def test_find_when_a_line_is_huge_then_it_says_so_and_goes_on_in_bounded_memory(home, find, run):
+    path = write(home, "claude", "/p", "x")
+    lines = path.read_bytes().count(b"\n")
+    os.truncate(path, 8 * LINE_BYTES)
+    append(path, b"\n" + prompt("long " * 60_000 + "idea").rstrip())
+    tracemalloc.start()
+    try:
+        assert [(hit["line"], hit["text"][-9:]) for hit in find("idea")] == [(lines + 2, "long idea")]
+        assert tracemalloc.get_traced_memory()[1] < 3 * LINE_BYTES
+    finally:
+        tracemalloc.stop()
+    assert not find("absent")
+    assert "more than 4 MB" in run("find", "absent")
+
+
+def _spoiled(value, depth=4):
+    yield from (None, 1, "x", [[]], {})
+    if depth and isinstance(value, dict):
+        yield from ({**value, key: bad} for key in value for bad in _spoiled(value[key], depth - 1))
+    if depth and isinstance(value, list) and value:
+        yield from ([bad] for bad in _spoiled(value[0], depth - 1))
+
+
+@both
+def test_records_when_any_field_has_another_type_then_only_texts_come_and_noise_hides_nothing(home, agent):
+    kind = FORMATS[agent]
+    for line in write(home, agent, "/p", "x").read_bytes().splitlines():
+        assert not (re.match(kind.noise, line) and any(what in SAID for what, _ in kind.events(json.loads(line))))
+        for record in list(_spoiled(json.loads(line)))[4:]:
+            assert all(isinstance(text, str) for _, text in kind.events(record))
+
+
+def test_find_when_the_text_is_hostile_then_none_of_it_acts(home, run):
+    write(home, "claude", "/p\n\x1b[2J", "idea \x1b]0;x\x07\u202e\nforged")
+    said = run("find", "idea")
+    assert said.count("\n") == 2
+    assert said.replace("\n", "").isprintable()
+
+
+@pytest.mark.parametrize("words", [(), (" ",), ("x", "--jsno"), ("x", "--limit", "0"), ("x", "--index")])
+def test_find_when_misused_then_it_says_why(run, words):
+    assert run("find", *words, code=2).startswith("sot-tui find: ")
+
+
+def test_index_when_old_busy_or_broken_then_the_search_is_still_right(home, run):
+    changed, gone = write(home, "claude", "/p", "x"), write(home, "codex", "/p", "idea")
+    run("find", "--index")
+    path = Path(index.path_of(os.environ))
+    assert path.stat().st_mode & 0o077 == 0
+    append(changed, prompt("idea"))
+    gone.unlink()
+    right = run("find", "idea", "--json")
+    assert [hit["file"] for hit in right["hits"]] == [str(changed)]
+    with closing(sqlite3.connect(path)) as db:
+        db.execute("begin exclusive")
+        assert run("find", "idea", "--json") == right
+    path.write_bytes(path.read_bytes()[:5000])
+    assert run("find", "idea", "--json") == right
+    assert run("find", "--index").startswith("1 files")
+
+
+def test_index_when_much_had_to_be_read_then_it_is_made_behind_the_search(home, run):
+    write(home, "claude", "/p", "x")
+    archive = Archive(home_here(), os.environ)
+    run("find", "idea")
+    assert not any((home.parent / "state").iterdir())
+    index.catch_up(archive, index.WORTH_BYTES + 1)
+
+    def rules_out():
+        with closing(index.Reader(archive, ("idea",))) as reader:
+            return reader.ruled_out
+
+    until(rules_out)
+
+
+def test_preview_when_the_conversation_is_long_then_it_is_the_part_around_the_hit(home):
+    filler = prompt("long " * 2000) * 40
+    append(write(home, "claude", "/p", "x"), filler + prompt("idea") + filler)
+    archive = Archive(home_here(), os.environ)
+    (hit,) = search.hits(archive, ("idea",))
+    first, *between, last = (said.text for said in search.preview(archive, hit, ("idea",)))
+    assert (first[:7], "idea" in between, last[:5]) == ("Earlier", True, "Later")

@@ -1,0 +1,107 @@
+"""Finished work, from recorded conversations and real repositories."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import time
+from pathlib import Path
+
+import pytest
+
+from bench.transcripts import RECORDED, write
+from sot_tui.base.clock import SystemClock
+from sot_tui.comm.home import Home
+from sot_tui.history import finished
+from sot_tui.history.files import Archive
+from sot_tui.work import adding
+
+NOON = time.mktime((2025, 6, 11, 12, 0, 0, 0, 0, -1))
+"""Of a Wednesday."""
+DAY = 86400
+COMMIT = "git add . && git commit -qm notes"
+REMOVE = "git worktree remove --force ../worktrees/* && git branch -qD wt/x"
+SQUASH = 'git merge --squash wt/x && git commit -m all -m "Squashed-from: $(git rev-parse wt/x)"'
+KEEP = "git update-ref refs/sot-tui/merged/wt/x/$(git rev-parse wt/x) wt/x"
+
+
+class Afternoon(SystemClock):
+    def now(self):
+        return NOON + 3600
+
+
+def groups():
+    return finished.groups(Archive(Home("/none", clock=Afternoon()), os.environ))
+
+
+def sh(folder, script, at=NOON + 600):
+    who = {"NAME": "A", "EMAIL": "a@example.com", "DATE": f"{int(at)} +0000"}
+    more = {f"GIT_{role}_{key}": value for role in ("AUTHOR", "COMMITTER") for key, value in who.items()}
+    subprocess.run(["sh", "-ec", script], cwd=folder, env=os.environ | more, check=True, capture_output=True)
+
+
+@pytest.fixture
+def repo(home):
+    sh(home, "git init Api; cd Api; git checkout -b main; git commit --allow-empty -m start", NOON - DAY)
+    return home / "Api"
+
+
+@pytest.mark.parametrize("agent", ["claude", "codex"])
+def test_finished_when_turns_are_of_several_days_then_they_are_grouped_by_period_and_project(home, agent):
+    for folder, days in (("/b", 0), ("/a", 0), ("/a", 2), ("/a", 3)):
+        os.utime(write(home, agent, folder, f"task {folder}", NOON - days * DAY, answered=f"done {folder}"))
+    found = groups()
+    assert [(*one[:2], len(one.turns)) for one in found] == [
+        ("Today", "/a", 2), ("Today", "/b", 2), ("Earlier this week", "/a", 2),
+    ]  # fmt: skip
+    second, first = found[0].turns
+    assert (first.hit.text, first.answered, first.files) == ("task /a", "done /a", ("notes.md",))
+    assert first.secs == first.ended - first.hit.at > 0
+    assert (second.hit.text, second.files) == ("Second\nMailed", ())
+
+
+def test_finished_when_a_turn_still_runs_or_is_a_forks_copy_then_it_is_not_listed(home):
+    running, fork = write(home, "codex", "/a", "x", NOON), write(home, "claude", "/a", "x", NOON)
+    running.write_text(running.read_text().partition("task_complete")[0])
+    fork.write_text(fork.read_text().replace('"madeBy"', '"requestSessionId":"other","madeBy"'))
+    assert groups() == []
+
+
+@pytest.mark.parametrize(
+    ("there", "here", "state"),
+    [
+        (":", ":", "not committed"),
+        (COMMIT, ":", "not merged"),
+        (COMMIT, "git merge wt/x", "merged"),
+        (COMMIT, f"git merge wt/x; cd ../worktrees/*; echo more >notes.md; {COMMIT}", "merged"),
+        (COMMIT, f"git merge wt/x; {REMOVE}", "merged"),
+        (COMMIT, f"git merge --no-ff --no-edit wt/x; {REMOVE}; rm -r .git/logs", "merged"),
+        (COMMIT, SQUASH, "merged"),
+        (COMMIT, f"{SQUASH}; {KEEP}; {REMOVE}", "merged"),
+        (COMMIT, f"{REMOVE}; echo other >notes.md; {COMMIT}", "not known"),
+        (f"mv notes.md other; {COMMIT}", f"git merge wt/x; {REMOVE}", "not known"),
+    ],
+)
+def test_finished_when_the_work_is_in_a_worktree_then_git_says_what_became_of_it(home, repo, there, here, state):
+    tree = Path(adding.add(str(repo), "x").path)
+    write(home, "claude", tree, "task", NOON, branch="wt/x")
+    sh(tree, f"echo a >notes.md; {there}")
+    sh(repo, here, NOON + 700)
+    (group,) = groups()
+    assert (group.project, group.turns[1].files, group.turns[1].state) == (str(repo), ("notes.md",), state)
+
+
+def test_finished_when_a_command_committed_files_in_the_turn_then_they_count(home, repo):
+    write(home, "codex", repo, "task", NOON)
+    sh(repo, f"touch notes.md 'by shell'; {COMMIT}", NOON + 15)
+    sh(repo, f"touch later; {COMMIT}")
+    assert [(one.files, one.state) for one in groups()[0].turns] == [((), ""), (("by shell", "notes.md"), "committed")]
+
+
+def test_command_when_run_then_it_prints_each_turn_and_documented_keys(home, run):
+    assert run("finished") == "nothing was finished this week\n"
+    write(home, "claude", home, "task \x1b[2J", time.time() + DAY)  # still to be listed after midnight
+    assert "Asked     task ␛[2J\n    Answered  Answered\n    Changed   notes.md\n" in run("finished", "--today")
+    page = (RECORDED.parents[2] / "docs/json.md").read_text()
+    assert [key for key in run("finished", "--json")["turns"][0] if f"`{key}`" not in page] == []
+    run("finished", "x", code=2)
