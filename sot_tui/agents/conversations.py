@@ -12,7 +12,7 @@ import re
 from contextlib import suppress
 
 from sot_tui.base import jsonline, paths
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from sot_tui.agents.table import Table
@@ -22,6 +22,15 @@ FILE = "conversation"
 
 _HEAD_BYTES = 1 << 17
 """Bytes at the beginning of a conversation's file in which its folder and its first prompt stand."""
+
+
+class Past(NamedTuple):
+    """A conversation that a row is to start in."""
+
+    id: str
+    folder: str
+    """The agent's own folder that holds it."""
+    fork: bool = False
 
 
 def is_id(text: str) -> bool:
@@ -86,6 +95,14 @@ def can_resume(table: Table, folder: str, conversation: str) -> bool:
     except OSError:
         return True  # unreadable is not absent
     return not table.conversation or bool(files_of(table, folder, conversation))
+
+
+def point_at(table: Table, environ: dict[str, str], folder: str) -> None:
+    """Make an agent use a folder. Its default one is never named: that would move Claude Code's login."""
+    if table.folder_variable and os.path.realpath(table.folder_in(environ)) != os.path.realpath(folder):
+        environ.pop(table.folder_variable, None)
+        if os.path.realpath(table.folder_in(environ)) != os.path.realpath(folder):
+            environ[table.folder_variable] = folder
 
 
 def of_older_row(table: Table, folder: str, root: str, created: float) -> str:

@@ -1,0 +1,1 @@
+"""The screens of past conversations and of finished work."""

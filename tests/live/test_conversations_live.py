@@ -1,0 +1,73 @@
+"""Real conversations, four in one folder: found, taken up and forked by the keys of a dashboard in a terminal."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+
+import pytest
+
+from tests.machine import InRow, until
+
+pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
+TOPICS = ("aardvark", "bandicoot", "capybara", "dugong")
+
+
+@pytest.mark.parametrize("agent", ["claude", "codex"])
+def test_conversation_when_three_others_share_its_folder_then_the_right_one_goes_on(machine, set_up, agent):
+    api = set_up(agent, hooks=agent == "claude")
+    machine.write("../config/sot/agents/claude.toml", 'start = ["--permission-mode", "default"]')
+    commit = "git -c user.name=A -c user.email=a@example.com commit -q --allow-empty -m start"
+    for words in (commit.split(), *([agent, "-p" if agent == "claude" else "exec", topic] for topic in TOPICS)):
+        subprocess.run(words, cwd=machine.project, stdin=subprocess.DEVNULL, capture_output=True, check=True)
+
+    def found(word):
+        return [hit["session_id"] for hit in json.loads(machine.run("find", word, "--json"))["hits"]]
+
+    ids = {topic: found(topic) for topic in TOPICS}
+    assert found("hello") == [one for topic in reversed(TOPICS) for one in ids[topic]]
+    machine.start()
+    screen = machine.plain("sot-tui")
+
+    def press(topic, key, answer=""):
+        screen.shows("new agent")
+        screen.type(f"h{topic}\r")
+        screen.shows("1 found")
+        screen.shows(ids[topic][0][-12:])
+        screen.type(key)
+        if answer:
+            screen.shows("is in this folder already")
+            screen.type(answer)
+        until(lambda: "Conversations" not in screen.text(), screen.text)
+
+    def goes_on(place, topic, word):
+        """Say a word in a row, see what the model is sent, and return the conversations that have the word."""
+        row = InRow(machine, machine.ask("workspace.list")["workspaces"][place]["workspace_id"])
+        if agent == "codex" and place:
+            row.becomes("blocked", "Folder access")
+            row.answer("1")
+        row.shows(topic)
+        row.becomes("done" if agent == "claude" else "idle")
+        row.say(word)
+        until(lambda: api.heard(word), row.text)
+        assert [one for one in TOPICS if api.heard(one)] == [topic]
+        row.becomes("done")
+        return row, until(lambda: found(word))
+
+    press("bandicoot", "\r")
+    assert goes_on(0, "bandicoot", "echidna")[1] == ids["bandicoot"]
+    press("bandicoot", "\r")  # it is open, so this only goes there
+
+    (original,) = machine.home.rglob(f"*{ids['capybara'][0]}.jsonl")
+    before = original.read_bytes()
+    press("capybara", "F", "\r")
+    row, (copy,) = goes_on(1, "capybara", "fennec")
+    assert [copy] not in ids.values()
+    assert original.read_bytes() == before
+    until(lambda: f"resume {copy}" in machine.do("resume_line", row=row.id)["text"])
+
+    press("aardvark", "\r", "\t\r")
+    assert goes_on(0, "aardvark", "gerenuk")[1] == ids["aardvark"]
+
+    press("bandicoot", "F", "\t\r")
+    assert goes_on(0, "bandicoot", "hyrax")[1] not in ids.values()

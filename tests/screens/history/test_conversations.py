@@ -1,0 +1,109 @@
+"""Finding, reading, taking up and forking on the screen, with a real engine and a script that notes how it starts."""
+
+from __future__ import annotations
+
+import subprocess
+import time
+
+import pytest
+
+from bench.transcripts import write
+from sot_tui.agents.conversations import Past
+from sot_tui.agents.sessions.session import Session
+from sot_tui.engine.client import CreateRow, ResumeLine
+from sot_tui.fleet.values import Stance
+from sot_tui.screens.app import SotApp
+from tests.machine import machine
+from tests.screens.fleets import FakeClient, fleet
+from tests.screens.real import Opened, joined, put
+
+__all__ = ["machine"]
+
+
+async def sees(opened, words):
+    await opened.until(lambda: words in opened.screen_text(), words)
+
+
+async def look_for(opened, word):
+    await opened.pilot.press("h", *word, "enter")
+    await sees(opened, "1 found")
+
+
+@pytest.fixture
+def starts(machine):
+    log = machine.write("starts", "")
+    machine.write(".local/bin/claude", f'#!/bin/sh\necho "$PWD [$CLAUDE_CONFIG_DIR] $*" >>{log}; exec cat').chmod(0o700)
+    commit = "git -c user.name=A -c user.email=a@example.com commit -q --allow-empty -m start"
+    subprocess.run(commit.split(), cwd=machine.project, check=True)
+    return lambda: log.read_text().splitlines()
+
+
+async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_has_its_id(machine, comm_home, starts):
+    write(machine.home, "claude", machine.project, "ox", session="one")
+    write(machine.folder, "claude", f"{machine.folder}/worktrees/Api-wt-gone", "yak", session="two")
+    (machine.home / ".claude-auth").mkdir()
+    account = (machine.folder / ".claude").rename(machine.home / ".claude-auth/work")
+    put(comm_home, Api_box={"root": str(machine.project)})
+    async with joined(comm_home) as opened:
+        await opened.until(lambda: opened.engine.rows)
+        await look_for(opened, "ox")
+        await opened.click_in(opened.app.screen.lines, "1", times=2)
+        await opened.until(lambda: starts() and opened.app.screen is opened.nav)
+        assert starts()[0].startswith(f"{machine.project} [] --permission-mode auto --resume one ")
+        (row,) = opened.fleet.rows
+
+        await look_for(opened, "ox")
+        await opened.pilot.press("F")
+        await sees(opened, "is in this folder already")
+        await opened.pilot.press("enter")
+        await opened.until(lambda: starts()[1:] and opened.app.screen is opened.nav)
+        assert "Api-wt-fork-" in starts()[1]
+        assert "--resume one --fork-session" in starts()[1]
+        (fork,) = opened.fleet.rows.keys() - {row}
+        assert "--resume" not in (await opened.engine.do(ResumeLine(fork))).text
+
+        for wrong in ("deleted", "*"):
+            past = Past(wrong, str(account))
+            assert not (await opened.engine.do(CreateRow("", str(machine.project), past=past, instead_of=row))).good
+            assert not opened.engine.rows.find(row).ended
+
+        await look_for(opened, "yak")
+        await opened.click_key("take up")
+        await sees(opened, "Its worktree was removed")
+        await opened.pilot.press("enter")
+        await sees(opened, "is in this folder already")
+        await opened.pilot.press("right", "enter")
+        await opened.until(lambda: starts()[2:] and opened.app.screen is opened.nav)
+        assert starts()[2].startswith(f"{machine.project} [{account}] --permission-mode auto --resume two ")
+        assert "--resume two" in (await opened.engine.do(ResumeLine(row))).text
+
+
+async def test_screens_when_read_only_then_all_is_read_at_its_place_and_nothing_starts(comm_home):
+    long = "line\n" * 90
+    write(
+        comm_home.parent / "home", "codex", "/[b]p", long, time.time() + 86400, second=f"{long}[b]ox\x1b here\n{long}"
+    )
+    app = SotApp(FakeClient(fleet(stance=Stance.READ_ONLY, stance_why="It is read-only")))
+    async with app.run_test(size=(50, 20)) as pilot:
+        opened = Opened(None, app.desk.client, app, pilot)
+        await look_for(opened, "ox")
+        await sees(opened, "\n [b]ox␛ here")
+        await pilot.press("F")
+        await sees(opened, "It is read-only")
+        await pilot.press("W")
+        await sees(opened, "Today · [b]p  2 tasks")
+        await pilot.press("slash", "o", "x")
+        await sees(opened, "1 today")
+        await pilot.press("escape")
+        await opened.until(lambda: app.screen is opened.nav)
+
+
+async def test_conversation_when_open_in_another_terminal_then_it_asks_first(comm_home):
+    write(comm_home.parent / "home", "claude", "/p", "ox", session="one")
+    app = SotApp(FakeClient(fleet(sessions={"x": Session("claude", "one", pid=7, terminal="pts/3")})))
+    async with app.run_test(size=(80, 24)) as pilot:
+        opened = Opened(None, app.desk.client, app, pilot)
+        await look_for(opened, "ox")
+        await pilot.press("enter")
+        await sees(opened, "still open elsewhere")
+        assert "pts/3" in opened.screen_text()
