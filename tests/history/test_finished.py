@@ -76,6 +76,7 @@ def test_finished_when_a_turn_still_runs_or_is_a_forks_copy_then_it_is_not_liste
         (COMMIT, f"git merge wt/x; cd ../worktrees/*; echo more >notes.md; {COMMIT}", "merged"),
         (COMMIT, f"git merge wt/x; {REMOVE}", "merged"),
         (COMMIT, f"git merge --no-ff --no-edit wt/x; {REMOVE}; rm -r .git/logs", "merged"),
+        (COMMIT, f"GIT_REFLOG_ACTION='merge wt/x' git merge --ff-only $(git rev-parse wt/x); {REMOVE}", "merged"),
         (COMMIT, SQUASH, "merged"),
         (COMMIT, f"{SQUASH}; {KEEP}; {REMOVE}", "merged"),
         (COMMIT, f"{REMOVE}; echo other >notes.md; {COMMIT}", "not known"),
