@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from bench.measure import Figure
 
 _T = TypeVar("_T")
-_HELPERS = {"__init__", "__main__", "fleets", "measure", "pane", "table", "writer"}
+_HELPERS = {"__init__", "__main__", "fleets", "measure", "pane", "table", "transcripts", "writer"}
 _PARTS = sorted(path.stem for path in Path(__file__).parent.glob("*.py") if path.stem not in _HELPERS)
 _DOCUMENT = Path(__file__).parent.parent / "docs" / "bench.md"
 _QUICK_ROUNDS = 3

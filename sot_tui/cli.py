@@ -23,6 +23,8 @@ VERBS = {
     "answer": "answer a request or a question",
     "wait": "wait for an answer, or until an agent is done",
     "away": "turn away mode on or off",
+    "find": "search all past conversations",
+    "finished": "list the work finished today and this week",
     "status": "report what this session is doing",
     "leave": "unregister this session, or one that no longer exists",
     "relay": "send a message through the hub",
@@ -53,7 +55,15 @@ VERBS = {
     "man": "show the manual",
 }
 """The verbs, each a module of the same name in `verbs/` unless it is one of `ELSEWHERE`, and what each is for."""
-
+_FOLDERS = {
+    "ask": "questions",
+    "wait": "questions",
+    "changes": "worktree",
+    "merge": "worktree",
+    "find": "history",
+    "finished": "history",
+}
+"""The folders below `verbs` of those whose names do not say it."""
 ELSEWHERE = {
     "screen": "sot_tui.engine.casts",
     "record": "sot_tui.engine.recording",
@@ -179,9 +189,7 @@ def _run(words: list[str]) -> int:
 
 def module_of(verb: str) -> str:
     """Return the name of the module that is the verb."""
-    verb = f"worktree-{verb}" if verb in {"changes", "merge"} else verb
-    if verb in {"ask", "wait"}:
-        return f"sot_tui.verbs.questions.{verb}"
+    verb = f"{_FOLDERS[verb]}.{verb}" if verb in _FOLDERS else verb
     return ELSEWHERE.get(verb, f"sot_tui.verbs.{verb.replace('worktree-', 'worktree.').replace('-', '_')}")
 
 

@@ -36,7 +36,7 @@ class Weight(NamedTuple):
     standard_library_only: bool = False
 
 
-LIGHT = frozenset({"base", "comm", "wire", "agents", "session", "fleet", "work", "hooks", "setup"})
+LIGHT = frozenset({"base", "comm", "wire", "agents", "session", "fleet", "work", "hooks", "setup", "history"})
 
 ROOMS = {
     **dict.fromkeys(sorted(LIGHT), Weight(HEAVY | DEAR, LIGHT, standard_library_only=True)),

@@ -27,6 +27,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import demo_code
+import demo_conversations
 from demo_session import CAST, YOU, dead_lock_stands, has_joined
 
 from sot_tui.base import paths
@@ -170,6 +171,7 @@ class Demo:
                 done = await engine.do(CreateRow("", self._project(name), size=size))
                 if not done.good:
                     return done.sentence
+        demo_conversations.write(self.folder / "home")
         return ""
 
     async def _end_rows(self) -> None:

@@ -100,17 +100,17 @@ def is_deeper(value: object, limit: int) -> bool:
     return True
 
 
-def encode(value: object) -> str:
+def encode(value: object, indent: int | None = 2) -> str:
     """Return a value as one strict JSON document for a person or a program, with a newline at its end.
 
     What a terminal could act on is written as an escape, which a reader takes for the very same character. What stands
     for no character (a byte that is no UTF-8, half of a surrogate pair) becomes U+FFFD: no strict reader takes it.
     """
-    text = json.dumps(value, ensure_ascii=False, allow_nan=False, indent=2)
+    text = json.dumps(value, ensure_ascii=False, allow_nan=False, indent=indent)
     if text.isascii() and "\x7f" not in text:
         return text + "\n"
-    escapes: dict[int, str] = {code: _escape(code) for code in ACTING if code >= 0x7F}
-    return text.translate(escapes) + "\n"
+    acting = ACTING.intersection(map(ord, set(text))) - {0x0A}
+    return (text.translate({code: _escape(code) for code in acting}) if acting else text) + "\n"
 
 
 def compact(value: object) -> str:

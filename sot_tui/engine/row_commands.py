@@ -32,7 +32,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.doors import key_door
 from sot_tui.engine.hosting import row_refusal
-from sot_tui.engine.rows import making, origin
+from sot_tui.engine.rows import making, origin, taking_up
 from sot_tui.engine.rows.dialogs import Dialogs
 from sot_tui.engine.rows.row import LATCHED, Phase, Refused, Wanted
 from sot_tui.session import spawning
@@ -66,7 +66,7 @@ class RowCommands:
             return row_refusal(command, fleet.stance_why or "the rows of this box are not known yet")
         match command:
             case CreateRow():
-                return await (self._in_worktree if command.worktree else self._made)(rows, command)
+                return await self._created(rows, command)
             case OpenShell():
                 async with self._opening:
                     return await self._shell(rows, command)
@@ -96,6 +96,16 @@ class RowCommands:
             case _:
                 raise TypeError(f"no such command: {command!r}")
 
+    async def _created(self, rows: Rows, asked: CreateRow) -> RowDone:
+        if asked.past:
+            whole = await self._in_thread(partial(taking_up.completed, self._home, self._environ, rows.here, asked))
+            if isinstance(whole, Refused):
+                return RowDone(good=False, sentence=whole.sentence, code=whole.code)
+            if whole.instead_of:
+                return await taking_up.in_place(rows, whole)
+            asked = whole
+        return await (self._in_worktree if asked.worktree else self._made)(rows, asked)
+
     async def _in_worktree(self, rows: Rows, asked: CreateRow) -> RowDone:
         added = await self._in_thread(partial(making.worktree, self._home, self._environ, asked))
         if isinstance(added, Refused):
@@ -111,7 +121,7 @@ class RowCommands:
             planned = await self._in_thread(lambda: making.plan(self._home, self._environ, asked))
             if isinstance(planned, Refused):
                 return RowDone(good=False, sentence=planned.sentence, code=planned.code)
-            made = await rows.create(making.wanted(planned, asked))
+            made = await rows.create(replace(making.wanted(planned, asked), past=asked.past))
             if not tries or not isinstance(made, Refused) or made.code != "handle_in_use":
                 break
         if isinstance(made, Refused):

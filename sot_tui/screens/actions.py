@@ -31,6 +31,7 @@ class Where(Enum):
     RECOVER = "when you clear a lock"
     LOCKS = "in the list of locks"
     EVENTS = "in the event log"
+    HISTORY = "in conversations and finished work"
     FAR = "at a terminal on another machine"
     WHOLE = "at a long question"
     OWN_WORDS = "while you write an answer"
@@ -100,6 +101,8 @@ TABLE = (
     Action(Where.NAV, "zoom", ("Z",), "full screen", "Type in its terminal on the full screen."),
     Action(Where.NAV, "shell", ("exclamation_mark",), "shell", "Open a shell in this agent's folder.", writes=True),
     Action(Where.NAV, "details", ("I",), "details", "Show details: why it has this status, and since when."),
+    Action(Where.NAV, "conversations", ("h",), "history", "Search all conversations; take one up, or fork it."),
+    Action(Where.NAV, "finished", ("W",), "", "Show the work that was finished today and this week."),
     Action(Where.NAV, "mark", ("plus",), "mark", "Mark or unmark it, for the wall or for one message to several."),
     Action(Where.NAV, "rename", ("N",), "rename", "Give it a name and a note that only you see.", writes=True),
     Action(Where.NAV, "pin", ("p",), "pin", "Pin it to the top of its section, or unpin it.", writes=True),
@@ -192,6 +195,16 @@ TABLE = (
     Action(Where.EVENTS, "copy", ("y",), "copy", "Copy the selected line."),
     Action(Where.EVENTS, "recover", ("ctrl+r",), "", _RECOVER),
     Action(Where.EVENTS, "back", ("escape",), "back", "Clear the filter, or else go back."),
+    Action(Where.HISTORY, "take_up", ("enter",), "take up", "Continue this conversation in the list.", writes=True),
+    Action(Where.HISTORY, "fork", ("F",), "fork", "Continue in a copy; the original stays as it is.", writes=True),
+    Action(Where.HISTORY, "search", ("slash",), "search", "Change the words to look for."),
+    Action(Where.HISTORY, "pane_right", ("right",), "read", "Scroll in the conversation."),
+    Action(Where.HISTORY, "pane_left", ("left",), "", "Go back to the results."),
+    Action(Where.HISTORY, "finished", ("W",), "finished work", "Show the work that was finished today and this week."),
+    Action(Where.HISTORY, "conversations", ("h",), "history", "Search all conversations."),
+    Action(Where.HISTORY, "copy", ("y",), "copy id", "Copy the conversation's id."),
+    Action(Where.HISTORY, "reload", ("R",), "", "Read the conversations again."),
+    Action(Where.HISTORY, "back", ("escape",), "back", "Go back."),
     Action(Where.MAIL, "reply", ("r",), "reply", "Reply to the selected message.", writes=True),
     Action(Where.MAIL, "open_letter", ("enter",), "open", "Open the selected message; from a search, in its inbox."),
     Action(Where.MAIL, "next_need", ("space",), "next unread", "Go to your next unread message."),

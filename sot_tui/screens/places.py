@@ -39,6 +39,8 @@ PLACES = {
     "account": ("dialogs.account", "AccountPicker"),
     "theme": ("dialogs.theme", "ThemePicker"),
     "help": ("dialogs.help", "HelpScreen"),
+    "conversations": ("history.conversations", "ConversationsScreen"),
+    "finished": ("history.finished", "FinishedScreen"),
     "locks": ("locks", "LocksScreen"),
     "events": ("events", "EventsScreen"),
 }

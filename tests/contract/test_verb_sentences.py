@@ -450,6 +450,7 @@ def test_verbs_when_asked_for_then_every_one_is_listed_and_light_words_only(run:
     assert code == 0
     folder = Path(cli.__file__).with_name("verbs")
     verbs = {path.stem.replace("_", "-") for path in folder.glob("[a-z]*.py")}
+    verbs |= {path.stem for path in folder.glob("history/[a-z]*.py")}
     verbs |= {f"worktree-{path.stem}" for path in folder.glob("worktree/[a-z]*.py")}
     assert verbs == set(cli.VERBS) - set(cli.ELSEWHERE)
     for verb in cli.VERBS:

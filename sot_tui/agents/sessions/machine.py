@@ -185,6 +185,11 @@ class Machine:
 
     # -- the folders -------------------------------------------------------------------------------------------------
 
+    def folders(self) -> list[tuple[str, str]]:
+        """Return each agent's folders."""
+        self._scan()
+        return self._folders
+
     def _scan(self) -> None:
         now = self._home.clock.monotonic()
         known, pids = self._running, processes.all_pids()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from sot_tui.agents import catalog
+from sot_tui.agents.conversations import Past  # noqa: TC001  (the socket reads a command by its types)
 from sot_tui.engine.asks.command import Command, Outcome
 
 
@@ -48,6 +49,10 @@ class CreateRow(FromProcess, Command[RowDone]):
     """Columns and lines that its terminal starts with."""
     worktree: str = ""
     """The short name of a worktree to make first, and to start in."""
+    past: Past | None = None
+    """A conversation to take up or to fork."""
+    instead_of: str = ""
+    """With `past`: the row that the folder has already, which is ended and started in that conversation."""
 
 
 @dataclass(frozen=True, slots=True)

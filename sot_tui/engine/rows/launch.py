@@ -151,12 +151,13 @@ def plan(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resum
         return Launch((_found(row.command[0], environ, *table.search), *row.command[1:]), given)
     if not table.program:
         return Launch((environ["SHELL"] if _is_program(environ.get("SHELL", "")) else "/bin/sh",), given)
-    old = _conversation(home, row, table, given, paths.row_folder(environ, row.id)) if resumes else ""
+    old = _conversation(home, row, table, given, paths.row_folder(environ, row.id)) if resumes or row.past else ""
+    forks = bool(row.past and row.past.fork)
     conversation = old or (str(uuid.uuid4()) if any("{id}" in word for word in (*table.start, *table.new)) else "")
     needs_no_id = resumes and table.resume and not any("{id}" in word for word in (*table.start, *table.resume))
     said = (
         word.replace("{id}", conversation).replace("{path}", given["PATH"])
-        for word in (*table.start, *(table.resume if old or needs_no_id else table.new))
+        for word in (*table.start, *(table.fork if forks else table.resume if old or needs_no_id else table.new))
     )
     head, first = (_found(table.program, environ, *table.search), *said), [*filter(None, [table.first_prompt])]
     own, words = (*head, *first), (*head, *status_line.arguments(home, table, given, row.cwd, conversation), *first)
@@ -166,7 +167,7 @@ def plan(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resum
     if table.joins_as:
         name = row.agent_name or default_handle(row, table.joins_as, here)
         words = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{here.program}/sot-tui", name, *words)
-    return Launch(words, given, conversation, own)
+    return Launch(words, given, "" if forks else conversation, own)
 
 
 def default_handle(row: Row, joins_as: str, here: Place) -> str:
@@ -184,6 +185,8 @@ def prepare(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, re
         targets.equip(home, catalog.table_of(row.agent), environ, row.account)
     if row.agent != catalog.SHELL.key:
         conversations.keep(home, paths.row_folder(environ, row.id), row.agent, launch.conversation)
+    if row.past:
+        conversations.follow(home, paths.row_folder(environ, row.id), row.agent, launch.conversation, row.past.folder)
     return launch
 
 
@@ -199,6 +202,11 @@ def offered(known: own_files.Known, environ: Mapping[str, str]) -> tuple[tuple[s
 
 def _conversation(home: Home, row: Row, table: Table, given: dict[str, str], row_folder: str) -> str:
     """Return the conversation that a row takes up, empty for none, and point `given` at the folder that has it."""
+    if row.past:
+        if not any("{id}" in word for word in (table.fork if row.past.fork else table.resume)):
+            raise NotFound(f"your {table.key}.toml has no {{id}} in {'fork' if row.past.fork else 'resume'}")
+        conversations.point_at(table, given, row.past.folder)
+        return row.past.id
     folder = table.folder_in(given)
     try:
         kept = conversations.of_row(home, row_folder, row.agent)
@@ -211,9 +219,7 @@ def _conversation(home: Home, row: Row, table: Table, given: dict[str, str], row
         return kept
     if not conversations.can_resume(table, moved, kept):
         return ""
-    given.pop(table.folder_variable, None)
-    if table.folder_variable and table.folder_in(given) != moved:
-        given[table.folder_variable] = moved
+    conversations.point_at(table, given, moved)
     return kept
 
 

@@ -12,6 +12,8 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Container
 
+    from sot_tui.agents.conversations import Past
+
 
 class Phase(Enum):
     """Where the run of a row stands; the value is the wire's word."""
@@ -75,6 +77,8 @@ class Row:
     """Where its agent works, if that is below the root: a package of a monorepo."""
     beside: str = ""
     """For a side shell, the id of its agent's row, or the folder of a session that has no row."""
+    past: Past | None = None
+    """The conversation that its next start takes up; it is not saved."""
 
     @property
     def cwd(self) -> str:
@@ -130,3 +134,4 @@ class Wanted:
     """The process whose environment it gets; 0 for the engine's own."""
     size: tuple[int, int] | None = None
     beside: str = ""
+    past: Past | None = None

@@ -59,6 +59,7 @@ def check(
         account=wanted.account,
         command=wanted.command,
         folder=wanted.folder,
+        past=wanted.past,
         phase=Phase.STARTING,
     )
     others = [other for other in present if other is not same]

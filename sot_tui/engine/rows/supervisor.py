@@ -16,7 +16,7 @@ from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths
@@ -308,6 +308,18 @@ class Rows:
                 refused = Refused("persist_failed", f"{kept.row.label} keeps its account: {error.strerror or error}")
             return await self._start(kept, resumes=True) or refused
 
+    async def refit(self, key: str, **changes: Any) -> Refused | None:
+        """Change what a row runs at its next start."""
+        kept = self._kept(key)
+        if kept is None:
+            return _unknown(key)
+        async with kept.lock:
+            try:
+                await self._rewrite(kept, **changes)
+            except OSError as error:
+                return Refused("persist_failed", f"row '{kept.row.slug}' could not be saved: {error.strerror}")
+        return None
+
     def resume_line(self, key: str, asker: int = 0) -> Line:
         """Return the command that a resume would run, for a person, or why there is none."""
         kept = self._kept(key)
@@ -462,7 +474,7 @@ class Rows:
             phase = Phase.UNREACHABLE if started.held else Phase.TERMINAL
             self._set(kept, phase=phase, activation_error=started.why)
             return Refused("capsule_spawn_failed", f"capsule workspace could not be started: {started.why}")
-        self._set(kept, run=run, ended="", ended_at=0.0, crashed=False)
+        self._set(kept, run=run, ended="", ended_at=0.0, crashed=False, past=None)
         kept.failures = 0
         await self._look(kept)
         kept.poke.set()
@@ -701,11 +713,11 @@ class Rows:
             if self._rows.get(after.id) is kept:
                 self._say("run_changed", after)
 
-    async def _rewrite(self, kept: _Kept, *, agent_handle: str) -> None:
-        """Save a row with another declared handle, and only then count it as such."""
-        after = replace(kept.row, agent_handle=agent_handle)
+    async def _rewrite(self, kept: _Kept, **changes: Any) -> None:
+        """Save a row with these changes, and only then count it as such."""
+        after = replace(kept.row, **changes)
         await self._blocking(lambda: self._store.save(after))
-        kept.row = replace(kept.row, agent_handle=agent_handle)
+        kept.row = replace(kept.row, **changes)
 
     def _say(self, action: str, row: Row) -> None:
         for changed in tuple(self._listeners):

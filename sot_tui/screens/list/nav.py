@@ -186,6 +186,14 @@ class NavScreen(Limits):
         """Read what the engine did."""
         self.visit("events")
 
+    def action_conversations(self) -> None:
+        """Search past conversations."""
+        self.visit("conversations", self.terminal_size(), self.go_to)
+
+    def action_finished(self) -> None:
+        """Show finished work."""
+        self.visit("finished", self.terminal_size(), self.go_to)
+
     def action_reply(self) -> None:
         """Write to the marked handles, else to the selected one."""
         if marked := self._marked_handles():

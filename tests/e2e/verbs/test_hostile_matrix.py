@@ -35,6 +35,7 @@ WORDS: dict[str, list[str]] = {
     "despawn": ["alpha"],
     "probe": ["one"],
     "worktree-new": ["one"],
+    "find": ["word"],
 }
 """What a verb is given that needs words."""
 VERBS = [verb for verb in cli.VERBS if verb not in {"notifyd", "web"}]

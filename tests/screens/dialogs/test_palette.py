@@ -200,6 +200,7 @@ def _meaning(action: actions.Action) -> str:
         "further_up": "up", "further_down": "down", "start": "send", "keep": "go in", "open": "go in", "type": "go in",
         "to_terminal": "beside", "to_list": "beside", "left": "beside", "right": "beside", "copy_text": "copy",
         "comment": "compose", "fold": "go in", "to_files": "beside", "to_diff": "beside",
+        "take_up": "go in",
     }  # fmt: skip
     return about.get(action.name, action.name)
 
