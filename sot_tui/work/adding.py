@@ -9,7 +9,7 @@ import os
 
 from sot_tui.base.errors import Refused
 from sot_tui.base.light import NamedTuple
-from sot_tui.work import git, worktrees
+from sot_tui.work import git, ignored_files, project, worktrees
 from sot_tui.work.worktrees import Mark
 
 UNMARKED = "the worktree could not be marked as ours, so worktree-clean will leave it to you"
@@ -20,7 +20,8 @@ class Added(NamedTuple):
 
     path: str
     base: str
-    marked: bool
+    faults: tuple[str, ...]
+    """What went wrong after it was made."""
 
 
 def add(folder: str, shortname: str, said: str = "") -> Added:
@@ -38,19 +39,26 @@ def add(folder: str, shortname: str, said: str = "") -> Added:
         raise Refused(f"{path} is there already; nothing was made")
     if git.run(repo.main.path, "rev-parse", "--verify", "--quiet", f"refs/heads/{branch}").ok:
         raise Refused(f"there is a branch {branch} already, which may hold work; nothing was made")
+    setup = project.settings(repo.main.path).setup
     made = git.run(
         repo.main.path, "worktree", "add", "--quiet", "--no-track", "-b", branch, path, commit, bound=git.WRITE_S
     )
     if not made.ok:
         raise Refused(made.why)
-    return Added(path, base, _marked(path, Mark("" if base == commit else base, commit)))
+    marked = _noted(path, worktrees.MARK, worktrees.mark_text(Mark("" if base == commit else base, commit)))
+    faults = [] if marked else [UNMARKED]
+    if setup and not _noted(path, project.NOT_SET_UP, ""):
+        faults.append(f"its set-up will not run by itself: {setup}")
+    source = git.line(folder, "rev-parse", "--show-toplevel") if repo.main.bare else repo.main.path
+    return Added(path, base, (*faults, *ignored_files.bring(source or folder, path)))
 
 
-def _marked(path: str, mark: Mark) -> bool:
-    folder = git.git_folder(path)
+def _noted(path: str, name: str, text: str) -> bool:
+    if not (folder := git.git_folder(path)):
+        return False
     try:
-        with open(f"{folder}/{worktrees.MARK}", "x", encoding="utf-8") as file:
-            file.write(worktrees.mark_text(mark))
+        with open(f"{folder}/{name}", "x", encoding="utf-8") as file:
+            file.write(text)
     except OSError:
         return False
-    return bool(folder)
+    return True

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base import processes
 from sot_tui.base.errors import Refused, Unreadable
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import registry
@@ -15,6 +16,8 @@ from sot_tui.work import worktrees
 from sot_tui.work.worktrees import Mark, State, Tree
 
 if TYPE_CHECKING:
+    from collections.abc import Collection, Iterable, Mapping
+
     from sot_tui.comm.registry import Registry
 
 READ_S = 60
@@ -52,22 +55,33 @@ class Repository(NamedTuple):
         return parent if name in {".bare", ".git"} else self.main.path.removesuffix(".git")
 
 
-def run(folder: str, *words: str, bound: float = READ_S) -> Ran:
-    """Run git in a folder."""
+def run(
+    folder: str,
+    *words: str,
+    bound: float = READ_S,
+    given: bytes | int = b"",
+    more: Mapping[str, str] | None = None,
+    apart: bool = False,
+) -> Ran:
+    """Run git in a folder, with bytes or a descriptor `given` as its input, and `more` variables.
+
+    `apart` gives it a session of its own: it has no terminal, and finishes even if we are killed.
+    """
     import subprocess  # noqa: PLC0415  (dear, and only these verbs start a process)
 
     environ = {name: value for name, value in os.environ.items() if name not in REPOSITORY_VARIABLES}
-    environ |= {"LC_ALL": "C", "GIT_TERMINAL_PROMPT": "0", "GIT_EDITOR": "true"}
-    if bound == READ_S:
+    environ |= {"LC_ALL": "C", "GIT_TERMINAL_PROMPT": "0", "GIT_EDITOR": "true", **(more or {})}
+    if bound != WRITE_S:
         environ["GIT_OPTIONAL_LOCKS"] = "0"  # a look is in nobody's way
     command = ["git", "-C", folder, "-c", "core.fsmonitor=", *words]  # old git would run "false" as a program
     pipe = subprocess.PIPE
+    stdin, data = (given, None) if isinstance(given, int) else (pipe, given) if given else (subprocess.DEVNULL, None)
     try:
-        process = subprocess.Popen(command, env=environ, stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe)
+        process = subprocess.Popen(command, env=environ, stdin=stdin, stdout=pipe, stderr=pipe, start_new_session=apart)
     except OSError as error:
         return Ran(ok=False, out=b"", why=f"git could not be run: {error.strerror}")
     try:
-        out, err = process.communicate(timeout=bound)
+        out, err = process.communicate(data, timeout=bound)
     except subprocess.TimeoutExpired:
         process.terminate()  # git takes its locks away
         try:
@@ -79,6 +93,32 @@ def run(folder: str, *words: str, bound: float = READ_S) -> Ran:
     lines = [line for line in err.decode("utf-8", "replace").splitlines() if line.strip()]
     fatal = [line for line in lines if line.startswith(("fatal:", "error:"))] or lines
     return Ran(process.returncode == 0, out, fatal[0] if fatal else f"git {words[0]} ended with {process.returncode}")
+
+
+def text(folder: str, *words: str, given: bytes = b"", more: Mapping[str, str] | None = None) -> str:
+    """Return what git prints, without the last line break; raises Refused if it fails."""
+    ran = run(folder, *words, given=given, more=more, apart=True)
+    if not ran.ok:
+        raise Refused(ran.why)
+    return os.fsdecode(ran.out.removesuffix(b"\n"))
+
+
+def line(folder: str, *words: str) -> str:
+    """Return the same, but nothing if git fails: for what may well not exist."""
+    try:
+        return text(folder, *words)
+    except Refused:
+        return ""
+
+
+def names(folder: str, *words: str, more: Mapping[str, str] | None = None) -> list[str]:
+    """Return the entries that git prints with `-z`; raises Refused if it fails."""
+    return [entry for entry in text(folder, *words, more=more).split("\0") if entry]
+
+
+def joined(entries: Iterable[str]) -> bytes:
+    """Return entries as git reads them with `-z`."""
+    return b"".join(os.fsencode(entry) + b"\0" for entry in entries)
 
 
 def repository(cwd: str) -> Repository:
@@ -110,7 +150,7 @@ def git_folder(path: str) -> str:
     return os.fsdecode(ran.out.removesuffix(b"\n")) if ran.ok else ""
 
 
-def state_of(repo: Repository, tree: Tree, book: Registry | None, now: float) -> State:
+def state_of(repo: Repository, tree: Tree, book: Registry | None, now: float, base: str = "") -> State:
     """Return what is known of a linked worktree; without a registry nobody is known to be there, which is a fault."""
     faults: list[str] = [] if book is not None else ["the registry could not be read"]
     folder = "" if tree.missing else git_folder(tree.path)
@@ -121,7 +161,7 @@ def state_of(repo: Repository, tree: Tree, book: Registry | None, now: float) ->
         mark = _mark(f"{folder}/{worktrees.MARK}") if worktrees.MARK in names else None
     except OSError as error:
         faults.append(f"{folder}: {error.strerror}")
-    base = (mark.base if mark else "") or repo.main.branch or repo.main.head
+    base = base or (mark.base if mark else "") or repo.main.branch or repo.main.head
     handles = () if book is None else worktrees.joined_from(book, tree.path)
     live = tuple(handle for handle in handles if book is not None and registry.is_live(book.entry(handle), now))
     state = State(
@@ -135,7 +175,8 @@ def state_of(repo: Repository, tree: Tree, book: Registry | None, now: float) ->
     apart = run(tree.path, "rev-list", "--left-right", "--count", f"{as_ref(base)}...HEAD", "--")
     faults += [ran.why for ran in (looked, apart) if not ran.ok]
     if looked.ok:
-        state = state._replace(changes=worktrees.counted(looked.out))
+        ignored = (os.fsdecode(entry[3:]) for entry in looked.out.split(b"\0") if entry.startswith(b"!! "))
+        state = state._replace(changes=worktrees.counted(looked.out), holding=tuple(ignored))
     if apart.ok:
         behind, ahead = apart.out.split()
         state = state._replace(ahead=int(ahead), behind=int(behind))
@@ -151,7 +192,7 @@ def hidden_changes(path: str) -> int | None:
     return sum(os.path.lexists(os.path.join(os.fsencode(path), line[2:])) for line in told)
 
 
-def process_in(path: str) -> str:
+def process_in(path: str, but_rows: Collection[str] = ()) -> str:
     """Return the id of a process that works in a folder; empty for none, and where the system does not tell."""
     folder = os.path.realpath(path)
     for pid in os.listdir("/proc") if os.path.isdir("/proc/self/cwd") else ():
@@ -160,7 +201,9 @@ def process_in(path: str) -> str:
         except OSError:  # it has ended, or is another account's
             continue
         if place == folder or place.startswith(f"{folder}/"):
-            return pid
+            row = processes.variables_of(int(pid), ["SOT_WORKSPACE_ID"]).get("SOT_WORKSPACE_ID")
+            if row not in but_rows:
+                return pid
     return ""
 
 
@@ -189,6 +232,13 @@ def _with_folders(name: bytes) -> list[bytes]:
 def as_ref(base: str) -> str:
     """Return a base as git is to take it: a branch by its whole name, and a commit as it is."""
     return base if len(base) in {40, 64} and set(base) <= set("0123456789abcdef") else f"refs/heads/{base}"
+
+
+def noted_base(path: str) -> str:
+    """Return the base that `worktree-new` noted for a worktree, empty for none; raises OSError."""
+    note = f"{git_folder(path)}/{worktrees.MARK}"
+    mark = _mark(note) if os.path.lexists(note) else None
+    return mark.base if mark else ""
 
 
 def _mark(path: str) -> Mark | None:

@@ -13,7 +13,7 @@ import re
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
 
     from sot_tui.comm.registry import Registry
 
@@ -88,6 +88,10 @@ class State(NamedTuple):
     """Those of them that are live."""
     fault: str = ""
     """Why something is not known."""
+    unsaved: int | None = None
+    """Of the commits ahead, those that no ref of a squash reaches; None means all."""
+    holding: tuple[str, ...] | None = None
+    """The ignored paths that keep it; None means all."""
 
     @property
     def merged(self) -> bool | None:
@@ -203,7 +207,7 @@ def why_kept(state: State, cwd: str, *, named: bool, ignored: bool) -> str:
         return "this session stands in it"
     if state.busy:
         return f"{state.busy} goes on there"
-    return _unsaved(state.changes, state.ahead, state.base, ignored=ignored) or (
+    return _unsaved(state, state.changes, ignored=ignored) or (
         "nothing was done in it yet; name it to remove it" if tree.head == state.mark.start and not named else ""
     )
 
@@ -232,13 +236,20 @@ def based_on(state: State, there: Iterable[State]) -> str:
     return "" if above is None else f"{above.tree.path} has it for its base"
 
 
-def _unsaved(changes: Changes, ahead: int, base: str, *, ignored: bool) -> str:
+def some(names: Sequence[str], most: int = 8, between: str = ", ") -> str:
+    """Return the first names, and how many more there are."""
+    return between.join([*names[:most], *[f"and {len(names) - most:,} more"] * (len(names) > most)])
+
+
+def _unsaved(state: State, changes: Changes, *, ignored: bool) -> str:
+    ahead = state.ahead if state.unsaved is None else state.unsaved
+    holding = changes.ignored if state.holding is None else len(state.holding)
     if changes.changed or changes.untracked:
         return f"it holds what no commit holds: {changes.changed} changed, {changes.untracked} untracked"
     if ahead:
-        return f"{ahead} commit{'s' * (ahead > 1)} of it {'are' if ahead > 1 else 'is'} not in {base}"
-    if changes.ignored and not ignored:
-        return f"git ignores {changes.ignored} of its paths, which would go too; --ignored lets them"
+        return f"{ahead} commit{'s' * (ahead > 1)} of it {'are' if ahead > 1 else 'is'} not in {state.base}"
+    if holding and not ignored:
+        return f"git ignores {holding} of its paths, which would go too; --ignored lets them"
     return ""
 
 

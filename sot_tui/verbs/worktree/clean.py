@@ -16,7 +16,7 @@ from sot_tui.comm.home import home_here
 from sot_tui.comm.registry import Unread
 from sot_tui.session import identity
 from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
-from sot_tui.work import git, worktrees
+from sot_tui.work import cleaning, git, worktrees
 
 if TYPE_CHECKING:
     from sot_tui.work.git import Repository
@@ -59,7 +59,7 @@ def main(argv: list[str]) -> int:
         repo = git.repository(cwd)
     except SotError as error:
         return failed(f"{_SAYS} {error.sentence}")
-    states = [git.state_of(repo, tree, book, home.clock.now()) for tree in repo.linked]
+    states = [cleaning.state_of(repo, tree, book, home.clock.now()) for tree in repo.linked]
     code = Exit.OK
     for missing in sorted(set(wanted) - {state.shortname for state in states}):
         tell(f"{_SAYS} there is no worktree {missing}")
@@ -69,7 +69,7 @@ def main(argv: list[str]) -> int:
         if wanted and state.shortname not in wanted:
             continue
         why = worktrees.why_kept(state, cwd, named=bool(wanted), ignored=given.has("--ignored"))
-        why = why or worktrees.based_on(state, there.values()) or _unseen(state)
+        why = why or worktrees.based_on(state, there.values()) or cleaning.unseen(state.tree.path)
         why = why or _removed(repo, state, dry=given.has("--dry-run"))
         if why:
             answer(f"stays: {state.tree.path}: {why}")
@@ -79,30 +79,17 @@ def main(argv: list[str]) -> int:
     return code
 
 
-def _unseen(state: State) -> str:
-    """Return why a worktree stays for what neither git's status nor the registry shows: hidden files, and a process."""
-    hidden = git.hidden_changes(state.tree.path)
-    if hidden is None:
-        return "git did not say which files it was told not to look at"
-    if hidden:
-        return f"git was told not to look at {hidden} of its files, which may be changed"
-    pid = git.process_in(state.tree.path)
-    return f"process {pid} works in it" if pid else ""
-
-
 def _removed(repo: Repository, state: State, *, dry: bool) -> str:
     """Remove a worktree and its branch, or only say so; return why it stays when git refused."""
     tree = state.tree
     if dry:
         answer(f"would remove {tree.path} and {tree.branch}")
         return ""
-    gone = git.run(repo.main.path, "worktree", "remove", tree.path, bound=git.WRITE_S)
-    if not gone.ok:
-        return gone.why
-    # Only while it is the commit that was judged: whatever came on top meanwhile stays.
-    ref = f"refs/heads/{tree.branch}"
-    branch = git.run(repo.main.path, "update-ref", "-d", ref, tree.head, bound=git.WRITE_S)
-    answer(f"removed {tree.path}" + (f" and {tree.branch}" if branch.ok else f"; {tree.branch} stays: {branch.why}"))
+    try:
+        why = cleaning.remove(repo, tree)
+    except SotError as error:
+        return error.sentence
+    answer(f"removed {tree.path}" + (f"; {tree.branch} stays: {why}" if why else f" and {tree.branch}"))
     for handle in state.handles:
         answer(f"  @{handle} is still listed: sot-tui leave --name {handle}")
     if os.path.lexists(tree.path):

@@ -16,10 +16,11 @@ from sot_tui.comm import names, registry
 from sot_tui.comm.home import home_here
 from sot_tui.session import identity, rows, spawning
 from sot_tui.session.holders import Holders
+from sot_tui.verbs.shared.command_output import Relay
 from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
 from sot_tui.verbs.spawn import told
 from sot_tui.wire import endpoints
-from sot_tui.work import adding, worktrees
+from sot_tui.work import adding, project as projects, worktrees
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
@@ -35,6 +36,7 @@ Usage: sot-tui worktree-new SHORTNAME [--base BRANCH] [--agent AGENT] [--task TE
 
 Creates the folder <repo>-wt-SHORTNAME on a new branch, wt/SHORTNAME. Its agent is @<repo>-wt-SHORTNAME-<host>.
 If you have joined and a dashboard or daemon is running, the agent is started too; --no-row skips that.
+Ignored files named in .worktreeinclude are copied, and the command in `git config sot-tui.setup` runs first.
 Once the work is merged, `sot-tui worktree-clean` removes the worktree.
 """
 _SAYS = "comm-worktree-new.sh:"
@@ -56,20 +58,33 @@ def main(argv: list[str]) -> int:
     if here.refusal:
         return failed(f"{_SAYS} {here.refusal}")
     try:
-        path, base, marked = adding.add(identity.working_folder(), words[0], values.get("--base", ""))
+        path, base, faults = adding.add(identity.working_folder(), words[0], values.get("--base", ""))
     except SotError as error:
         return failed(f"{_SAYS} {error.sentence}")
-    if not marked:
-        tell(f"{_SAYS} {adding.UNMARKED}")
+    tell(*(f"{_SAYS} {fault}" for fault in faults))
     answer(f"made {path} on {worktrees.branch(words[0])}, from {base}")
     may_start = here.name or here.row.endswith(rows.SIDE_SHELL)
     if not given.has(_NO_ROW) and may_start and endpoints.of_this_box(home, os.environ).endpoint:
         return _row(home, here, path, values)
+    if why := _set_up(path):
+        return failed(f"{_SAYS} {why}")
     book, project = registry.read(home), identity.make_project(os.path.realpath(path))
     free = "" if isinstance(book, registry.Unread) else Holders(home, os.environ, project).free(book, here.handle_host)
     handle = free or names.derived(project.folder, here.handle_host, 1)
     answer(f"  its session is @{handle}: start an agent there, and it joins by itself")
     return Exit.OK
+
+
+def _set_up(path: str) -> str:
+    """Run the project's set-up here, as no row's terminal will; return why it failed."""
+    command, note = projects.due_set_up(path)
+    if command:
+        tell(f"Setting up: {command}")
+        with Relay() as relay:
+            if code := projects.run(path, command, relay.heard):
+                return f"the set-up failed (exit {code}); the worktree stays, so you can run it there again"
+        os.unlink(note)
+    return ""
 
 
 def _row(home: Home, here: Context, path: str, values: dict[str, str]) -> Exit:

@@ -13,7 +13,7 @@ from sot_tui.comm.home import home_here
 from sot_tui.comm.registry import Unread
 from sot_tui.session import identity
 from sot_tui.verbs.shared.console import failed, misused, say, say_json
-from sot_tui.work import git, worktrees
+from sot_tui.work import cleaning, git, worktrees
 
 if TYPE_CHECKING:
     from typing import Any
@@ -43,7 +43,7 @@ def main(argv: list[str]) -> int:
     home = home_here()
     book = registry.read(home)
     known = None if isinstance(book, Unread) else book
-    states = [git.state_of(repo, tree, known, home.clock.now()) for tree in repo.linked]
+    states = [cleaning.state_of(repo, tree, known, home.clock.now()) for tree in repo.linked]
     if given.has("--json"):
         shown = [_as_json(state, cwd) for state in states]
         say_json({"main": repo.main.path, "base": repo.main.branch or repo.main.head, "worktrees": shown})
@@ -68,6 +68,7 @@ def _facts(state: State) -> list[str]:
         found += [f"{ignored} ignored"] * bool(ignored)
     if state.ahead is not None and state.behind is not None:
         found += [f"{state.ahead} ahead of {state.base}"] if state.ahead else [f"merged into {state.base}"]
+        found += ["squashed"] if state.unsaved == 0 else []
         found += [f"{state.behind} behind"] if state.behind else []
     found += [f"{state.busy} goes on"] if state.busy else []
     found += ["locked"] if state.tree.locked else []

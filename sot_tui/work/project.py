@@ -1,0 +1,100 @@
+"""A project's own settings, and its set-up and check commands (decision 0048).
+
+The settings are git's (`git config sot-tui.check 'make test'`), so a clone or a branch can never bring a command along.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from contextlib import suppress
+
+from sot_tui.base.errors import Refused, SotError
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.work import git
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+NOT_SET_UP = "sot-tui-not-set-up"
+"""An empty file in a worktree's git folder, until its set-up has succeeded."""
+_SET_UP_FIRST = """\
+printf 'Setting up: %s\\n' "$2"
+(cd "$1" && /bin/sh -c "$2") || { code=$?; echo "Set-up failed (exit $code). Run again to retry."; exit $code; }
+rm -f "$3"; shift 3; exec "$@"
+"""
+_LOOK_SECS, _END_SECS = 0.1, 2.0
+_READ_BYTES = 1 << 20
+
+
+class Settings(NamedTuple):
+    """The `sot-tui.*` keys of a repository."""
+
+    setup: str = ""
+    check: str = ""
+    method: str = ""
+    made: tuple[str, ...] = ()
+    """Patterns of the ignored folders that can be made again."""
+
+
+def settings(folder: str) -> Settings:
+    """Return the settings of a folder's repository; raises Refused, because an unread check is not "no check"."""
+    entries = [entry.partition("\n") for entry in git.names(folder, "config", "-z", "--list")]
+    last = {key: value.strip() for key, _, value in entries}
+    made = (word for key, _, value in entries if key == "sot-tui.made" for word in value.replace(",", " ").split())
+    setup, check, method = (last.get(f"sot-tui.{key}", "") for key in ("setup", "check", "method"))
+    return Settings(setup, check, method.lower(), tuple(made))
+
+
+def due_set_up(top: str) -> tuple[str, str]:
+    """Return the set-up command that a worktree still needs, if any, and the file to remove afterwards."""
+    note = f"{git.git_folder(top)}/{NOT_SET_UP}" if os.path.isfile(f"{top}/.git") else ""
+    with suppress(SotError):
+        return settings(top).setup if os.path.exists(note) else "", note
+    return "", ""
+
+
+def set_up_first(top: str) -> tuple[str, ...]:
+    """Return what goes before an agent's command line so that a due set-up runs in its terminal."""
+    command, note = due_set_up(top)
+    return ("/bin/sh", "-c", _SET_UP_FIRST, "sh", top, command, note) if command else ()
+
+
+def run(folder: str, command: str, heard: Callable[[bytes], None]) -> int:
+    """Run a command and return its exit code; raises Refused if it cannot start.
+
+    `heard` gets its output, or nothing, ten times a second. If it raises, the command and its children are stopped.
+    """
+    import select  # noqa: PLC0415  (as below)
+    import signal  # noqa: PLC0415  (as below)
+    import subprocess  # noqa: PLC0415  (slow to import, and few verbs start a process)
+
+    environ = {name: value for name, value in os.environ.items() if name not in git.REPOSITORY_VARIABLES}
+    try:
+        process = subprocess.Popen(
+            ["/bin/sh", "-c", command], cwd=folder, env=environ, start_new_session=True,
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+        )  # fmt: skip
+    except OSError as error:
+        raise Refused(f"`{command}` could not be run: {error.strerror}") from error
+    with process:
+        pipes, code = [process.stdout.fileno()] if process.stdout else [], None
+        try:
+            while code is None:  # not until the pipe closes: a server that it left behind may keep that open
+                code, data = process.poll(), b""
+                if select.select(pipes, [], [], _LOOK_SECS if code is None else 0)[0]:
+                    data = os.read(pipes[0], _READ_BYTES)
+                    pipes = pipes if data else []
+                heard(data)
+        finally:
+            for number in [signal.SIGTERM, signal.SIGKILL] * (code is None):
+                with suppress(OSError, subprocess.TimeoutExpired):
+                    os.killpg(process.pid, number)
+                    process.wait(_END_SECS)
+    return code
+
+
+def output_lines(data: bytes) -> list[str]:
+    """Return a command's output without colours and empty lines. It is still foreign text."""
+    text = re.sub(r"\x1b\[[0-9;?]*[A-Za-z]", "", data.decode("utf-8", "replace"))
+    return [line.expandtabs(4) for line in text.splitlines() if line.strip()]
