@@ -1,0 +1,283 @@
+"""The merge dialog: all that will happen, then the check's output, then how it ended. Cancel has the keys first.
+
+Git and the check run in a thread of this window, with the person's own keys and PATH. Closing the dialog stops a
+check; a merge that has begun is finished. Once the work is merged or handed back, the person is back in the list.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from itertools import pairwise
+from threading import Event
+from typing import TYPE_CHECKING
+
+from textual import on, work
+from textual.containers import Horizontal, Vertical, VerticalScroll
+from textual.content import Content
+from textual.widgets import Button
+
+from sot_tui.base.errors import Refused, SotError
+from sot_tui.comm.home import Home
+from sot_tui.engine.client import ClearDone, EndRow, Outcome, Send
+from sot_tui.fleet import occupants, state as rules
+from sot_tui.screens import show
+from sot_tui.screens.actions import Where
+from sot_tui.screens.place import HIGH_FROM, Dialog
+from sot_tui.screens.widgets.bars import KeyLine
+from sot_tui.screens.widgets.pick import Option, Pick
+from sot_tui.work.merge import plan as plans, steps, wording
+from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, SQUASH, Wish
+
+if TYPE_CHECKING:
+    from textual.app import ComposeResult
+
+    from sot_tui.agents.occupant import Occupant
+    from sot_tui.screens.desk import Desk
+
+_HOW = (Option(MERGE, "merge"), Option(SQUASH, "squash"))
+_AFTER = (Option("clean", "clean up"), Option("keep", "keep working"))
+_BUTTONS = {MERGE: "Merge", SQUASH: "Squash", PULL_REQUEST: "Push and open"}
+_MOST_CELLS, _LABEL_CELLS, _MOST_LINES = 90, 11, 12
+_FRAME_ROWS, _GAP_ROWS = 9, 5
+"""Rows around the facts: the top bar, border, title, choices, buttons and keys; and the empty ones between them."""
+_END_SECS = 90.0
+
+
+class MergeDialog(Dialog[None]):
+    """One agent's branch, from the plan to the clean-up."""
+
+    WHERE = Where.MERGE
+    AUTO_FOCUS = "#merge-back"
+    OFFERS = True
+
+    def __init__(self, desk: Desk, key: str) -> None:
+        """`key` is the key or the identity of a line of the list."""
+        super().__init__(desk)
+        self._key, self._home = key, desk.home or Home(desk.fleet.home)
+        self._plan: plans.Plan | None = None
+        self._wish = Wish("")
+        self._busy = "Trying the merge …"
+        self._failed: steps.Done | None = None
+        self._output = steps.Tail()
+        self._left = Event()
+
+    def compose(self) -> ComposeResult:
+        """Lay out the choices, what will happen, and the buttons."""
+        with Vertical(classes="frame"):
+            yield show.Words(id="merge-title")
+            for name, options in (("how", _HOW), ("then", _AFTER)):
+                with Horizontal(classes="merge-line", id=f"merge-{name}-line"):
+                    yield show.Words(Content(name.capitalize()), classes="merge-label")
+                    yield Pick(options, options[0].key, self._chosen, self._go_on, id=f"merge-{name}")
+            with VerticalScroll(id="merge-body", can_focus=False):
+                yield show.Words(id="merge-facts")
+            yield show.Words(id="merge-result")
+            with Horizontal(id="merge-buttons"):
+                yield Button(Content("Cancel"), id="merge-back", compact=True)
+                yield Button(Content("Merge"), id="merge-go", variant="primary", compact=True)
+                yield Button(Content("Ask agent"), id="merge-hand_back", compact=True)
+            yield KeyLine(Where.MERGE)
+
+    def on_mount(self) -> None:
+        """Make the plan."""
+        self.action_reload()
+
+    def on_unmount(self) -> None:
+        """Stop a check, however the dialog ended."""
+        self._left.set()
+
+    # -- the plan ------------------------------------------------------------------------------------------------------
+
+    def _everybody(self) -> list[Occupant]:
+        names = {key: line.name for key, line in self.desk.glance.lines.items()}
+        return occupants.of(self.desk.fleet, self.desk.now(), names)
+
+    def action_reload(self) -> None:
+        """Make the plan again."""
+        self._busy, self._failed, self._output = "Trying the merge …", None, steps.Tail()
+        self._show()
+        self._look()
+
+    @work(group="plan", exclusive=True, exit_on_error=False)
+    async def _look(self) -> None:
+        line = self.desk.line(self._key)
+        try:
+            if line is None or not (line.one.root and rules.is_here(self.desk.fleet, line.one)):
+                raise Refused("That agent has no folder on this machine")
+            self._plan = await asyncio.to_thread(plans.make, self._home, line.one.root, self._everybody())
+        except SotError as error:
+            self._plan, self._failed = None, steps.Done(good=False, sentence=error.sentence)
+        else:
+            self._wish = self._wish._replace(method=self._wish.method or self._plan.settings.method or MERGE)
+            if not self._plan.subjects:
+                self._wish = Wish(MERGE)
+        self._busy = ""
+        self._show()
+
+    def _chosen(self, key: str) -> None:
+        if not self._busy:
+            self._wish = self._wish._replace(method=key) if key in _BUTTONS else Wish(self._wish.method, key == "clean")
+            self._failed, self._output = None, steps.Tail()
+        self._show()
+
+    def action_method(self) -> None:
+        """Choose the next way to merge."""
+        methods = [one for one in plans.METHODS if one != PULL_REQUEST or (self._plan and self._plan.remote)]
+        self._chosen(dict(pairwise(methods)).get(self._wish.method, MERGE))
+
+    def _go_on(self) -> None:
+        self.focus_next()
+
+    def action_other(self) -> None:
+        """Give the keys to the button on the left."""
+        self.focus_previous("Button")
+
+    def action_other_next(self) -> None:
+        """Give the keys to the button on the right."""
+        self.focus_next("Button")
+
+    def action_up(self) -> None:
+        """Give the keys to what is above."""
+        self.focus_previous()
+
+    action_down = _go_on
+
+    def action_page_up(self) -> None:
+        """Scroll up."""
+        self.piece("merge-body", VerticalScroll).scroll_page_up(animate=False)
+
+    def action_page_down(self) -> None:
+        """Scroll down."""
+        self.piece("merge-body", VerticalScroll).scroll_page_down(animate=False)
+
+    # -- showing -------------------------------------------------------------------------------------------------------
+
+    def _agents_task(self) -> str:
+        return (self._failed.task if self._failed else "") or (wording.task(self._plan) if self._plan else "")
+
+    def why_not(self, name: str) -> str:
+        """Return why an action can do nothing now."""
+        if name not in {"go", "hand_back", "method", "reload"}:
+            return ""
+        plan, line = self._plan, self.desk.line(self._key)
+        if (why := super().why_not(name) or self._busy) or name == "reload":
+            return why
+        if name == "hand_back":
+            can = self._agents_task() and line and not line.one.label
+            return "" if can else "There is no task that the agent could be sent"
+        if plan is None or not (plan.subjects or (name == "go" and wording.removes(plan, self._wish))):
+            return "There is nothing to merge"
+        return wording.obstacle(plan, self._wish) if name == "go" else ""
+
+    def _show(self) -> None:
+        if not self.is_open:
+            return
+        plan, wish, room = self._plan, self._wish, self.room(_MOST_CELLS) - 1
+        self.put("merge-title", show.words(wording.title(plan, wish) if plan else "Merge", "b"))
+        merges = bool(plan and plan.subjects)
+        self.piece("merge-how-line", Horizontal).display = merges
+        self.piece("merge-then-line", Horizontal).display = bool(
+            plan and merges and wording.removes(plan, Wish(wish.method))
+        )
+        if plan and (plan.remote or wish.method == PULL_REQUEST):
+            self.piece("merge-how", Pick).add([Option(PULL_REQUEST, "pull request")])
+        self.piece("merge-how", Pick).preset(wish.method)
+        self.piece("merge-then", Pick).preset("clean" if wish.clean else "keep")
+        fault = self._failed.sentence if self._failed else wording.obstacle(plan, wish) if plan else ""
+        said = self._busy or fault or self.desk.fleet.stance_why
+        result = show.hang("", said, room, 0, _MOST_LINES).stylize("$second" if self._busy else "b $error")
+        self.put("merge-result", result)
+        self.piece("merge-result", show.Words).display = bool(said)
+        height, body = self.app.size.height, self.piece("merge-body", VerticalScroll)
+        rows = height - _FRAME_ROWS - _GAP_ROWS * (height >= HIGH_FROM) - (len(result.split()) if said else 0)
+        body.styles.max_height, body.display = max(2, rows), plan is not None
+        output = [show.words(line, "$second") for line in self._output.lines()]
+        facts = wording.lines(plan, wish) if plan else []
+        told = Content("\n").join(output or [show.hang(*fact, room, _LABEL_CELLS, _MOST_LINES) for fact in facts])
+        if told != self.piece("merge-facts", show.Words).content:
+            self.put("merge-facts", told)
+            (body.scroll_end if output else body.scroll_home)(animate=False)
+        self._show_buttons(_BUTTONS[wish.method] if merges else "Clean up")
+
+    on_resize = time_passed = _show
+
+    def _show_buttons(self, verb: str) -> None:
+        plan, checked = self._plan, self._failed and self._failed.task
+        asks = "fix" if checked else "commit" if plan and plan.result.tree else "resolve"
+        for name, label in (("go", verb), ("hand_back", f"Ask it to {asks}")):
+            button = self.piece(f"merge-{name}", Button)
+            if button.has_focus and self.why_not(name):
+                self.set_focus(None)  # a second Enter must not land on Cancel
+            button.label, button.display = Content(label), not self.why_not(name)
+        self.show_keys()
+
+    # -- doing it ------------------------------------------------------------------------------------------------------
+
+    @on(Button.Pressed)
+    async def _button_pressed(self, event: Button.Pressed) -> None:
+        await self.action_act(str(event.button.id).removeprefix("merge-"))
+
+    def action_back(self) -> None:
+        """Close, and stop a check."""
+        self._left.set()
+        self.dismiss()
+
+    def action_go(self) -> None:
+        """Carry out the plan, once."""
+        if plan := self._plan:
+            self._busy, self._failed, self._output = "Working …", None, steps.Tail()
+            if plan.settings.check and plan.subjects:
+                self._busy = f"Running {plan.settings.check} …"
+            self._show()
+            self.app.run_worker(self._go(plan, self._wish), group="merge", exit_on_error=False)
+
+    async def _go(self, plan: plans.Plan, wish: Wish) -> None:
+        desk, loop = self.desk, asyncio.get_running_loop()
+        names = {one.handle: one.name for one in self._everybody()}
+
+        def end(row: str) -> None:
+            ended = asyncio.run_coroutine_threadsafe(desk.client.do(EndRow(row, remove=True)), loop).result(_END_SECS)
+            if not ended.good:
+                raise Refused(ended.sentence)
+
+        def heard(data: bytes) -> None:
+            if self._left.is_set():
+                raise Refused("Cancelled. Nothing was merged")
+            self._output.add(data)
+
+        def checked() -> None:
+            heard(b"")
+            self._busy, self._output = "Working …", steps.Tail()
+
+        asker = steps.Asker(self._home, lambda: occupants.of(desk.fleet, desk.now(), names), end, heard, checked)
+        done = await asyncio.to_thread(steps.carry_out, asker, plan, wish)
+        if done.good:
+            await self._mark_seen()
+        self._ended(done)
+
+    def action_hand_back(self) -> None:
+        """Send the agent its task."""
+
+        async def send(handle: str, name: str, task: str) -> None:
+            await self._mark_seen()  # first: the agent may finish again at once
+            sent = await self.desk.client.do(Send(handle, task))
+            words = f"Sent {name} the task. Press M again when it has finished"
+            self._ended(steps.Done(sent.good, words if sent.good else sent.sentence, task))
+
+        if line := self.desk.line(self._key):
+            self._busy = "Sending …"
+            self.app.run_worker(send(line.one.handle, line.name, self._agents_task()), exit_on_error=False)
+
+    async def _mark_seen(self) -> None:
+        desk, line = self.desk, self.desk.line(self._key)
+        if line and rules.has_done(desk.fleet, line.one, desk.now()):
+            await desk.client.do(ClearDone(line.one.handle))
+
+    def _ended(self, done: steps.Done) -> None:
+        if self.is_open and not done.good:
+            self._failed = done
+            self._look()
+            return
+        for screen in self.app.screen_stack[:0:-1] if self.is_open else ():
+            screen.dismiss()
+        self.desk.say(Outcome(done.good, done.sentence))
