@@ -1,0 +1,108 @@
+"""A day in a real terminal: three agents on one repository, from their start to the clean-up."""
+
+
+import pytest
+
+from tests.e2e.box import COMMAND
+from tests.machine import InRow, until
+from tests.screens.mailing import lines_of
+
+pytestmark = pytest.mark.e2e
+
+AGENT = r"""
+report() { printf '\033]2;%s\007' "$1"; }
+stty -echo; "$1" join; report ready; echo "set up with $(cat deps.o/env.o)"
+while read -r line; do report busy; eval "$line"; report ready; done
+"""
+
+
+def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_still_reachable(  # noqa: PLR0915
+    project, machine, open_dashboard, comm_home
+):
+    def turn(name, command):
+        mark = f"turn {len(made.read_text().split())} of {name} is over"
+        rows[name].type(f"{command}; git add -A; git commit -qm '{name} works'; clear; echo {mark}\r")
+        rows[name].shows(mark)
+        rows[name].becomes("idle")
+
+    def select(name):
+        terminal.press("g", *"j" * list(rows).index(name))
+        terminal.until(lambda: any(one[:1] == "▌" and name in one[:38] for one in terminal.text().split("\n")), name)
+
+    def mail(name):
+        return until(lambda: lines_of(comm_home, f"alpha-wt-{name}-box"))[-1]["msg"]
+
+    def merged(name, how):
+        terminal.shows(f"{how} wt/{name} into main. Removed its worktree and branch")
+        terminal.hides(f"alpha/{name}")
+        del rows[name]
+
+    made, rows = machine.write("commits", ""), {}
+    project.save(project.work, {".worktreeinclude": "env.o\n", "price.py": "RATE = 1\n"})
+    project.write(project.work, {"env.o": "the key", ".git/hooks/post-commit": f"git rev-parse HEAD >>{made}\n"})
+    (project.work / ".git/hooks/post-commit").chmod(0o755)
+    for key, value in {"setup": "mkdir deps.o; cp env.o deps.o", "made": "deps.o", "check": "! git grep '<<<'"}.items():
+        project.git("config", f"sot-tui.{key}", value)
+    start = [str(machine.write("robin", AGENT)), COMMAND]
+    table = f'program = "sh"\nstart = {start}\n[titles]\nworking = "^busy"\nidle = "^ready"\n'
+    machine.write("../config/sot/agents/robin.toml", table)
+    machine.write("../config/sot/tui.toml", 'on_leave = "never"\n')
+    terminal = open_dashboard(120, 40)
+    until(lambda: machine.ask("ping"))
+    for name in ("cart", "docs", "tax"):
+        started = machine.do("create_row", label="", root=str(project.work), agent="robin", worktree=name)
+        rows[name] = InRow(machine, started["row"])
+        rows[name].shows("set up with the key")
+    turn("cart", "echo 'RATE = 2' >price.py")
+    turn("docs", "echo draft >guide; git add guide; git commit -qm draft; git reset -q HEAD~; echo final >guide")
+    turn("tax", "echo 'RATE = 3' >price.py")
+    terminal.shows("3 quiet")
+
+    # The changes, a comment, and a second round that shows only what is new.
+    select("cart")
+    terminal.press("f")
+    terminal.shows("RATE = 2")
+    terminal.press("j", "c")
+    terminal.shows("keep the comment")
+    terminal.send("Please test this\r")
+    terminal.shows("^s send")
+    terminal.press("C-s")
+    assert all(words in mail("cart") for words in ("price.py", "RATE = 2", "Please test this"))
+    terminal.press("Escape")
+    terminal.shows("3 quiet")
+    turn("cart", f"{COMMAND} poll; echo 'assert RATE' >test.py")
+    terminal.shows("3 quiet")
+    terminal.press("f")
+    terminal.shows("assert RATE")
+    assert not terminal.says("RATE = 2")
+    terminal.press("M")
+    terminal.shows("Ends alpha/cart")
+    terminal.press("C-s")
+    merged("cart", "Merged")
+
+    # A squash, by mouse.
+    select("docs")
+    terminal.press("M")
+    terminal.click("○ squash")
+    terminal.shows("refs/sot-tui/merged/wt/docs")
+    terminal.click("Squash", beside="Cancel")
+    merged("docs", "Squashed")
+
+    # A conflict goes back to its agent.
+    select("tax")
+    terminal.press("M")
+    terminal.shows("Conflicts price.py")
+    terminal.press("C-s", "r")
+    terminal.shows("Sent alpha/tax the task")
+    turn("tax", f"{mail('tax').split('`')[1]}; echo 'RATE = 5' >price.py")
+    terminal.shows("1 quiet")
+    terminal.press("M")
+    terminal.shows("Conflicts None")
+    terminal.press("Right", "Enter")
+    merged("tax", "Merged")
+
+    assert (project.git("branch"), project.git("status", "-s")) == ("* main\n", "")
+    assert not list(project.tree("tax").parent.iterdir())
+    assert project.git("show", "main:price.py", "main:guide", "main:test.py") == "RATE = 5\nfinal\nassert RATE\n"
+    assert len(commits := set(made.read_text().split())) == 6
+    assert commits <= set(project.git("rev-list", "--all").split())

@@ -1,0 +1,68 @@
+"""The merge dialog on a real engine and a real repository, and the set-up in an agent's terminal."""
+
+from sot_tui.base.proof import SystemProcs
+from tests.machine import InRow, until
+from tests.screens.mailing import lines_of
+from tests.screens.real import joined
+
+
+async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_last_merges(project, comm_home):
+    async def opens(check):
+        project.git("config", "sot-tui.check", check)
+        opened.nav.select("a")
+        await opened.pilot.press("M")
+        await opened.until(lambda: "1 commit, 1 file, +1 -0" in opened.says("#merge-facts"))
+
+    async def closed():
+        await opened.until(lambda: opened.app.screen is opened.nav)
+
+    project.agent("a", {"[b]x": "x\n"})
+    project.report("a")
+    before = project.tip("main")
+    async with joined(comm_home, (50, 20)) as opened:
+        await opens("echo $$; exec sleep 600")
+        assert "Write [b]x" in opened.screen_text()
+        assert opened.app.focused.id == "merge-back"
+        await opened.pilot.press("right", "enter", "enter")
+        await opened.until(lambda: opened.says("#merge-facts").isdigit())
+        pid = int(opened.says("#merge-facts"))
+        await opened.pilot.press("escape")
+        await opened.until(lambda: SystemProcs().start_of(pid) is None)
+
+        await opens("seq 100; false")
+        await opened.pilot.press("ctrl+s")
+        await opened.until(lambda: "Ask it to fix" in opened.screen_text() and " 100 " in opened.screen_text())
+        await opened.pilot.click("#merge-hand_back")
+        await closed()
+        assert lines_of(comm_home, "a")[0]["msg"].endswith("> 99\n> 100")
+        assert project.tip("main") == before
+
+        await opens("true")
+        await opened.pilot.press("M", "ctrl+s")
+        await closed()
+        assert opened.app.desk.said.sentence.startswith("Squashed wt/a into main")
+
+
+def test_set_up_when_it_fails_then_it_runs_again_until_it_has_succeeded_once(project, machine):
+    def again():
+        assert machine.do("end_row", row=row.id, remove=False)["good"]
+        assert machine.do("resume_row", row=row.id)["good"]
+        row.shows("agent runs")
+
+    project.git("config", "sot-tui.setup", "echo x >>../runs; test -e ../mended")
+    machine.start()
+    command = ["sh", "-c", "echo agent runs; exec cat"]
+    made = machine.do("create_row", label="", root=str(project.work), agent="none", command=command, worktree="a")
+    row, beside = InRow(machine, made["row"]), project.tree("a").parent
+    row.becomes("ended", "crashed")
+    (beside / "mended").touch()
+    again()
+    again()
+    assert (beside / "runs").read_text() == "x\nx\n"
+
+    project.report("a", workspace_id=row.id, state="working", floor="user")
+    assert "Its folder stays: @a is still working" in project.merge("a")
+    project.report("a", workspace_id=row.id)
+    assert "Ends @a Removes" in project.merge("a")
+    until(lambda: row.line() is None)
+    assert not project.tree("a").exists()

@@ -1,0 +1,166 @@
+"""People and agents at random around merge and clean-up: nothing is lost, and no merge is left half done.
+
+After each of our commands, every commit that a ref or a reflog knew is still known, every commit that a ref reached is
+still reached, the stashes are the same, and every file that no commit holds is as it was.
+"""
+
+import os
+import random
+import subprocess
+from collections import Counter
+from contextlib import suppress
+from itertools import count
+
+import pytest
+
+from tests.merging.project import LONG_AGO, Project, files_in
+
+pytestmark = [
+    pytest.mark.stress,
+    pytest.mark.disk,
+    pytest.mark.skipif(not os.path.isdir("/proc/self"), reason="needs /proc and flock"),
+]
+
+THEIRS = {
+    "echo $N >f$N; echo $N >z$N; git add -A; git commit -m $N": 12,
+    "echo $N >one; git commit -am $N": 2,
+    "git mv $(git ls-files 'f*' | head -1) f$N; git commit -m $N": 1,
+    "echo $N >shared.o; git add -f shared.o; git commit -m $N": 1,
+    "git commit --amend -m $N": 1,
+    "git switch --detach && git commit --allow-empty -m $N && git switch -": 1,
+    "echo $N >>one": 1,
+    "echo $N >new$N": 1,
+    "echo $N >staged$N; git add staged$N": 1,
+    "echo $N >$N.o": 1,
+    "echo $N >shared.o": 1,
+    "echo $N >env.o": 1,
+    "mkdir -p made.o; echo $N >made.o/spare": 1,
+    "git clean -fX; echo brought >env.o": 3,
+    "git stash -u": 2,
+    "git stash pop": 1,
+    "git rebase main": 2,
+    "git rebase --abort; git merge --abort; git add -A; git commit -m $N; git merge -X ours --no-edit main": 3,
+    "git switch --detach && git branch -D wt/${PWD##*-}": 0.5,
+    "git switch wt/${PWD##*-} || git switch main || git switch -c wt/${PWD##*-}": 4,
+}
+OURS = {"merge": 6, "killed": 4, "git killed": 2, "both killed": 2, "full": 2, "fills up": 2, "clean": 2}
+
+
+@pytest.fixture
+def small(box):
+    """Return a project on a small disk of its own, where one can be mounted."""
+    disk = box.work.parent
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=24m", "tmpfs", disk], check=False, capture_output=True)
+    box.work.mkdir(exist_ok=True)
+    yield Project(box)
+    subprocess.run(["umount", "-l", disk], check=False, capture_output=True)
+
+
+def uncommitted(project):
+    found = {}
+    for tree in (project.work, *project.work.parent.glob("worktrees/*")):
+        names = project.git("ls-files", "-om", at=tree) + project.git("diff", "--cached", "--name-only", at=tree)
+        found |= {tree / name: (tree / name).read_text() for name in names.split() if (tree / name).is_file()}
+    return found
+
+
+def commits(project):
+    return [set(project.git("rev-list", "--all", *more).split()) for more in ((), ("--reflog",))]
+
+
+def ours(project, dice, kind, name):
+    words = ("merge", f"@{name}", *dice.choice([(), (), ("--squash",), ("--squash",), ("--squash", "--keep")]))
+    filler, wire = project.work.parent / "filler", dice.choice(["AT_FILE", "AT_REF"])
+    fill = f"cat /dev/zero >>{filler} 2>&-; true" if os.path.ismount(filler.parent) else "true"
+    if kind == "killed":
+        step = dice.choice(["", "commit-tree", "--ff-only", "update-ref", "worktree remove"])
+        return project.killed(*words, KILL_ON=step, KILL_AT="" if step else str(dice.randrange(130)))
+    if kind == "full":
+        subprocess.run(["sh", "-c", fill], check=True)
+        with suppress(FileNotFoundError):
+            os.truncate(filler, filler.stat().st_size - 4096 * dice.choice([0, 1, 2, 4, 8, 70]))
+    trip = {"git killed": "kill -9 $PPID", "both killed": "kill -9 $(ps -o ppid= $PPID) $PPID", "fills up": fill}
+    words = ("worktree-clean",) if kind == "clean" else words
+    code = project.box.run(*words, env={**project.box.env, wire: trip.get(kind, "")})[0]
+    filler.unlink(missing_ok=True)
+    if kind in trip:
+        project.unlock()
+        note = project.work / ".git/sot-tui-merge"
+        if note.exists() and note.read_text().startswith(project.tip("main")):  # nothing could repair it until now
+            assert kind != "git killed"
+            assert "after undoing an interrupted merge" in project.run(*words)[0]
+            return "repaired"
+    return code
+
+
+def judged(project, dice, kind, name):
+    def outside():
+        return project.git("stash", "list", "--format=%H"), project.git("status", "--porcelain")
+
+    loose, known, same = uncommitted(project), commits(project), outside()
+    old, files = project.tip("main"), files_in(project.work)
+    tip = project.git("rev-parse", "HEAD", at=project.tree(name)).strip()
+    code = ours(project, dice, kind, name)
+    assert all(before <= after for before, after in zip(known, commits(project), strict=True))
+    assert outside() == same
+    for path, text in loose.items():
+        spare = path.name == "spare" or text == project.brought.get(path)
+        assert path.read_text() == text if path.exists() else spare and not path.parent.exists(), path
+    if project.tip("main") == old:
+        assert files_in(project.work) == files
+    else:
+        project.git("merge-base", "--is-ancestor", old, "main")
+        assert tip in project.git("log", "-1", "--format=%H %P %B", "main")
+    return kind, code, "as it was" if project.tip("main") == old else "merged", project.tree(name).exists()
+
+
+@pytest.mark.parametrize(
+    ("seed", "steps"), [(0, 25), *(pytest.param(seed, 125, marks=pytest.mark.torture) for seed in range(1, 41))]
+)
+def test_merges_when_anything_happens_around_them_then_nothing_is_lost(small, seed, steps):
+    dice, seen, kinds, names = random.Random(seed), Counter(), THEIRS | OURS, ["", "", ""]
+    small.trip_wires()
+    small.save(small.work, {".worktreeinclude": "env.o\n"})
+    small.write(small.work, {"env.o": "brought\n"})
+    small.git("config", "sot-tui.made", "made.o")
+    small.brought = {}
+    for step, kind in enumerate(dice.choices(list(kinds), list(kinds.values()), k=steps)):
+        slot = dice.randrange(len(names))
+        if not small.tree(names[slot]).exists():
+            names[slot] = f"a{step}"
+            small.run("worktree-new", names[slot], "--base", "main")
+            small.report(names[slot], last_seen=LONG_AGO)
+            small.save(small.tree(names[slot]), {f"g{step}": "new", f"zz{step}": "new"})
+            small.brought[small.tree(names[slot]) / "env.o"] = (
+                files_in(small.work).get(small.work / "env.o", b"").decode()
+            )
+        if kind in OURS:
+            seen[judged(small, dice, kind, names[slot])] += 1
+        else:
+            at, env = dice.choice([small.work, *[small.tree(names[slot])] * 3]), {**small.box.env, "N": str(step)}
+            subprocess.run(["sh", "-c", kind], cwd=at, env=env, capture_output=True, check=False)
+    small.git("fsck", "--connectivity-only")
+    print(*(f"\nseen {times} {what}" for what, times in seen.items()))  # noqa: T201
+
+
+@pytest.mark.torture
+@pytest.mark.parametrize("method", ["--merge", "--squash"])
+def test_merge_when_killed_at_each_git_then_as_it_was_or_merged(project, method):
+    name = ""
+    for step in count():
+        if not name:
+            project.agent(name := f"a{step}")
+            project.commit(f"main{step}")
+        before, tip = project.picture(), project.tip(f"wt/{name}")
+        code = project.killed("merge", f"@{name}", method, KILL_AT=str(step))
+        if project.picture() != before:
+            assert (project.git("show", f"main:{name}"), project.git("status", "-s")) == (f"{name}\n", "")
+            merged = project.tip("main")
+            if project.tree(name).exists():
+                assert "Removed its worktree and branch" in project.merge(name, method)
+            assert (project.tip("main"), tip in commits(project)[0]) == (merged, True)
+            name = ""
+        if code == 0:
+            print(f"\nseen {step} kills")  # noqa: T201
+            break
+        assert code != 1

@@ -1,0 +1,175 @@
+"""`sot-tui merge` and the start of a worktree, in real repositories."""
+
+import os
+import pty
+import shutil
+import subprocess
+
+import pytest
+
+from tests.merging.project import LONG_AGO
+from tests.screens.mailing import lines_of
+
+pytestmark = pytest.mark.e2e
+
+LINES = "".join(f"line {number}\n" for number in range(30))
+
+
+@pytest.mark.parametrize("old", [False, True], ids=["merge-tree", "temporary index"])
+def test_conflict_when_found_then_nothing_is_touched_and_it_is_a_task(project, old):
+    path = {"PATH": project.before_git('case "$*" in *--write-tree*) exit 129;; esac')} if old else {}
+    odd = "-ä \x1b]0;x\a\n"
+    project.save(project.work, {"long": LINES})
+    tree = project.agent("a", {odd: "theirs", "long": f"{LINES}more\n"})
+    project.git("mv", "long", "moved")
+    project.save(project.work, {odd: "ours"})
+    project.box.join()
+    project.report("a")
+    before = project.picture()
+    assert "Conflicts -ä ␛]0;x␇␊ " in project.merge("a", "--ask-agent", code=1, **path)
+    assert project.picture() == before
+    assert "`git merge main`" in lines_of(project.box.comm, "a")[0]["msg"]
+    project.save(tree, {odd: "ours"})
+    assert "Merged wt/a into main. Its folder stays: @a is live there" in project.merge("a", **path)
+    assert (project.work / "moved").read_text() == f"{LINES}more\n"
+    assert (project.tip("main^2"), project.git("status", "-s")) == (project.tip("wt/a"), "")
+
+
+def test_squash_when_work_goes_on_then_exactly_the_kept_commits_count_as_saved(project):
+    tree, first = project.agent("a"), project.tip("wt/a")
+    project.merge("a", "--squash", "--keep")
+    assert "would remove" in project.run("worktree-clean", "--dry-run")[0]
+    project.save(tree, {"a": "again\n"})
+    amended = project.tip("wt/a")
+    project.git("commit", "--amend", "-qm", "Second round", at=tree)
+    second = project.tip("wt/a")
+    assert "1 commit of it is not in main" in project.run("worktree-clean")[0]
+    assert "Removed its worktree and branch" in project.merge("a", "--squash")
+    assert project.git("log", "--format=%s").splitlines() == ["Second round", "Write a", "one"]
+    kept = {f"merged/wt/a/{first}", f"merged/wt/a/{second}", f"reflog/wt/a/{amended}"}
+    assert set(project.git("for-each-ref", "--format=%(refname:strip=2)").split()) == {"main", *kept}
+
+
+def test_squash_when_its_ref_is_taken_then_that_is_not_overwritten_and_the_branch_stays(project):
+    tree, other = project.agent("a"), project.tip("main")
+    project.git("update-ref", ref := f"refs/sot-tui/merged/wt/a/{project.tip('wt/a')}", other)
+    assert "could not be written" in project.merge("a", "--squash")
+    assert (project.tip(ref), tree.exists()) == (other, True)
+
+
+def test_target_when_it_is_held_then_who_and_what_next(project):
+    def refused(words):
+        before = project.picture()
+        assert words in project.merge("a", code=1)
+        assert project.picture() == before
+
+    project.agent("a", {"x.o": "tracked here"})
+    project.report("boss", root=str(project.work), state="working", floor="user")
+    refused("where @boss is working. Merge when its turn has ended")
+    project.report("boss", root=str(project.work))
+    project.write(project.work, {"one": "edited", "x.o": "ignored here"})
+    refused("(used by @boss), which has uncommitted changes")
+    project.git("commit", "-qam", "Edit")
+    refused("would overwrite x.o")
+    project.git("-c", "sequence.editor=echo break >", "rebase", "-qi", "HEAD~")
+    refused("a rebase is under way")
+    project.git("rebase", "--abort")
+    project.git("switch", "-qc", "other")
+    project.merge("a")
+    assert (project.git("show", "main:x.o"), (project.work / "x.o").read_text()) == ("tracked here", "ignored here")
+
+
+def test_check_when_it_fails_or_the_branch_moves_meanwhile_then_nothing_is_merged(project):
+    tree, before = project.agent("a"), project.tip("main")
+    project.git("config", "sot-tui.check", "echo broken $(cat a); exit 3")
+    project.merge("a", "--dry-run")
+    assert "broken a sot-tui merge: The check failed (exit 3)" in project.merge("a", code=1)
+    project.git("config", "sot-tui.check", "git commit -q --amend -m unseen")
+    assert "has changed since you looked" in project.merge("a", code=1)
+    project.write(tree, {"a": "edited"})
+    assert "would test changes that are not committed" in project.merge("a", code=1)
+    assert project.tip("main") == before
+    assert "Left out 1 file not committed" in project.merge("a", "--no-check")
+    assert (project.tip("main"), (tree / "a").read_text()) == (project.tip("wt/a"), "edited")
+
+
+def test_worktree_when_set_up_then_only_other_ignored_files_hold_it(project):
+    project.save(project.work, {".gitignore": "*.o\nconf\ndeps\n", ".worktreeinclude": "conf/\nloose\n"})
+    project.write(project.work, {"conf/key": "secret", "loose": "not ignored", "x.o": "not named"})
+    (project.work / "conf/key").chmod(0o600)
+    project.git("config", "sot-tui.setup", "mkdir -p web/deps && cp conf/key web/deps")
+    project.git("config", "sot-tui.made", "deps")
+    tree = project.new("a")
+    assert sorted(path.name for path in tree.glob("[!.]*")) == ["conf", "one", "web"]
+    assert (tree / "conf/key").stat().st_mode & 0o777 == 0o600
+    project.report("a", last_seen=LONG_AGO)
+    project.write(tree, {"conf/key": "edited", "deps": "a file, not a folder"})
+    assert "exist only there: conf/key, deps" in project.merge("a")
+    project.write(tree, {"conf/key": "secret"})
+    (tree / "deps").unlink()
+    project.run("worktree-clean", "a")
+    project.git("config", "sot-tui.setup", "exit 4")
+    assert "the set-up failed (exit 4)" in project.run("worktree-new", "b", code=1)[1]
+
+
+def test_include_when_the_branch_has_a_link_there_then_nothing_is_written_through_it(project, tmp_path):
+    (project.work / "conf").symlink_to(tmp_path)
+    project.commit("link")
+    (project.work / "conf").unlink()
+    project.write(project.work, {".worktreeinclude": "*.o", "conf/a.o": "", "x.o": ""})
+    assert (project.new("a") / "x.o").exists()
+    assert not list(tmp_path.iterdir())
+
+
+def test_pull_request_when_asked_for_then_only_the_branch_is_pushed_and_never_by_force(project, tmp_path):
+    tree = project.agent("a")
+    project.git("init", "-q", "--bare", at=tmp_path)
+    project.git("remote", "add", "origin", str(tmp_path))
+    assert "not signed in" in project.merge("a", "--pr", code=1, PATH=project.program("gh", "exit 4"))
+    assert not project.git("ls-remote", "origin")
+    path = project.program("gh", 'echo "$@"')
+    assert "request: pr create --base main --head wt/a --title Write a" in project.merge("a", "--pr", PATH=path)
+    pushed = project.tip("wt/a")
+    project.git("commit", "--amend", "-qm", "Other", at=tree)
+    assert "origin has other commits" in project.merge("a", "--pr", code=1, PATH=path)
+    assert project.git("ls-remote", "origin").split() == [pushed, "refs/heads/wt/a"]
+
+
+def test_merge_when_refused_or_not_agreed_to_then_one_sentence(project):
+    tree, before = project.agent("a"), project.picture()
+    assert "choose one of" in project.merge("a", "--squash", "--pr", code=2)
+    assert "no @b" in project.merge("b", code=1)
+    assert "no branch main~0" in project.merge("a", "--into", "main~0", code=1)
+    ours, theirs = pty.openpty()
+    os.write(ours, b"\n")
+    assert b"Cancelled" in project.box.run("merge", "@a", stdin=theirs, stdout=theirs, stderr=subprocess.PIPE)[2]
+    os.close(ours)
+    os.close(theirs)
+    assert project.picture() == before
+    project.git("switch", "-q", "--detach", at=tree)
+    assert "detached" in project.merge("a", code=1)
+
+
+@pytest.mark.skipif(not os.path.isdir("/proc/self"), reason="the trip wire looks at /proc")
+def test_git_when_killed_halfway_then_its_files_are_taken_back_but_no_edit(project):
+    project.agent("a", {"new/a": "a", "one": "changed", "z": "z"})
+    project.trip_wires()
+    before = project.picture()
+    for wire in ({"AT_FILE": "kill $PPID"}, {"AT_REF": "exit 1"}):
+        project.merge("a", code=1, **wire)
+        assert project.picture() == before
+    assert project.killed("merge", "@a", AT_FILE="kill -9 $(ps -o ppid= $PPID) $PPID")
+    assert "index.lock" in project.merge("a", code=1)
+    project.unlock()
+    project.write(project.work, {"one": "change"})
+    assert "uncommitted changes" in project.merge("a", code=1)
+    assert (project.git("status", "-s"), (project.work / "one").read_text()) == (" M one\n", "change")
+
+
+@pytest.mark.skipif(not shutil.which("flock"), reason="needs flock")
+def test_merge_when_it_outlived_us_and_the_person_went_back_then_their_files_are_theirs(project):
+    project.agent("a")
+    assert project.killed("merge", "@a", KILL_ON="--ff-only")
+    assert project.tip("main") == project.tip("wt/a")
+    project.git("reset", "--soft", "HEAD~")
+    assert "uncommitted changes" in project.merge("a", code=1)
