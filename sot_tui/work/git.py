@@ -200,11 +200,19 @@ def process_in(path: str, but_rows: Collection[str] = ()) -> str:
             place = os.readlink(f"/proc/{pid}/cwd") if pid.isdigit() else ""
         except OSError:  # it has ended, or is another account's
             continue
-        if place == folder or place.startswith(f"{folder}/"):
-            row = processes.variables_of(int(pid), ["SOT_WORKSPACE_ID"]).get("SOT_WORKSPACE_ID")
-            if row not in but_rows:
-                return pid
+        # Asked twice, because a process that is just starting its program shows a part of each.
+        if f"{place}/".startswith(f"{folder}/") and _works(int(pid), but_rows) and _works(int(pid), but_rows):
+            return pid
     return ""
+
+
+def _works(pid: int, but_rows: Collection[str]) -> bool:
+    """Tell whether a process counts. The git or gh of a dashboard that is only looking does not."""
+    said = processes.variables_of(pid, (processes.ROW_VARIABLE, "GIT_OPTIONAL_LOCKS", "GH_PROMPT_DISABLED"))
+    row, words = said.pop(processes.ROW_VARIABLE, None), processes.words_of(pid)
+    if not words or row in but_rows or (said and os.path.basename(words[0]) in {"git", "gh"}):
+        return False
+    return words != processes.words_of(os.getpid()) or next(processes.above(pid), 0) != os.getpid()
 
 
 def covered(path: str, base: str) -> str:

@@ -1,6 +1,5 @@
 """A day in a real terminal: three agents on one repository, from their start to the clean-up."""
 
-
 import pytest
 
 from tests.e2e.box import COMMAND

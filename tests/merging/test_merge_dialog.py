@@ -38,7 +38,9 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
         assert project.tip("main") == before
 
         await opens("true")
-        await opened.pilot.press("M", "ctrl+s")
+        await opened.pilot.press("M")
+        await opened.until(lambda: "Cancel Squash" in " ".join(opened.screen_text().split()))
+        await opened.pilot.press("ctrl+s")
         await closed()
         assert opened.app.desk.said.sentence.startswith("Squashed wt/a into main")
 

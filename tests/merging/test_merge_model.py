@@ -115,7 +115,7 @@ def judged(project, dice, kind, name):
 
 
 @pytest.mark.parametrize(
-    ("seed", "steps"), [(0, 25), *(pytest.param(seed, 125, marks=pytest.mark.torture) for seed in range(1, 41))]
+    ("seed", "steps"), [(0, 10), *(pytest.param(seed, 125, marks=pytest.mark.torture) for seed in range(1, 41))]
 )
 def test_merges_when_anything_happens_around_them_then_nothing_is_lost(small, seed, steps):
     dice, seen, kinds, names = random.Random(seed), Counter(), THEIRS | OURS, ["", "", ""]

@@ -7,6 +7,7 @@ import subprocess
 
 import pytest
 
+from sot_tui.work import git
 from tests.merging.project import LONG_AGO
 from tests.screens.mailing import lines_of
 
@@ -173,3 +174,9 @@ def test_merge_when_it_outlived_us_and_the_person_went_back_then_their_files_are
     assert project.tip("main") == project.tip("wt/a")
     project.git("reset", "--soft", "HEAD~")
     assert "uncommitted changes" in project.merge("a", code=1)
+
+
+def test_process_when_it_is_a_dashboards_look_then_it_holds_no_worktree(project):
+    env = {**os.environ, "GIT_OPTIONAL_LOCKS": "0"}
+    with subprocess.Popen(["git", "cat-file", "--batch"], cwd=project.work, env=env, stdin=subprocess.PIPE):
+        assert not git.process_in(str(project.work))

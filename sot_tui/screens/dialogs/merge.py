@@ -108,9 +108,8 @@ class MergeDialog(Dialog[None]):
         except SotError as error:
             self._plan, self._failed = None, steps.Done(good=False, sentence=error.sentence)
         else:
-            self._wish = self._wish._replace(method=self._wish.method or self._plan.settings.method or MERGE)
-            if not self._plan.subjects:
-                self._wish = Wish(MERGE)
+            if not (self._wish.method and self._plan.subjects):
+                self._wish = Wish(self._plan.method)
         self._busy = ""
         self._show()
 
@@ -208,7 +207,10 @@ class MergeDialog(Dialog[None]):
             button = self.piece(f"merge-{name}", Button)
             if button.has_focus and self.why_not(name):
                 self.set_focus(None)  # a second Enter must not land on Cancel
-            button.label, button.display = Content(label), not self.why_not(name)
+            button.display = not self.why_not(name)
+            if str(button.label) != label:
+                button.label = Content(label)
+                button.refresh(layout=True)
         self.show_keys()
 
     # -- doing it ------------------------------------------------------------------------------------------------------

@@ -77,7 +77,7 @@ def _merge(home: Home, here: Context, given: options.Given, method: str) -> int:
     plan = plans.make(home, agent_folder.folder(fleet, agent), everybody(), given.values.get("--into", ""))
     if any(one.row == here.row for one in plan.rows):
         plan = plan._replace(stays="this command runs in its terminal")
-    method, message = method or plan.settings.method or plans.MERGE, given.values.get("--message", "").strip()
+    method, message = method or plan.method, given.values.get("--message", "").strip()
     wish = plans.Wish(method, not given.has("--keep"), not given.has("--no-check"), message)
     facts = (f"  {label:<10} {text}" for label, text in wording.lines(plan, wish))
     say("".join(f"{visible(line)}\n" for line in (wording.title(plan, wish), *facts)))

@@ -66,6 +66,11 @@ class Plan(NamedTuple):
     unpushed: int
     """Commits of the target that a pull request would publish too."""
 
+    @property
+    def method(self) -> str:
+        """Return the method to use unless the person chooses one."""
+        return (self.settings.method if self.subjects else "") or MERGE
+
 
 def make(home: Home, folder: str, everybody: Sequence[Occupant], into: str = "") -> Plan:
     """Return the plan for the branch of a folder; raises SotError where there is nothing to plan."""
@@ -112,7 +117,7 @@ def _made(home: Home, found: checkout.Checkout, everybody: Sequence[Occupant]) -
     there = occupants(source.path, everybody)
     rows = tuple(one for one in there if one.row)
     busy = next((one for one in there if one.in_turn or (one.row and not one.at_rest)), None)
-    stays = f"{busy.name} {'is still working' if busy.in_turn else 'may still be busy'}" if busy else ""
+    stays = f"{busy.name} {'is still working' if busy.in_turn else 'may still be busy; end it first'}" if busy else ""
     remote = _remote(top, found.branch) if gh.installed() else ""
     unpushed = remote and git.line(top, "rev-list", "--count", f"refs/remotes/{remote}/{target}..{fork}", "--")
     return Plan(
@@ -143,10 +148,11 @@ def why_kept(home: Home, repo: Repository, tree: Tree, target: str, ending: Sequ
     cwd = "/"
     with suppress(OSError):
         cwd = os.getcwd()
-    if why := worktrees.why_kept(state, cwd, named=True, ignored=True):
-        return why
-    if state.holding:
-        return f"it has ignored files that exist only there: {worktrees.some(state.holding)}"
+    reasons = [worktrees.why_kept(state, cwd, named=True, ignored=True)]
+    if state.holding and state.mark:
+        reasons.append(f"it has ignored files that exist only there: {worktrees.some(state.holding)}")
+    if any(reasons):
+        return "; ".join(filter(None, reasons))
     others = (state._replace(tree=other, base=git.noted_base(other.path)) for other in repo.linked)
     return worktrees.based_on(state, others) or cleaning.unseen(tree.path, [one.row for one in ending or ()])
 
