@@ -32,7 +32,7 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
         await opens("seq 100; false")
         await opened.pilot.press("ctrl+s")
         await opened.until(lambda: "Ask it to fix" in opened.screen_text() and " 100 " in opened.screen_text())
-        await opened.pilot.click("#merge-hand_back")
+        await opened.pilot.click("#merge-reply")
         await closed()
         assert lines_of(comm_home, "a")[0]["msg"].endswith("> 99\n> 100")
         assert project.tip("main") == before

@@ -74,8 +74,8 @@ class MergeDialog(Dialog[None]):
             yield show.Words(id="merge-result")
             with Horizontal(id="merge-buttons"):
                 yield Button(Content("Cancel"), id="merge-back", compact=True)
-                yield Button(Content("Merge"), id="merge-go", variant="primary", compact=True)
-                yield Button(Content("Ask agent"), id="merge-hand_back", compact=True)
+                yield Button(Content("Merge"), id="merge-start", variant="primary", compact=True)
+                yield Button(Content("Ask agent"), id="merge-reply", compact=True)
             yield KeyLine(Where.MERGE)
 
     def on_mount(self) -> None:
@@ -119,7 +119,7 @@ class MergeDialog(Dialog[None]):
             self._failed, self._output = None, steps.Tail()
         self._show()
 
-    def action_method(self) -> None:
+    def action_merge(self) -> None:
         """Choose the next way to merge."""
         methods = [one for one in plans.METHODS if one != PULL_REQUEST or (self._plan and self._plan.remote)]
         self._chosen(dict(pairwise(methods)).get(self._wish.method, MERGE))
@@ -156,17 +156,17 @@ class MergeDialog(Dialog[None]):
 
     def why_not(self, name: str) -> str:
         """Return why an action can do nothing now."""
-        if name not in {"go", "hand_back", "method", "reload"}:
+        if name not in {"start", "reply", "merge", "reload"}:
             return ""
         plan, line = self._plan, self.desk.line(self._key)
         if (why := super().why_not(name) or self._busy) or name == "reload":
             return why
-        if name == "hand_back":
+        if name == "reply":
             can = self._agents_task() and line and not line.one.label
             return "" if can else "There is no task that the agent could be sent"
-        if plan is None or not (plan.subjects or (name == "go" and wording.removes(plan, self._wish))):
+        if plan is None or not (plan.subjects or (name == "start" and wording.removes(plan, self._wish))):
             return "There is nothing to merge"
-        return wording.obstacle(plan, self._wish) if name == "go" else ""
+        return wording.obstacle(plan, self._wish) if name == "start" else ""
 
     def _show(self) -> None:
         if not self.is_open:
@@ -203,7 +203,7 @@ class MergeDialog(Dialog[None]):
     def _show_buttons(self, verb: str) -> None:
         plan, checked = self._plan, self._failed and self._failed.task
         asks = "fix" if checked else "commit" if plan and plan.result.tree else "resolve"
-        for name, label in (("go", verb), ("hand_back", f"Ask it to {asks}")):
+        for name, label in (("start", verb), ("reply", f"Ask it to {asks}")):
             button = self.piece(f"merge-{name}", Button)
             if button.has_focus and self.why_not(name):
                 self.set_focus(None)  # a second Enter must not land on Cancel
@@ -224,7 +224,7 @@ class MergeDialog(Dialog[None]):
         self._left.set()
         self.dismiss()
 
-    def action_go(self) -> None:
+    def action_start(self) -> None:
         """Carry out the plan, once."""
         if plan := self._plan:
             self._busy, self._failed, self._output = "Working …", None, steps.Tail()
@@ -257,7 +257,7 @@ class MergeDialog(Dialog[None]):
             await self._mark_seen()
         self._ended(done)
 
-    def action_hand_back(self) -> None:
+    def action_reply(self) -> None:
         """Send the agent its task."""
 
         async def send(handle: str, name: str, task: str) -> None:
