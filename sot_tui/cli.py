@@ -37,6 +37,7 @@ VERBS = {
     "context": "show this session's name, project and files",
     "self-audit": "find identity files that name the wrong project",
     "lock-clear": "remove a registry lock whose owner has died",
+    "merge": "merge an agent's branch, and clean up",
     "worktree-new": "create a git worktree and start an agent in it",
     "worktree-clean": "remove worktrees that have been merged",
     "worktree-status": "show each worktree's changes and agent",

@@ -109,7 +109,7 @@ def encode(value: object, indent: int | None = 2) -> str:
     text = json.dumps(value, ensure_ascii=False, allow_nan=False, indent=indent)
     if text.isascii() and "\x7f" not in text:
         return text + "\n"
-    acting = ACTING.intersection(map(ord, set(text))) - {0x0A}
+    acting = (ACTING & map(ord, set(text))) - {0x0A}
     return (text.translate({code: _escape(code) for code in acting}) if acting else text) + "\n"
 
 

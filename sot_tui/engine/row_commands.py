@@ -36,7 +36,6 @@ from sot_tui.engine.rows import making, origin, taking_up
 from sot_tui.engine.rows.dialogs import Dialogs
 from sot_tui.engine.rows.row import LATCHED, Phase, Refused, Wanted
 from sot_tui.session import spawning
-from sot_tui.work import adding
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -110,8 +109,8 @@ class RowCommands:
         added = await self._in_thread(partial(making.worktree, self._home, self._environ, asked))
         if isinstance(added, Refused):
             return RowDone(good=False, sentence=added.sentence, code=added.code)
-        if not added.marked:
-            self._noted(f"{added.path}: {adding.UNMARKED}")
+        for fault in added.faults:
+            self._noted(f"{added.path}: {fault}")
         return replace(await self._made(rows, replace(asked, root=added.path)), worktree=added.path)
 
     async def _made(self, rows: Rows, asked: CreateRow) -> RowDone:

@@ -28,6 +28,7 @@ class Where(Enum):
     UNSENT = "in drafts"
     CONFIRM = "when you are asked to confirm"
     SPAWN = "when you start an agent"
+    MERGE = "when you merge"
     RECOVER = "when you clear a lock"
     LOCKS = "in the list of locks"
     EVENTS = "in the event log"
@@ -106,6 +107,7 @@ TABLE = (
     Action(Where.NAV, "mark", ("plus",), "mark", "Mark or unmark it, for the wall or for one message to several."),
     Action(Where.NAV, "rename", ("N",), "rename", "Give it a name and a note that only you see.", writes=True),
     Action(Where.NAV, "pin", ("p",), "pin", "Pin it to the top of its section, or unpin it.", writes=True),
+    Action(Where.NAV, "merge", ("M",), "", "Merge its branch, and clean up. Shows the plan first.", writes=True),
     Action(Where.NAV, "compose", ("c",), "", "Write a new message to anybody.", writes=True),
     Action(Where.NAV, "broadcast", ("b",), "", "Write to all agents at once.", writes=True),
     Action(Where.NAV, "unsent", ("u",), "", "Show drafts, and messages that could not be sent."),
@@ -248,6 +250,18 @@ TABLE = (
     Action(Where.SPAWN, "known_down", ("down",), "", "Select the suggestion below."),
     Action(Where.SPAWN, "back", ("escape",), "close", "Close; what you filled in is kept."),
     Action(Where.SPAWN, "keys", ("f1",), "help", _KEYS),
+    Action(Where.MERGE, "start", ("ctrl+s",), "confirm", "Do what the dialog says.", writes=True),
+    Action(Where.MERGE, "reply", ("r",), "ask agent", "Ask the agent to resolve, fix or commit.", writes=True),
+    Action(Where.MERGE, "back", ("escape",), "cancel", "Close, and stop a running check."),
+    Action(Where.MERGE, "merge", ("M",), "how", "Switch between merge, squash and pull request."),
+    Action(Where.MERGE, "reload", ("R",), "refresh", "Look at both branches again."),
+    Action(Where.MERGE, "other", ("left",), "", "Go to the button or choice on the left."),
+    Action(Where.MERGE, "other_next", ("right",), "", "Go to the button or choice on the right."),
+    Action(Where.MERGE, "up", ("up",), "", "Go to the previous field."),
+    Action(Where.MERGE, "down", ("down",), "", "Go to the next field."),
+    Action(Where.MERGE, "page_up", ("pageup",), "", "One page up."),
+    Action(Where.MERGE, "page_down", ("pagedown",), "", "One page down."),
+    Action(Where.MERGE, "keys", ("question_mark",), "help", _KEYS),
     Action(Where.RECOVER, "back", ("escape",), "close", "Close; nothing changes."),
     Action(
         Where.RECOVER,
@@ -283,6 +297,7 @@ DIALOGS = frozenset(
         Where.COMPOSE,
         Where.CONFIRM,
         Where.SPAWN,
+        Where.MERGE,
         Where.RECOVER,
         Where.HELP,
         Where.OWN_WORDS,

@@ -31,6 +31,7 @@ PLACES = {
     "draft": ("messages.compose", "ComposeScreen"),
     "confirm": ("dialogs.confirm", "Confirm"),
     "new row": ("dialogs.spawn", "SpawnScreen"),
+    "merge": ("dialogs.merge", "MergeDialog"),
     "whole dialog": ("dialogs.whole_dialog", "WholeDialog"),
     "own words": ("dialogs.own_words", "OwnWords"),
     "recover": ("dialogs.recover", "RecoverDialog"),

@@ -452,6 +452,7 @@ def test_verbs_when_asked_for_then_every_one_is_listed_and_light_words_only(run:
     verbs = {path.stem.replace("_", "-") for path in folder.glob("[a-z]*.py")}
     verbs |= {path.stem for path in folder.glob("history/[a-z]*.py")}
     verbs |= {f"worktree-{path.stem}" for path in folder.glob("worktree/[a-z]*.py")}
+    verbs = {verb if verb in cli.VERBS else verb.removeprefix("worktree-") for verb in verbs}
     assert verbs == set(cli.VERBS) - set(cli.ELSEWHERE)
     for verb in cli.VERBS:
         assert f"\n  {verb}" in out

@@ -12,7 +12,7 @@ import shlex
 import stat
 import uuid
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, conversations, own_files
@@ -25,6 +25,7 @@ from sot_tui.comm import names
 from sot_tui.engine.rows import other_projects
 from sot_tui.hooks import status_line, targets
 from sot_tui.setup import scripts
+from sot_tui.work import project
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -187,7 +188,7 @@ def prepare(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, re
         conversations.keep(home, paths.row_folder(environ, row.id), row.agent, launch.conversation)
     if row.past:
         conversations.follow(home, paths.row_folder(environ, row.id), row.agent, launch.conversation, row.past.folder)
-    return launch
+    return launch if row.beside else replace(launch, words=(*project.set_up_first(row.root), *launch.words))
 
 
 def offered(known: own_files.Known, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 _ABOUT_ROW = frozenset({"end", "run_again", "look", "to_terminal", "zoom", "type"})
 _ABOUT_MAIL = frozenset({"open_mail", "reply", "copy"})
-_NOT_YOU = frozenset({"reply", "end", "shell", "mark", "rename", "pin", "changes"})
+_NOT_YOU = frozenset({"reply", "end", "shell", "mark", "rename", "pin", "changes", "merge"})
 _ABOUT_ONE = frozenset({"open", "clear_done", "aside", "answer", "details"}) | _ABOUT_ROW | _ABOUT_MAIL | _NOT_YOU
 
 
@@ -181,6 +181,10 @@ class NavScreen(Limits):
     def action_locks(self) -> None:
         """Look at every lock."""
         self.visit("locks")
+
+    def action_merge(self) -> None:
+        """Show what merging the selected agent's branch would do."""
+        self.visit("merge", self._identity)
 
     def action_events(self) -> None:
         """Read what the engine did."""
