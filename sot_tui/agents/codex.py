@@ -12,7 +12,7 @@ LOCKS = "thread-writer-locks"
 """Its folder with a lock for each open thread."""
 
 SANDBOX_STEP = "sot-tui hooks install --sandbox"
-"""What lets join, send, poll and status out of its sandbox."""
+"""What lets the message commands out of its sandbox."""
 
 TABLE = Table(
     key="codex",

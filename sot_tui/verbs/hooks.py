@@ -45,7 +45,7 @@ Usage: sot-tui hooks install|uninstall|status|diff [--agent claude|codex|gemini|
 
   --notify    also add Claude Code's push notification hooks (the default if a topic is configured);
               with uninstall, remove only those
-  --sandbox   with install: let Codex run join, send, poll and status outside its sandbox
+  --sandbox   with install: let Codex run the message commands outside its sandbox
   --usage     also show context and plan usage of Claude Code in other terminals, by a status line that runs yours
               unchanged; with uninstall, remove only that
   --json      with status: print JSON
@@ -134,7 +134,7 @@ def _install(home: Home, target: Target, notify: bool, *, usage: bool, consents:
         new = "stands" if found is Skill.MISSING else "is brought up to date"
         answer(f"  {_called(name)} {found.value if found in {Skill.OURS, Skill.FOREIGN} else new}: {file}")
     if HOOKED[agent].sandbox_rules not in {"", *files}:
-        answer(f"  its sandbox blocks join, send, poll and status; to allow them: {as_typed(SANDBOX_STEP, os.environ)}")
+        answer(f"  its sandbox blocks the message commands; to allow them: {as_typed(SANDBOX_STEP, os.environ)}")
     _tell_if_off(home, target)
     return Exit.OK
 

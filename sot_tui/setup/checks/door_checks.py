@@ -14,7 +14,7 @@ def of_doors(table: Table, *, hooks: bool, engine: bool, rules: bool) -> Finding
     """Judge the doors of an agent that is here; `hooks` says whether it runs ours."""
     fact, step = table.doors if hooks else table.closed_doors, ""
     if table.sandbox_rules and not rules:
-        fact, step = f"{fact}; its sandbox blocks join, send, poll and status", SANDBOX_STEP
+        fact, step = f"{fact}; its sandbox blocks the message commands", SANDBOX_STEP
     return Finding(
         Level.OK, f"doors of {table.key}", fact if engine else f"once a dashboard or sotd runs: {fact}", step
     )
