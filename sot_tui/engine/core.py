@@ -14,7 +14,7 @@ from sot_tui.comm import registry_lock
 from sot_tui.engine import journal
 from sot_tui.engine.client import What
 from sot_tui.engine.executors import Executor
-from sot_tui.engine.fold import Event, Happened, Logged, fold
+from sot_tui.engine.fold import Event, Happened, Logged, Mended, fold
 from sot_tui.engine.journal import Journal
 
 if TYPE_CHECKING:
@@ -61,6 +61,8 @@ class Core:
 
     def tell(self, event: Event) -> None:
         """Take note of an event."""
+        if isinstance(event, Mended) and not self.fleet.faults:  # every duty says so after every round
+            return
         before, after = self.fleet, fold(self.fleet, event)
         said = journal.told(before, event, after)
         if said is not None:

@@ -43,6 +43,10 @@ class Executor:
         self._work.put(work)
         return await answer
 
+    def post(self, function: Callable[[], None]) -> None:
+        """Have `function` done in its turn, without waiting for it; it must not raise."""
+        self._work.put(function)
+
     async def close(self, within: float) -> bool:
         """Let what was handed over be done, for at most `within` seconds; tell whether it was."""
         try:

@@ -1,4 +1,4 @@
-"""The watch: a hint that something in the comm home changed. The tick is the truth, so a missed hint costs two seconds.
+"""The watch: a hint that something in the comm home changed. Without hints, the tick finds it within two seconds.
 
 The folders are watched, not the files, because a file that is replaced is soon watched no more; and not what lies below
 them, because a comm home holds project trees and litter. Lock temps and markers come and go with every write and say
@@ -9,25 +9,29 @@ from __future__ import annotations
 
 import asyncio
 import os
+from contextlib import aclosing
 from typing import TYPE_CHECKING
 
+from sot_tui.comm import mounts
+from sot_tui.engine.upkeep import folder_events
+
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Collection
 
     from sot_tui.comm.home import Home
     from sot_tui.engine.executors import Executor
 
-STEP_MS = 16
-"""Milliseconds without a further change after which a hint is given. A person waits for it twice; the watcher wakes as
-often while nothing happens, for a fifth of a percent of a core."""
-DEBOUNCE_MS = 50
-"""Milliseconds after which a hint is given while changes go on."""
-PAUSE_SECS = 0.05
+GATHER_SECS = 0.005
+"""Seconds from a change to its hint: enough for a writer to lock, write and unlock, so that one look sees it all."""
+PAUSE_SECS = 0.07
 """Seconds after a hint before the next: the first change is shown at once, and a storm of them leaves room for keys.
 After a lock that was taken there are none: what its holder writes is waited for."""
-CHECK_MS = 2000
-"""Milliseconds between two looks at whether the folders are still the same."""
+CHECK_SECS = 2.0
+"""Seconds between two looks at whether the folders are still the same."""
+IN_TURN = 64
+"""Mailboxes that each look checks although no event has named them."""
 
+_LOCAL_KINDS = mounts.FRESH_KINDS | {"overlay"}
 _NAMES = frozenset({"registry.json", ".registry.lock"})
 _ENDINGS = {"inbox": ".jsonl", "read": ".cursor"}
 
@@ -40,29 +44,62 @@ def says_something(home: Home, path: str) -> bool:
     return name.endswith(_ENDINGS.get(os.path.basename(folder), "/"))
 
 
-async def watch(home: Home, disk: Executor, changed: Callable[[], None], well: Callable[[], None]) -> None:
-    """Call `changed` after each change, until a folder is another one or the watcher ends; then it is started anew."""
-    from watchfiles import awatch  # noqa: PLC0415  (it costs as much as the first frame, which need not wait for it)
+class Mailboxes:
+    """Which mailboxes a look has to check: all, unless the kernel is known to report every write (decision 0055)."""
 
-    folders = (home.path, home.inboxes, home.cursors)
-    were = await disk.run(lambda: _which(folders))
-    async for changes in awatch(
-        *folders,
-        watch_filter=lambda _, path: says_something(home, path),
-        step=STEP_MS,
-        debounce=DEBOUNCE_MS,
-        rust_timeout=CHECK_MS,
-        yield_on_timeout=True,
-        recursive=False,
-    ):
-        if changes:
-            changed()
-            if any(path != home.lock for _, path in changes):
-                await asyncio.sleep(PAUSE_SECS)
-        if await disk.run(lambda: _which(folders)) != were:
-            changed()
-            return
-        well()
+    def __init__(self) -> None:
+        self._reported = False
+        self._unchanged: set[str] = set()
+        self._turn = 0
+
+    def start_over(self, *, reported: bool) -> None:
+        """Have all checked at the next look; `reported` says whether events can be relied on from now on."""
+        self._reported, self._unchanged = reported, set()
+
+    def changed(self, paths: Collection[str]) -> None:
+        """Take note of events."""
+        if folder_events.LOST in paths:
+            self._unchanged.clear()
+        self._unchanged -= {os.path.basename(path).rpartition(".")[0] for path in paths}
+
+    def due(self, handles: Collection[str]) -> set[str]:
+        """Return those of the handles that are to be checked now."""
+        self._turn = self._turn + IN_TURN if self._turn + IN_TURN < len(handles) else 0
+        everyone = set(handles)
+        due = (everyone - self._unchanged).union(list(handles)[self._turn : self._turn + IN_TURN])
+        self._unchanged = everyone if self._reported else set()
+        return due
+
+
+async def watch(
+    home: Home, disk: Executor, changed: Callable[[], None], well: Callable[[], None], boxes: Mailboxes | None = None
+) -> None:
+    """Call `changed` after each change, until a folder is another one or the watcher ends; then it is started anew."""
+    folders, boxes, begun = (home.path, home.inboxes, home.cursors), boxes or Mailboxes(), False
+    were, local = await disk.run(lambda: (_which(folders), all(_is_local(home, folder) for folder in folders)))
+    try:
+        async with aclosing(folder_events.changes(folders, disk, GATHER_SECS, CHECK_SECS)) as batches:
+            async for batch in batches:
+                if not begun:
+                    begun = True
+                    boxes.start_over(reported=local and folder_events.HAS_INOTIFY)
+                if paths := {path for path in batch if path == folder_events.LOST or says_something(home, path)}:
+                    boxes.changed(paths)
+                    changed()
+                    if paths != {home.lock}:
+                        await asyncio.sleep(PAUSE_SECS)
+                if await disk.run(lambda: _which(folders)) != were:
+                    break
+                well()
+        await disk.run(lambda: _which(folders))  # a folder that is gone is a fault, and not just another one
+    finally:
+        boxes.start_over(reported=False)
+        changed()
+
+
+def _is_local(home: Home, folder: str) -> bool:
+    mount = mounts.mount_under(home, folder)
+    return mount is not None and mount.kind in _LOCAL_KINDS
 
 
 def _which(folders: tuple[str, ...]) -> list[tuple[int, int]]:

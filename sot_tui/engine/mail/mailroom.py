@@ -18,7 +18,7 @@ from sot_tui.fleet.values import Mail, MailCount
 from sot_tui.session import identity, routes
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Collection, Mapping, Sequence
 
     from sot_tui.comm.home import Home
     from sot_tui.engine.client import Broadcast, Letter
@@ -42,16 +42,22 @@ class Mailroom:
         self.only_looks = False
         """Whether nothing may be made, not even a lock file."""
         self._stamps: dict[str, tuple[object, ...]] = {}
+        self._waiting: dict[str, tuple[Waits, ...]] = {}
         self._batches: dict[int, tuple[str, inbox.Batch]] = {}
         # From somewhere else in each engine: a window that had another one before must not move a cursor by a number.
         self._last_batch = secrets.randbits(40)
 
-    def counted(self, handles: list[str]) -> dict[str, Mail]:
-        """Return the counts of those handles whose inbox or cursor is another than at the last look."""
+    def counted(self, handles: Collection[str], due: Collection[str]) -> dict[str, Mail]:
+        """Return the counts of those handles whose inbox or cursor is another than at the last look.
+
+        Checked are those that are `due`, have no good count yet, or have messages that wait to be opened.
+        """
         counted: dict[str, Mail] = {}
-        for handle in handles:
+        everyone, waited, self._waiting = set(handles), self._waiting, self._store.all_waiting()
+        wanted = everyone.difference(self._stamps).union(due, waited, self._waiting)
+        for handle in filter(names.is_file_safe, sorted(wanted & everyone)):
             # The stamp first: a line that comes in between is seen by the next look.
-            waits = self._store.waiting(handle)
+            waits = self._waiting.get(handle, ())
             stamp = (*inbox.mailbox_stamp(self._home, handle), waits)
             if self._stamps.get(handle) == stamp:
                 continue
@@ -59,7 +65,7 @@ class Mailroom:
             self._stamps.pop(handle, None)
             if counted[handle].trust is MailCount.COUNTED:
                 self._stamps[handle] = stamp
-        for gone in self._stamps.keys() - set(handles):
+        for gone in self._stamps.keys() - everyone:
             del self._stamps[gone]
         return counted
 
