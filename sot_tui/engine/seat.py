@@ -9,6 +9,7 @@ who hosts hands the duties over when it leaves.
 from __future__ import annotations
 
 import asyncio
+from importlib import import_module
 from typing import TYPE_CHECKING, Self, TypeVar, cast
 
 from sot_tui.base.errors import Refused
@@ -203,6 +204,10 @@ class Seat:
     async def viewer(self, row: str) -> Viewer | NotLive:
         """Open the live terminal of a row of this box, by the row's id."""
         return await (await self._served_by()).viewer(row)
+
+    async def load_viewer(self) -> None:
+        """Load what opens a terminal: after the list is drawn, but before an upgrade can replace its files."""
+        await self._pool.run(lambda: import_module("sot_tui.engine.rows.viewing"))
 
     async def _served_by(self) -> Client:
         if isinstance(self._client, remote.SocketClient) and self._client.lost.is_set():

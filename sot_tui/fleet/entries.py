@@ -10,6 +10,12 @@ if TYPE_CHECKING:
     from typing import Any
 
 _RECORDED = {state.value: state for state in (State.BLOCKED, State.DONE, State.WORKING, State.WAITING, State.IDLE)}
+_MADE_BY = {
+    State.BLOCKED: ("dialog", "question"),
+    State.WORKING: ("floor",),
+    State.WAITING: ("waiting",),
+    State.DONE: ("done",),
+}
 
 
 def agent(handle: str, entry: object) -> Agent:
@@ -55,10 +61,4 @@ def _texts(entry: dict[str, Any], key: str) -> tuple[str, ...]:
 
 
 def _fact(state: State | None, told: list[str]) -> str:
-    made_by = {
-        State.BLOCKED: ("dialog", "question"),
-        State.WORKING: ("floor",),
-        State.WAITING: ("waiting",),
-        State.DONE: ("done",),
-    }
-    return next((name for name in made_by.get(state, ()) if name in told), "") if state else ""
+    return next((name for name in _MADE_BY.get(state, ()) if name in told), "") if state else ""

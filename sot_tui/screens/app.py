@@ -63,9 +63,13 @@ _GONE_SECS = 1.0
 _FIRST_SHEETS = ("app", "list/nav")
 _FURTHER_AFTER_SECS = 0.5
 """Seconds after the engine has come; by then the handles are drawn."""
+_USED_TICKS = 11
+"""Seconds after input or a notice in which the screen is brought up to date every second; notices expire by then."""
+_REST_TICKS = 5
+"""Seconds between two updates of the ages after that, and between two looks at what other windows have marked."""
+_UNPAINTED_SECS = 1.0
+"""Seconds after which the engine starts even if no paint was reported."""
 _TOAST_SECS = 6.0
-_MARKS_SECS = 5.0
-"""Seconds until what another window has marked is seen here."""
 _KEEP_TITLE, _GIVE_TITLE_BACK = "\x1b[22;2t", "\x1b]2;\x07\x1b[23;2t"
 """Ask the terminal to remember the title of its window, and to put it back; one that cannot shows an empty one."""
 
@@ -124,6 +128,8 @@ class SotApp(App[None]):
         self._read_log = EventLog(client)
         self._logged = 0
         """How many lines the event log had at the last look for pushes."""
+        self._ticks, self._awake = 0, _REST_TICKS
+        self._ticked: glance.Glance | None = None
         self.shown = asyncio.Event()
         """Set when the first frame stands."""
 
@@ -155,8 +161,7 @@ class SotApp(App[None]):
     def on_mount(self) -> None:
         """Listen to the engine and to the clock."""
         self._unlisten = self.desk.client.listen(self._changed)
-        self.set_interval(1.0, self._time_passed)
-        self.set_interval(_MARKS_SECS, self.desk.share_marks)
+        self.set_interval(1.0, self._tick)
         self._to_terminal(_KEEP_TITLE)
         self._entitle()
         self._load_drafts()
@@ -166,7 +171,8 @@ class SotApp(App[None]):
         here = Path(__file__).parent
         sheets = (here / f"{module.replace('.', '/')}.tcss" for module in dict(places.PLACES.values()))
         self.stylesheet.read_all([sheet for sheet in sheets if sheet.exists()])
-        self.shown.set()
+        self.call_after_refresh(self.shown.set)  # the app is ready before it has painted
+        self.set_timer(_UNPAINTED_SECS, self.shown.set)
 
     def _handle_exception(self, error: Exception) -> None:
         """End without a fault while a screen opens: Textual mounts no part of it any more, and it misses them."""
@@ -217,6 +223,7 @@ class SotApp(App[None]):
 
     async def _give(self, event: Event) -> None:
         """Hand out an event whose turn it is: to the terminal that is typed into, else as Textual does."""
+        self._awake = _USED_TICKS
         if isinstance(event, Key | Paste):
             self.desk.typed_at, self.app_focus = event.time, True
             what = event.text if isinstance(event, Paste) else key_for_row(event)
@@ -234,6 +241,18 @@ class SotApp(App[None]):
         for place in self._places():
             place.fleet_changed()
             place.said()
+
+    def _tick(self) -> None:
+        """Let a second pass. A state that changes with the clock is shown at once; ages can wait (decision 0055)."""
+        self._ticks += 1
+        self._awake -= 1
+        was, self._ticked = self._ticked, self.desk.glance
+        if due := self._ticks % _REST_TICKS == 0:
+            self.desk.share_marks()
+        cleared = self.desk.fleet.lock_cleared
+        awake = self._awake > 0 or (cleared is not None and self.desk.now() - cleared.at < _USED_TICKS)
+        if due or awake or was != self._ticked or len(self.screen_stack) > 1:
+            self._time_passed()
 
     def _time_passed(self) -> None:
         self._entitle()
@@ -279,6 +298,7 @@ class SotApp(App[None]):
             self._driver.write(sequence)
 
     def _said(self) -> None:
+        self._awake = _USED_TICKS
         for place in self._places():
             place.said()
 
@@ -399,6 +419,7 @@ async def _host(home: Home, app: SotApp, client: EarlyClient, ended: asyncio.Eve
             if not ended.is_set():
                 from sot_tui.screens.dialogs import set_up
 
+                await seat.load_viewer()
                 await set_up.offer(app.desk, home)
             # What is loaded stays; to look through it again and again would hold up a key now and then.
             gc.freeze()

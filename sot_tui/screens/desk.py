@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.engine.client import Outcome
 from sot_tui.fleet import glance, state as rules
@@ -42,6 +42,26 @@ _STEPS = {
     "socket": "other windows are read-only for now",
 }
 """What a fault of a duty means for the person, and what can be done, by the duty's name."""
+
+
+AHEAD_SECS = 20
+"""How far the list is worked out ahead. The clock alone must not change a line and change it back within this time."""
+
+
+class _Glanced(NamedTuple):
+    """A list, what it was made of, and the seconds for which it is true."""
+
+    fleet: Fleet
+    marks: Marks
+    seconds: range
+    seen: Glance
+    ahead_from: int
+    """The second from which it is worth looking ahead."""
+
+
+def _but_for_looks(fleet: Fleet) -> Fleet:
+    """Return a fleet without the times of the last look, which every tick changes."""
+    return fleet._replace(registry=fleet.registry._replace(read_at=None), lock=fleet.lock._replace(looked_at=0.0))
 
 
 @dataclass(slots=True)
@@ -78,7 +98,7 @@ class Desk:
     on_answered: Callable[[str], object] = lambda _: None
     _saving: asyncio.Task[None] | None = None
     _unsaved: list[tuple[str, dict[str, object]]] = field(default_factory=list)
-    _glanced: tuple[Fleet, Marks, int, Glance] | None = None
+    _glanced: _Glanced | None = None
 
     def __post_init__(self) -> None:
         self.drafts = DraftBox(self.client, self.say, self.have_answered)
@@ -94,11 +114,26 @@ class Desk:
 
     @property
     def glance(self) -> Glance:
-        """Return the list as it is now; it is worked out once for each change and each second."""
+        """Return the list as it is now. If it will be the same a while ahead, it is not worked out until then."""
         fleet, now, last = self.fleet, self.now(), self._glanced
-        if last is None or last[0] is not fleet or last[1] is not self.marks or last[2] != int(now):
-            last = self._glanced = (fleet, self.marks, int(now), glance.at(fleet, self.marks, now))
-        return last[3]
+        second = int(now)
+        if last and last.fleet is not fleet and _but_for_looks(last.fleet) == _but_for_looks(fleet):
+            last = self._glanced = last._replace(fleet=fleet)
+        if last is None or last.fleet is not fleet or last.marks is not self.marks or second < last.seconds.start:
+            ahead_from = second + 2  # a busy fleet has changed again by then
+        elif second in last.seconds:
+            return last.seen
+        elif second < last.ahead_from:
+            ahead_from = last.ahead_from
+        elif second == last.seconds.stop and glance.at(fleet, self.marks, second + AHEAD_SECS) == last.seen:
+            self._glanced = last._replace(seconds=range(second, second + AHEAD_SECS))
+            return last.seen
+        else:
+            ahead_from = second + AHEAD_SECS
+        self._glanced = _Glanced(
+            fleet, self.marks, range(second, second + 1), glance.at(fleet, self.marks, now), ahead_from
+        )
+        return self._glanced.seen
 
     @property
     def has_nobody(self) -> bool:

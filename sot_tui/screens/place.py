@@ -1,7 +1,7 @@
 """What every screen of the dashboard has: the desk, its keys, and a way to show the newest fleet.
 
-A screen is told that something changed and reads the fleet itself; once a second it is told that time has passed. It
-changes only what says something else than before.
+A screen is told that something changed and reads the fleet itself. It is also told that time has passed: each second,
+or every five while the list is left alone. It changes only what says something else than before.
 """
 
 from __future__ import annotations
@@ -170,8 +170,10 @@ class Place(Screen[T]):
         self.desk.typed_at = event.time
 
     @on(ScreenResume)
-    def _came_back(self) -> None:
+    def _came_back(self, event: ScreenResume) -> None:
         """What was closed may have left a draft, which the top bar counts."""
+        if not self.stack_updates and len(self.app.screen_stack) == 1:
+            event.refresh_styles = False  # the first frame: every piece was styled a moment ago
         if top := self.query_one_optional(TopBar):
             top.tell()
 

@@ -37,7 +37,7 @@ async def test_frame_when_no_engine_has_come_then_says_that_it_is_reading(coming
     app = SotApp(coming)
     async with app.run_test(size=(100, 30)) as pilot:
         await pilot.pause()
-        assert app.shown.is_set()
+        await app.shown.wait()
         assert "Loading …" in "".join(line.text for line in app.screen._compositor.render_strips())
         coming.come(FakeClient(fleet()))
         await pilot.pause()

@@ -1,0 +1,71 @@
+"""What a dashboard leaves undone at rest and at its start, and that it stays true."""
+
+import pytest
+
+from sot_tui.fleet import glance
+from sot_tui.fleet.values import Fleet
+from sot_tui.screens import themes
+from sot_tui.screens.app import SotApp
+from sot_tui.screens.desk import Desk
+from tests.screens.fleets import NOW, FakeClient, fleet
+
+
+@pytest.fixture
+def worked_out(monkeypatch):
+    calls, at = [], glance.at
+    monkeypatch.setattr(glance, "at", lambda *given: calls.append(given) or at(*given))
+    return calls, at
+
+
+def test_list_when_only_time_passes_then_it_is_true_each_second_and_seldom_worked_out(worked_out):
+    (calls, at), client = worked_out, FakeClient(fleet())
+    desk = Desk(client)
+    first = desk.glance
+    for second in (*range(700), 3, 4, 5, 6, 9000):
+        client.moment = NOW + second
+        client.fleet = client.fleet._replace(registry=client.fleet.registry._replace(read_at=client.moment))
+        assert desk.glance == at(client.fleet, desk.marks, client.moment), second
+    assert desk.glance != first
+    assert len(calls) < 200
+
+
+def test_list_when_any_field_of_the_fleet_changes_then_it_is_worked_out_again(monkeypatch):
+    monkeypatch.setattr(glance, "at", lambda *_: object())
+    desk = Desk(FakeClient(fleet()))
+    for field in set(Fleet._fields) - {"registry", "lock"}:
+        before = desk.glance
+        desk.client.fleet = desk.fleet._replace(**{field: object()})
+        assert desk.glance is not before, field
+
+
+async def test_screen_when_left_alone_then_ages_wait_but_states_keys_and_notices_do_not():
+    app, updates = SotApp(FakeClient(fleet())), []
+
+    def ticks(count):
+        updates.clear()
+        for _ in range(count):
+            app._tick()
+        return len(updates)
+
+    app.set_interval = lambda *_, **__: None
+    async with app.run_test(size=(120, 40)) as pilot:
+        app._time_passed = lambda: updates.append(1)
+        ticks(20)
+        assert ticks(20) == 4
+        app.desk.client.moment += 9000
+        assert ticks(1) == 1
+        app.desk.tell("Done")
+        assert ticks(10) == 10
+        await pilot.press("j")
+        assert ticks(10) == 10
+
+
+@pytest.mark.parametrize(("theme", "size"), [(themes.DEFAULT, (200, 60)), (themes.ANSI, (50, 20))])
+async def test_first_frame_when_it_is_styled_once_more_then_nothing_changes(theme, size):
+    app = SotApp(FakeClient(fleet()), theme=theme)
+    async with app.run_test(size=size) as pilot:
+        await pilot.pause()
+        pieces = app.nav.walk_children(with_self=True)
+        before = [one.styles.get_rules() for one in pieces]
+        app.nav.update_node_styles()
+        assert [one.styles.get_rules() for one in pieces] == before
