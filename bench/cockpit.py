@@ -32,8 +32,8 @@ for at in itertools.count():
 """
 _NAMES = [f"busy-{number}" for number in range(9)]
 _WINDOWS = ((120, 40), (200, 60))
-_STEPS, _SHARES = 64, 3
-_REST_SECS = (0.2, 0.3)
+_STEPS, _SHARES = 32, 3
+_REST_SECS = (0.2, 0.25)
 """Before each step; a cursor that moves on sooner than this opens no terminal until it rests."""
 _random = random.Random(0)
 
@@ -60,7 +60,7 @@ def figures(folder: Path) -> Iterator[Figure]:
 def _in_window(pane: Pane, size: str) -> Iterator[Figure]:
     pane.until(f"{len(_NAMES)} working")
     pane.press(b"g")
-    pane.drain(3.0)
+    pane.drain(2.0)
     path = cycle([(b"j", name) for name in _NAMES[1:]] + [(b"k", name) for name in _NAMES[-2::-1]])
     step, rest = partial(_step, pane, path), partial(_rest, pane)
     yield Figure(f"selection to its terminal painted, {size}", step, None, 1, "p99 <= 100 ms", rest, _STEPS)

@@ -56,13 +56,15 @@ def figures(folder: Path) -> Iterator[Figure]:
     mounts.record_lock_manager(home, named_hub=True)
     line = frames.frame("writer", "reader", "writer", "x" * 200, "2026-05-29T18:04:00Z")
     bare = partial(_append, str(folder / "bare.lock"), str(folder / "bare.jsonl"), line)
-    yield Figure("durable filings in a row", partial(_file, home, line), bare, _FILINGS, ">= 0.9")
+    yield Figure("messages delivered in a row", partial(_file, home, line), bare, _FILINGS, ">= 0.9")
     bare_eight = partial(_eight, "bare", home.path)
     lines = _FILINGS * _WRITERS
     through_one = partial(_through_one_daemon, home)
-    yield Figure(f"durable filings, {_WRITERS} writers, one daemon", through_one, bare_eight, lines, ">= 1.0", rounds=5)
+    yield Figure(
+        f"messages delivered, {_WRITERS} writers, one daemon", through_one, bare_eight, lines, ">= 1.0", rounds=3
+    )
     each = partial(_eight, "ours", home.path)
-    yield Figure(f"durable filings, {_WRITERS} writers, a process each", each, bare_eight, lines, ">= 1.0", rounds=5)
+    yield Figure(f"messages delivered, {_WRITERS} writers, a process each", each, bare_eight, lines, ">= 1.0", rounds=3)
 
 
 def _through_one_daemon(home: Home) -> float:

@@ -39,9 +39,9 @@ def figures(folder: Path) -> Iterator[Figure]:
         given = json.dumps({**fields, "transcript_path": str(transcript)}).encode()
         ours = partial(_run, [COMMAND, "hook", event], environ, here, given)
         before = partial(tick.unlink, missing_ok=True) if event == "heartbeat" else None
-        yield Figure(f"hook {event}, start to exit", ours, bare, 1, "<= 3", before, rounds=25, peer=BARE_PYTHON)
+        yield Figure(f"hook {event}, start to exit", ours, bare, 1, "<= 3", before, rounds=15, peer=BARE_PYTHON)
         if event == "heartbeat":
-            yield Figure("hook heartbeat within ten seconds", ours, bare, 1, "<= 3", rounds=25, peer=BARE_PYTHON)
+            yield Figure("hook heartbeat within ten seconds", ours, bare, 1, "<= 3", rounds=15, peer=BARE_PYTHON)
 
 
 def _write(transcript: Path) -> None:

@@ -1,7 +1,7 @@
-"""What a dashboard takes of a core while nothing happens, and the processes it starts meanwhile: none.
+"""What dashboards and a daemon take of a core while nothing happens, and the processes that they start: none.
 
-Beside it a Textual app that shows the time once a second. The kernel's own count of each thread is read, and the system
-calls that start a process are counted by strace where there is one, else by what the kernel keeps of children.
+All of them and their peers rest side by side, and are counted by the kernel over the same seconds. The system calls
+that start a process are counted by strace where there is one, else by what the kernel keeps of children.
 """
 
 from __future__ import annotations
@@ -11,13 +11,18 @@ import shutil
 import subprocess
 import sys
 import time
+from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.fleets import Fleet
+from bench.fleets import COMMAND, Fleet
 from bench.measure import BARE_TEXTUAL, Figure, needs
 from bench.pane import Pane
+from bench.rows import Box
+from bench.wire import SOTD
+from sot_tui.comm import registry
+from sot_tui.comm.home import Home
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -39,52 +44,95 @@ class Bare(App):
 Bare().run()
 """
 """The least that shows that time passes."""
-_HANDLES = 60
-_WINDOW_SECS = 3.0
-_ROUNDS = 4
-_FORK_WINDOW_SECS = 3.0
-_FORK_ROUNDS = 2
-_SETTLE_SECS = 6.0
+BARE_DAEMON = """\
+import sys
+from watchfiles import watch
+
+for _ in watch(sys.argv[1], step=20, rust_timeout=2000, yield_on_timeout=True, recursive=False):
+    with open(sys.argv[1] + "/registry.json", "rb") as file:
+        file.read()
+"""
+"""The usual way to follow one file: a watcher, and a read every two seconds."""
+IDLE_AGENT = f"""\
+import json, os, subprocess, time
+folder = os.path.expanduser("~/.claude/sessions")
+os.makedirs(folder, exist_ok=True)
+with open(f"{{folder}}/{{os.getpid()}}.json", "w") as file:
+    json.dump(dict(sessionId=str(os.getpid()), status="idle"), file)
+print("\\x1b]7501;state=idle:app=claude-code\\a", flush=True)
+subprocess.run([{COMMAND!r}, "join"])
+time.sleep(9999)
+"""
+_AGENTS, _NAMES = 60, 1000
+_REST_SECS, _ROUNDS = 10.0, 2
+"""A round holds a whole number of the ticks of two and of five seconds."""
+_SETTLE_SECS = 18.0
+"""A new engine reads the screen of every row for ten seconds, and some reads outlast them."""
+_WINDOW_SECS = 1.5
+_FORK_WINDOW_SECS = 6.0
 _FORKS = "fork,vfork,clone,clone3,execve"
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield two figures."""
+    """Yield the shares at rest, and the processes started."""
     needs("/proc/self/schedstat")
-    fleet = Fleet(folder, _HANDLES)
-    script = folder / "bare.py"
-    script.write_text(BARE)
-    with Pane([sys.executable, str(script)], fleet.environ, str(folder)) as bare, fleet.dashboard() as pane:
-        bare.until("ready")
-        pane.until("Project-")
-        pane.drain(_SETTLE_SECS)
-        name = f"idle, {_HANDLES} handles"
-        yield Figure(
-            f"{name}, of a core",
-            partial(share, pane),
-            partial(share, bare),
-            1,
-            "<= 1 %",
-            rounds=_ROUNDS,
-            peer=BARE_TEXTUAL,
+    few, many = Fleet(folder / "few", _AGENTS), Fleet(folder / "many", _NAMES)
+    with ExitStack() as stack:
+        programs = (
+            ([COMMAND], _idle_rows(folder / "rows", stack).environ),
+            ([COMMAND], few.environ),
+            ([SOTD, "run"], many.environ),
+            ([sys.executable, "-c", BARE], few.environ),
+            ([sys.executable, "-c", BARE_DAEMON, many.home.path], many.environ),
         )
-        yield Figure(
-            f"{name}, processes started", partial(_forks, pane, folder), None, 1, "<= 0 forks", rounds=_FORK_ROUNDS
-        )
+        panes = [stack.enter_context(Pane(*program, str(folder))) for program in programs]
+        panes[0].until(f"{_AGENTS} quiet")
+        panes[1].until("Project-")
+        _shares(panes, _SETTLE_SECS - _FORK_WINDOW_SECS)
+        forks = _forks(panes[1], folder)
+        rows, agents, daemon, app, watcher = zip(*(_shares(panes, _REST_SECS) for _ in range(_ROUNDS)), strict=True)
+    for name, ours, theirs, peer in (
+        (f"dashboard at rest, {_AGENTS} agents", agents, app, BARE_TEXTUAL),
+        (f"dashboard at rest, running {_AGENTS} terminals with sessions", rows, app, BARE_TEXTUAL),
+        (f"sotd at rest, {_NAMES:,} names", daemon, watcher, "a bare watcher"),
+    ):
+        yield Figure(name, iter(ours).__next__, iter(theirs).__next__, 1, "<= 0.7 %", rounds=_ROUNDS, peer=peer)
+    yield Figure("processes that a dashboard starts at rest", partial(float, forks), None, 1, "<= 0 forks", rounds=2)
+
+
+def _idle_rows(folder: Path, stack: ExitStack) -> Box:
+    """Return rows whose agents have joined and have a session's file, for a dashboard to take over."""
+    folder.mkdir()
+    (folder / "idle").write_text(IDLE_AGENT)
+    programs = {f"idle-{number}": str(folder / "idle") for number in range(_AGENTS)}
+    box = Box(folder, programs)
+    stack.callback(box.close)
+    for label in programs:
+        box.make(label, "claude")
+    box.until_ready()
+    while len(getattr(registry.read(Home(str(folder / "comm"))), "agents", ())) < _AGENTS:
+        time.sleep(0.1)
+    box.leave()
+    (folder / "config/sot/tui.toml").write_text('on_leave = "never"\n')
+    return box
 
 
 def share(pane: Pane) -> float:
     """Return the share of a core that all threads of a program took over a while."""
-    pane.drain(0.1)
-    pane.forget()
-    before, began = _taken_ns(pane.pid), time.perf_counter()
-    pane.drain(_WINDOW_SECS)
-    return (_taken_ns(pane.pid) - before) / 1e9 / (time.perf_counter() - began)
+    return _shares([pane], _WINDOW_SECS)[0]
+
+
+def _shares(panes: list[Pane], secs: float) -> list[float]:
+    before, began = [_taken_ns(pane.pid) for pane in panes], time.perf_counter()
+    while (took := time.perf_counter() - began) < secs:
+        for pane in panes:
+            pane.drain(0.1)
+            pane.forget()
+    return [(_taken_ns(pane.pid) - was) / 1e9 / took for pane, was in zip(panes, before, strict=True)]
 
 
 def _taken_ns(pid: int) -> int:
-    tasks = Path(f"/proc/{pid}/task")
-    return sum(int((task / "schedstat").read_text().split()[0]) for task in tasks.iterdir())
+    return time.clock_gettime_ns(~pid << 3 | 2)  # Linux's clock_getcpuclockid(3)
 
 
 def _forks(pane: Pane, folder: Path) -> float:

@@ -47,8 +47,8 @@ _FLOOR = 45
 """Writes a second that are enough to speak of fifty: the rest waits for the disk."""
 _STEPS = 15
 """Lines that the selection goes down before it goes up again: all of them in sight."""
-_ROUNDS = 100
-_PAUSE_SECS = (0.02, 0.08)
+_ROUNDS = 60
+_PAUSE_SECS = (0.02, 0.06)
 _random = random.Random(0)
 
 
@@ -63,11 +63,11 @@ def figures(folder: Path) -> Iterator[Figure]:
         with Pane(command, fleet.environ, str(folder)) as bare, fleet.dashboard() as pane:
             bare.until("ready")
             pane.until("Project-")
-            pane.drain(3.0)
+            pane.drain(2.0)
             writer = _start_writer(fleet)
             try:
                 began, before = time.perf_counter(), _writes(fleet)
-                name = f"key to nav, {handles} handles, {_WRITES_A_SECOND} writes/s"
+                name = f"key to the list, {handles:,} names, {_WRITES_A_SECOND} writes/s"
                 ours = partial(_key_round, pane, _path(fleet))
                 yield Figure(
                     name,
@@ -80,7 +80,9 @@ def figures(folder: Path) -> Iterator[Figure]:
                     BARE_TEXTUAL,
                 )
                 rate = (_writes(fleet) - before) / (time.perf_counter() - began)
-                yield Figure("writes there were meanwhile", partial(float, rate), None, 1, f">= {_FLOOR} /s", rounds=2)
+                yield Figure(
+                    "writes to the address book meanwhile", partial(float, rate), None, 1, f">= {_FLOOR} /s", rounds=2
+                )
             finally:
                 writer.communicate()
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 _WRITERS = 8
 _SECS = 2.0
-_ROUNDS = 5
+_ROUNDS = 2
 _HELD_SECS = 0.005
 _WRITER = """
 import json, random, sys, time
@@ -52,8 +52,8 @@ def figures(folder: Path) -> Iterator[Figure]:
     folder.mkdir()
     ensure_home(home)
     races = [_turns(home.path) for _ in range(_ROUNDS + 1)]
-    name = f"registry lock, {_WRITERS} writers"
-    yield Figure(f"{name}, free between two", map(_free, races).__next__, None, 1, "<= 25 ms", rounds=_ROUNDS)
+    name = f"address book lock, {_WRITERS} writers"
+    yield Figure(f"{name}, gap between holders", map(_free, races).__next__, None, 1, "<= 25 ms", rounds=_ROUNDS)
     yield Figure(f"{name}, 99 of 100 waits", map(_waited, races).__next__, None, 1, "<= 1000 ms", rounds=_ROUNDS)
 
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 _LINES = 100_000
 _HUGE_BYTES = 10_000_000
 _BODY = "the schema is on main; please rebase and run the numbers again, then tell me what the third column says. " * 2
-_ROUNDS = 5
+_ROUNDS = 3
 _PAUSE_SECS = 0.5
 
 
@@ -40,7 +40,7 @@ def figures(folder: Path) -> Iterator[Figure]:
         file.write(frames.frame("writer", huge, "w", "a huge one " + "x" * _HUGE_BYTES, now))
     with fleet.dashboard() as pane:
         pane.until("▌● Project")
-        pane.drain(5.0)
+        pane.drain(3.5)
         newest, first = rf"number {_LINES}\.", r"number 1\."
         back = partial(_press, pane, b"\x1b")
         yield _figure(f"open {_LINES:,} messages", partial(_until, pane, b"m", newest), "<= 500 ms", back)

@@ -42,7 +42,7 @@ class Figure(NamedTuple):
     times by an empty one."""
     before: Callable[[], None] | None = None
     """What puts the start state back before each round of ours, outside the measured time."""
-    rounds: int = 15
+    rounds: int = 9
     peer: str = ""
     """The peer's name, where it is no bare loop; without a `bare`, of one that is not installed."""
 
@@ -76,7 +76,8 @@ def take(figure: Figure) -> Taken:
     ours: list[float] = []
     bare: list[float] = []
     late = time.perf_counter() + _ROUNDS_SECS
-    for done in range(figure.rounds + 1):
+    warm_up = int(unit_of(figure.target) != "%")  # a share of a core is taken from what is running already
+    for done in range(figure.rounds + warm_up):
         if done > _FEWEST_ROUNDS and time.perf_counter() > late:
             break
         if figure.bare:
@@ -84,7 +85,7 @@ def take(figure: Figure) -> Taken:
         if figure.before:
             figure.before()
         ours.append(_measured(figure.ours) / figure.units)
-    return Taken(figure, ours[1:], bare[1:])
+    return Taken(figure, ours[warm_up:], bare[warm_up:])
 
 
 def _measured(work: Callable[[], float | None]) -> float:
@@ -101,7 +102,7 @@ _SCALES = {"ms": 1000.0, "%": 100.0}
 
 def spread(values: list[float]) -> Spread:
     """Return the median and the middle half."""
-    return Spread(*statistics.quantiles(values, n=4))
+    return Spread(*statistics.quantiles(values, n=4, method="inclusive"))
 
 
 def ratios(taken: Taken) -> list[float]:

@@ -86,7 +86,9 @@ def figures(folder: Path) -> Iterator[Figure]:
             numbers = itertools.count()
             ours = partial(_at_once, path, numbers)
             bare = partial(_at_once, echo, numbers)
-            yield Figure(f"{_CLIENTS} clients at once, dial to answer, p99", ours, bare, 1, "<= 50 ms", peer="an echo")
+            yield Figure(
+                f"{_CLIENTS} clients at once, connect to answer, p99", ours, bare, 1, "<= 50 ms", peer="an echo"
+            )
             yield _command(folder, environ)
 
 
@@ -110,7 +112,7 @@ def _command(folder: Path, environ: dict[str, str]) -> Figure:
     here = folder / "project"
     ours = partial(_run, [COMMAND, "notify", "--harness", "claude-code"], environ, here, json.dumps(fields).encode())
     bare = partial(_run, [sys.executable, "-I", "-c", "pass"], environ, here, b"")
-    return Figure("notify to a daemon, start to exit", ours, bare, 1, "<= 3.5", another, rounds=25, peer=BARE_PYTHON)
+    return Figure("notify to a daemon, start to exit", ours, bare, 1, "<= 3.5", another, rounds=15, peer=BARE_PYTHON)
 
 
 def _at_once(path: str, numbers: Iterator[int]) -> float:

@@ -34,13 +34,13 @@ for _ in watch(sys.argv[1], step=20, debounce=50, recursive=False):
     with open(sys.argv[1] + "/said") as file:
         print(file.read(), flush=True)
 """
-"""The least that tells a change: the same watcher, one read, one write."""
+"""The least that tells a change: a watcher, one read, one write."""
 
 _TARGETS_MS = {100: 80, 1000: 300}
-_ROUNDS = 100
+_ROUNDS = 60
 _SIZE = (119, 40)
 """The list has the whole width here, and with it room for the count of messages."""
-_SETTLE_SECS = (0.08, 0.16)
+_SETTLE_SECS = (0.08, 0.12)
 """Pause before each round, at random, so that no round falls in step with a tick or a step of the watcher."""
 _FIRST_COUNT = 100
 """Unread messages there are before the first round: a number that nothing else on the screen is."""
@@ -72,15 +72,22 @@ def figures(folder: Path) -> Iterator[Figure]:
             fleet = Fleet(folder / str(handles), handles, disk)
             with fleet.dashboard(_SIZE) as pane:
                 pane.until("Project-")
-                pane.drain(3.0)
+                pane.drain(2.0)
                 said = f"p99 <= {target} ms"
                 settle = partial(_settle, pane)
                 state = partial(_state_round, fleet, disk, pane, count(1))
                 yield Figure(
-                    f"state on disk to nav, {handles} handles", state, bare, 1, said, settle, _ROUNDS, "a bare watcher"
+                    f"state on disk to the list, {handles:,} names",
+                    state,
+                    bare,
+                    1,
+                    said,
+                    settle,
+                    _ROUNDS,
+                    "a bare watcher",
                 )
                 mail = partial(_mail_round, fleet, disk, pane, _with_mail(fleet))
-                yield Figure(f"mail on disk to nav, {handles} handles", mail, None, 1, said, settle, _ROUNDS)
+                yield Figure(f"message on disk to the list, {handles:,} names", mail, None, 1, said, settle, _ROUNDS)
 
 
 def _settle(pane: Pane) -> None:

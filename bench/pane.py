@@ -12,7 +12,7 @@ import select
 import time
 from typing import TYPE_CHECKING, Self
 
-from ptyprocess import PtyProcess
+from ptyprocess import PtyProcess, PtyProcessError
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -45,7 +45,10 @@ class Pane:
         self, kind: type[BaseException] | None, fault: BaseException | None, trace: TracebackType | None
     ) -> None:
         """End the program."""
-        self._process.close(force=True)
+        try:
+            self._process.close(force=True)
+        except PtyProcessError:  # it was killed, but a busy machine needs more than a tenth of a second for that
+            self._process.wait()
 
     @property
     def pid(self) -> int:

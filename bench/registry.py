@@ -31,7 +31,7 @@ def figures(folder: Path) -> Iterator[Figure]:
         written = replace(home, partial(fill, _AGENTS), Wait.RULED)
         assert isinstance(written, Written), written
     bare = partial(_rename, str(folder / "bare.json"), (folder / "comm" / "registry.json").read_bytes())
-    name = f"registry replaces, {_AGENTS} agents"
+    name = f"address book writes, {_AGENTS} agents"
     yield Figure(name, partial(_replace, homes[:1]), bare, _REPLACES, ">= 0.8")
     yield Figure(f"{name}, read anew", partial(_replace, homes), bare, _REPLACES, ">= 0.8")
 

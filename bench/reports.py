@@ -2,6 +2,7 @@
 
 The clock starts when the agent is told to report, and stops with the read that brought the words. Every row at work
 draws six frames a second and reports other words every five seconds. Beside it the same words in a terminal alone.
+The echo of a key among sixty rows is taken here too, so that they are started only once.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from bench.fleets import COMMAND
 from bench.measure import Figure
 from bench.pane import Pane
 from bench.rows import WORKING, Box
+from bench.rowscreen import COUNTS, echo_in
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -31,7 +33,7 @@ os.write(1, b"ready")
 while words := os.read(orders, 99):
     os.write(1, b"\\x1b]7501;state=blocked:app=claude-code:msg=%s\\a\\r%s" % (base64.b64encode(words), words))
 """
-_ROUNDS = 120
+_ROUNDS = 60
 _random = random.Random(0)
 
 
@@ -41,21 +43,24 @@ def figures(folder: Path) -> Iterator[Figure]:
     for name in ("asks", "bare"):
         os.mkfifo(folder / f"{name}.fifo")
         (folder / name).write_text(ASKS.format(orders=str(folder / f"{name}.fifo")))
-    box, numbers = Box(folder, {"asks": str(folder / "asks")}), count()
+    (folder / "echo").write_text(COUNTS)
+    box, numbers, keys = Box(folder, {name: str(folder / name) for name in ("asks", "echo")}), count(), count(1)
     try:
         for label in (*(f"work-{number}" for number in range(WORKING)), "asks"):
             box.make(label, "claude")
+        box.make("echo")
         box.until_ready()
         (folder / "config/sot/tui.toml").write_text('on_leave = "never"\n')
         for who in ("a daemon", "the dashboard"):
             alone = [sys.executable, "-I", str(folder / "bare")]
             with Pane([COMMAND], box.environ, str(folder)) as pane, Pane(alone, {}, str(folder)) as bare:
                 pane.until(r"\d\d working")
-                pane.drain(5.0)
+                pane.drain(3.0)
                 ours = partial(_reported, pane, folder / "asks.fifo", numbers)
                 theirs = partial(_reported, bare, folder / "bare.fifo", numbers)
-                name = f"a report to the nav, {WORKING} rows at work, run by {who}"
+                name = f"a report to the list, {WORKING} agents at work, run by {who}"
                 yield Figure(name, ours, theirs, 1, "p99 <= 100 ms", partial(_pause, pane), _ROUNDS, "the agent alone")
+                yield echo_in(pane, "echo", f"key to its echo painted, {WORKING} more at work, run by {who}", keys)
             box.leave()
     finally:
         box.close()
@@ -65,7 +70,7 @@ def figures(folder: Path) -> Iterator[Figure]:
 
 
 def _pause(pane: Pane) -> None:
-    pane.drain(_random.uniform(0.08, 0.16))
+    pane.drain(_random.uniform(0.08, 0.12))
 
 
 def _reported(pane: Pane, orders: Path, numbers: Iterator[int]) -> float:

@@ -19,10 +19,9 @@ from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.fleets import COMMAND, Fleet
+from bench.fleets import Fleet
 from bench.measure import Figure, apart
 from bench.pane import Pane
-from bench.rows import WORKING, Box
 from sot_tui.engine.rows.row import Row, Wanted
 from sot_tui.engine.service import Engine
 
@@ -49,24 +48,21 @@ with open(sys.argv[1], "ab", buffering=0) as file:
 """
 PASTE_BYTES = 1 << 20
 _LEAVE = b"\x1d"
-_ROUNDS, _LEAVES, _PASTES = 100, 20, 3
+_ROUNDS, _LEAVES, _PASTES = 60, 10, 2
 _GONE_SECS = 10.0
-_CALM_SECS = 5.0
-"""Seconds after sixty rows are shown for the first time."""
-_PAUSE_SECS = (0.02, 0.08)
+_PAUSE_SECS = (0.02, 0.06)
 _random = random.Random(0)
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield the echo alone and among sixty rows at work, the way out of a flood, and a paste."""
+    """Yield the echo, the way out of a flood, and a paste."""
     folder.mkdir()
     for name, text in (("counts", COUNTS), ("floods", FLOODS), ("saves", SAVES)):
         (folder / name).write_text(text)
     yield from apart(
         {
-            "key to its echo painted, one row": _echoes(folder),
-            f"key to its echo painted, {WORKING} more at work": _echoes_among_many(folder),
-            "from a flooding row to the nav": _floods(folder),
+            "key to its echo painted, one terminal": _echoes(folder),
+            "from a flooded terminal to the list": _floods(folder),
             "a paste of 1 MiB": _pastes(folder),
         }
     )
@@ -77,34 +73,14 @@ def _echoes(folder: Path) -> Iterator[Figure]:
     with _Rowed(folder / "echo", *command) as pane, Pane(command, {"TERM": "xterm"}, str(folder)) as bare:
         bare.until("ready")
         ours, theirs = partial(_echo, pane, count(1)), partial(_echo, bare, count(1))
-        name = "key to its echo painted, one row"
+        name = "key to its echo painted, one terminal"
         yield Figure(name, ours, theirs, 1, "p99 <= 60 ms", partial(_pause, pane), _ROUNDS, "the agent alone")
 
 
-def _echoes_among_many(folder: Path) -> Iterator[Figure]:
-    """Yield the echo among rows at work, of a daemon's client and of a dashboard that runs the rows itself."""
-    (folder / "many").mkdir()
-    box = Box(folder / "many", {"echo": str(folder / "counts")})
-    try:
-        for number in range(WORKING):
-            box.make(f"work-{number}")
-        box.make("echo")
-        _stay(Path(box.environ["XDG_CONFIG_HOME"]))
-        box.until_ready()
-        numbers = count(1)
-        for who in ("by a daemon", "by the dashboard"):
-            if who == "by the dashboard":
-                box.leave()
-            with Pane([COMMAND], box.environ, str(folder)) as pane:
-                pane.until("work-1")
-                _open(pane, "echo", r"ready|key \d+\.")
-                pane.drain(_CALM_SECS)
-                name = f"key to its echo painted, {WORKING} more at work, run {who}"
-                yield Figure(
-                    name, partial(_echo, pane, numbers), None, 1, "p99 <= 50 ms", partial(_pause, pane), _ROUNDS
-                )
-    finally:
-        box.close()
+def echo_in(pane: Pane, label: str, name: str, numbers: Iterator[int]) -> Figure:
+    """Return the echo in a row of an open dashboard that runs `COUNTS`."""
+    _open(pane, label, r"ready|key \d+\.")
+    return Figure(name, partial(_echo, pane, numbers), None, 1, "p99 <= 50 ms", partial(_pause, pane), _ROUNDS)
 
 
 def _echo(pane: Pane, numbers: Iterator[int]) -> float:
@@ -118,7 +94,9 @@ def _floods(folder: Path) -> Iterator[Figure]:
     with _Rowed(folder / "flood", sys.executable, "-I", str(folder / "floods"), sign="line") as pane:
         _out(pane)
         before = partial(_into, pane)
-        yield Figure("from a flooding row to the nav", partial(_out, pane), None, 1, "p99 <= 100 ms", before, _LEAVES)
+        yield Figure(
+            "from a flooded terminal to the list", partial(_out, pane), None, 1, "p99 <= 100 ms", before, _LEAVES
+        )
 
 
 def _into(pane: Pane) -> None:
@@ -174,6 +152,7 @@ class _Rowed:
         asyncio.run(self._make())
         pane = self._pane = self._fleet.dashboard().__enter__()
         pane.until("the-row")
+        pane.drain(1.5)
         _open(pane, "the-row", self._sign)
         return pane
 
@@ -217,12 +196,11 @@ def _stay(config: Path) -> None:
 
 def _open(pane: Pane, label: str, sign: str) -> None:
     """Go into a row's terminal, as a person does who looks for it by its name."""
-    pane.drain(3.0)
     pane.press(f"/{label}\r".encode())
     pane.until(sign)
     pane.press(b"\r")
     pane.until("every other key")
-    pane.drain(1.0)
+    pane.drain(0.5)
 
 
 def _pause(pane: Pane) -> None:

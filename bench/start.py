@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-from functools import partial
 from typing import TYPE_CHECKING
 
 from bench.fleets import Fleet
@@ -28,30 +27,23 @@ Bare().run()
 """
 """The least that Textual can show."""
 _HANDLES = 1000
-_ROUNDS = 8
+_ROUNDS = 9
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield two figures: until anything stands there, and until the handles do."""
+    """Yield two figures of the same starts: until the frame with its keys is there, and until the names are."""
     fleet = Fleet(folder, _HANDLES)
     script = folder / "bare.py"
     script.write_text(BARE)
-    bare = partial(_until_shown, fleet, [sys.executable, str(script)], "ready")
-    ours = partial(_until_shown, fleet, None)
-    name = f"exec to the first frame, {_HANDLES} handles"
-    yield Figure(name, partial(ours, "quit"), bare, 1, "<= 1.4", rounds=_ROUNDS, peer=BARE_TEXTUAL)
-    yield Figure(
-        f"exec to the {_HANDLES} handles in the nav",
-        partial(ours, "Project-"),
-        bare,
-        1,
-        "<= 2",
-        rounds=_ROUNDS,
-        peer=BARE_TEXTUAL,
-    )
-
-
-def _until_shown(fleet: Fleet, command: list[str] | None, text: str) -> float:
-    """Return the seconds from the start of a program to the read that brought `text`."""
-    with Pane(command, fleet.environ, str(fleet.folder)) if command else fleet.dashboard() as pane:
-        return pane.until(text) - pane.began
+    bare, frames, lists = [], [], []
+    for _ in range(_ROUNDS + 1):
+        with Pane([sys.executable, str(script)], fleet.environ, str(folder)) as pane:
+            bare.append(pane.until("ready") - pane.began)
+        with fleet.dashboard() as pane:
+            frames.append(pane.until("quit") - pane.began)
+            lists.append(pane.until("Project-") - pane.began)
+    for name, ours, target in (
+        (f"start to the first frame, {_HANDLES:,} names", frames, "<= 1.15"),
+        (f"start to all {_HANDLES:,} names in the list", lists, "<= 1.5"),
+    ):
+        yield Figure(name, iter(ours).__next__, iter(bare).__next__, 1, target, rounds=_ROUNDS, peer=BARE_TEXTUAL)

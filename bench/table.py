@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+import tomllib
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from bench.measure import BARE, Taken, judged, ratios, spread, unit_of
@@ -10,17 +12,24 @@ from bench.measure import BARE, Taken, judged, ratios, spread, unit_of
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-TITLES = ("figure", "ours", "peer", "ratio", "asked for", "reached")
+TITLES = ("figure", "ours", "peer", "ratio", "target", "reached")
 _LINE = "{:58} {:>30} {:>28} {:>22}  {:14} {}"
 _MISSING = "missing: "
-_ABOUT = """# The figures
+_ABOUT = """# Benchmarks
 
-Written by `make bench`, the rows of one part by `python -m bench PART --write`; do not edit. Ours and the peer are
-taken in turn, in one run, so a busy moment hits both. Each figure is the median of its rounds, with the middle half of
-them in brackets; what is held against the bound is the median, or the quantile that the bound names. A ratio (×) is of
-times; where `>=` is asked for, it is how many of ours are done in the time of one of the peer's.
+`make bench` measures everything on this page and rewrites it. Each bold row gives the command for one part (add
+`--write` to update its rows here), and when and on which machine it ran.
+
+* Ours and the peer are measured in the same run, so a busy moment affects both.
+* A figure is the median of its rounds, with the middle half in brackets. A percentage is a share of one core.
+* A target applies to the median, unless it says `p99`. With 100 rounds or fewer, that is close to the slowest round.
+* A ratio (×) is ours divided by the peer's, so lower is better. For a target with `>=` it is a rate: higher is better.
+* A *bare Textual app* shows one word, a clock or a count of keys. A *bare watcher* is `watchfiles` and one file read.
+  A *bare loop* makes only the essential system calls. An *echo* is a socket server that sends back what it gets.
+* The last column comes from `bench/profiles.toml`. [proof.md](proof.md) explains the targets that are missed.
 
 """
+_PROFILES: dict[str, str] = tomllib.loads(Path(__file__).with_name("profiles.toml").read_text(encoding="utf-8"))
 _PART = re.compile(r"^\| \*\*(\w+)\*\* .*\n(?:\| (?!\*\*).*\n)*", re.MULTILINE)
 _FOLDERS = re.compile(r"(?:/[\w.-]+)+/")
 
@@ -35,7 +44,10 @@ def row(taken: Taken) -> tuple[str, ...]:
     elif peer:
         peer += ": not installed"
     low, middle, high = (_sample(value, unit) for value in spread(taken.ours))
-    ratio = "{1:.2f}× ({0:.2f} – {2:.2f})".format(*spread(ratios(taken))) if taken.bare else ""
+    ratio = ""
+    if taken.bare:
+        times = spread(ratios(taken))
+        ratio = "{1:.{3}f}× ({0:.{3}f} – {2:.{3}f})".format(*times, 2 if times.middle >= 0.1 else 3)
     reached = f"{'yes' if found.met else 'NO'}, {_short(found.value)}{found.unit}" if found else ""
     return figure.name, f"{middle} ({low} – {high})", peer, ratio, figure.target, reached
 
@@ -59,13 +71,18 @@ def printed(cells: Sequence[str]) -> str:
 def document(old: str, parts: Sequence[str], name: str, when: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
     """Return the document with the rows of one part in the place of those that it had; only `parts` stay."""
     stands = {found[1]: found[0] for found in _PART.finditer(old)}
-    stands[name] = "".join(map(_line, [(f"**{name}**", *when), *rows]))
-    head = _line(TITLES) + _line(["---", "---:", "---:", "---:", "---", "---"])
+    lines = [(f"**{name}** `python -m bench {name}`", *when), *((*cells, _profile(cells[0])) for cells in rows)]
+    stands[name] = "".join(map(_line, lines))
+    head = _line([*TITLES, "what the profile shows"]) + _line(["---", "---:", "---:", "---:", "---", "---", "---"])
     return _ABOUT + head + "".join(stands.get(part, "") for part in parts)
 
 
+def _profile(figure: str) -> str:
+    return next((words for start, words in _PROFILES.items() if figure.startswith(start)), "")
+
+
 def _line(cells: Sequence[str]) -> str:
-    padded = [*cells, *[""] * (len(TITLES) - len(cells))]
+    padded = [*cells, *[""] * (len(TITLES) + 1 - len(cells))]
     return f"| {' | '.join(cell.strip().replace('|', '¦') for cell in padded)} |\n"
 
 

@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from bench.measure import Figure
-from sot_tui.comm import cursor, frames, inbox, mounts
+from sot_tui.comm import cursor, frames, inbox, mounts, tallies
 from sot_tui.comm.home import Home, ensure_home
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ _BLOCK = 1 << 20
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield the one figure; each inbox has three unread messages at its end."""
+    """Yield a first count, with three unread messages in each inbox; then one message more where all are unread."""
     folder.mkdir()
     home = Home(str(folder / "comm"))
     ensure_home(home)
@@ -39,8 +39,22 @@ def figures(folder: Path) -> Iterator[Figure]:
         with open(home.cursor(handle), "w", encoding="ascii") as file:
             file.write(cursor.text(_LINES - _UNREAD, line))
     megabytes = _HANDLES * _LINES * len(line) / 1e6
-    name = f"unread of {_HANDLES} inboxes of {_LINES:,} lines, {megabytes:,.0f} MB"
-    yield Figure(name, partial(_counted, home, handles), partial(_newlines, home, handles), 1, "<= 2", rounds=3)
+    name = f"first count of {_HANDLES} inboxes of {_LINES:,} lines, {megabytes:,.0f} MB"
+    forget = tallies._kept.clear  # noqa: SLF001  (else only the warm-up would read the inboxes)
+    yield Figure(name, partial(_counted, home, handles), partial(_newlines, home, handles), 1, "<= 2", forget, 2)
+    os.link(first, home.inbox("reader"))
+    counts = iter(range(_LINES + 1, 2 * _LINES))
+
+    def file_one() -> None:
+        assert isinstance(inbox.file_lines(home, "reader", line), inbox.Filed)
+
+    def count_again() -> None:
+        found = inbox.unread(home, "reader")
+        assert isinstance(found, inbox.Count), found
+        assert found.unread == next(counts)
+
+    name, bare = f"counting one message more, {_LINES:,} unread", partial(_newlines, home, ["reader"])
+    yield Figure(name, count_again, bare, 1, "<= 0.1", file_one, peer="counting all newlines")
 
 
 def _counted(home: Home, handles: list[str]) -> None:

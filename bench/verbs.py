@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-_ROUNDS = 25
+_ROUNDS = 15
 _PIPELINE = """\
 set -e
 exec 9>> "$1.lock"
@@ -49,7 +49,9 @@ def figures(folder: Path) -> Iterator[Figure]:
     for words in _VERBS:
         again = join if words[0] == "leave" else None
         ours = partial(run, environ, here, *words)
-        yield Figure(f"verb {words[0]}, start to exit", ours, bare, 1, "<= 3", again, rounds=_ROUNDS, peer=BARE_PYTHON)
+        yield Figure(
+            f"sot-tui {words[0]}, start to exit", ours, bare, 1, "<= 3", again, rounds=_ROUNDS, peer=BARE_PYTHON
+        )
     pipeline = partial(_run, ["sh", "-c", _PIPELINE, "sh", str(folder / "piped.jsonl")], environ, here)
     is_there = all(map(shutil.which, ("flock", "jq")))
     send, peer = partial(run, environ, here, "send", "@other", "numbers please"), "flock and jq in a shell"

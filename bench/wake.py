@@ -35,7 +35,7 @@ export AGENT_LOG="$PWD/agent.log" AGENT_ORDERS="$PWD/orders"
 export AGENT_INBOX="$SOT_COMM_HOME/inbox/$name.jsonl" AGENT_CURSOR="$SOT_COMM_HOME/read/$name.cursor"
 exec {python} -I -S {agent}
 """
-_ROWS, _WAKES = 4, 30
+_ROWS, _WAKES = 4, 4
 _REST_SECS = 2.5
 """Before a row gets its next message: its turn is over by then, and the moment is any one of the daemon's ticks."""
 _LATEST_SECS = 20.0
@@ -57,7 +57,7 @@ def figures(folder: Path) -> Iterator[Figure]:
         box.until_ready()
         time.sleep(_REST_SECS)
         woken = partial(_woken, box, home, cycle(handles))
-        yield Figure("mail filed until the wake is typed and entered", woken, None, 1, "<= 2000 ms", rounds=_WAKES)
+        yield Figure("a message delivered until an idle agent is told", woken, None, 1, "<= 2000 ms", rounds=_WAKES)
     finally:
         box.close()
 

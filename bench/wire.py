@@ -1,4 +1,4 @@
-"""The daemon at its control socket: one exchange as a script has it, a filing, the fleet, and what it takes at rest.
+"""The daemon at its control socket: one exchange as a script has it, a filing, the fleet, and its memory.
 
 Each exchange is a connection of its own, hello and request in one burst; the bare one is an echo over the same kind of
 socket. The filing ends with a flush, so it is set beside the least that keeps a line.
@@ -12,8 +12,6 @@ import select
 import socket
 import subprocess
 import sys
-import threading
-import time
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -21,7 +19,6 @@ from typing import TYPE_CHECKING
 
 from bench.filing import _append
 from bench.fleets import Fleet
-from bench.idle import _taken_ns
 from bench.measure import Figure
 from sot_tui.comm import frames
 
@@ -31,7 +28,6 @@ if TYPE_CHECKING:
 SOTD = os.path.join(os.path.dirname(sys.executable), "sotd")
 _EXCHANGES = 50
 _HANDLES = 1000
-_WINDOW_SECS = 3.0
 _HELLO = {
     "client_id": "sot-comm",
     "protocol": 3,
@@ -52,11 +48,10 @@ def figures(folder: Path) -> Iterator[Figure]:
         line = frames.frame("writer", "reader", "writer", "x" * 200, "2026-05-29T18:04:00Z")
         kept = partial(_kept, folder, line)
         file = partial(_exchanges, path, _burst("comm.file", said), b'"ok":true')
-        yield Figure(f"comm.file, {_HANDLES} handles", file, kept, _EXCHANGES, "<= 20 ms")
+        yield Figure(f"a message through the socket, {_HANDLES:,} names", file, kept, _EXCHANGES, "<= 20 ms")
         whole = partial(_exchanges, path, _burst("tui.fleet", {}), b'"op":"tui.fleet"', 5)
-        yield Figure(f"tui.fleet, {_HANDLES} handles", whole, None, 5, "<= 200 ms")
-        yield Figure("sotd at rest, of a core", partial(_share, pid), None, 1, "<= 2 %", rounds=4)
-        yield Figure("sotd, resident", partial(_resident_mb, pid), None, 1, "<= 80 MB", rounds=3)
+        yield Figure(f"the whole list through the socket, {_HANDLES:,} names", whole, None, 5, "<= 200 ms")
+        yield Figure("sotd, resident memory", partial(_resident_mb, pid), None, 1, "<= 80 MB", rounds=3)
 
 
 def _burst(op: str, payload: object) -> bytes:
@@ -112,12 +107,6 @@ def _echo(path: str) -> Iterator[str]:
             yield path
         finally:
             one.kill()
-
-
-def _share(pid: int) -> float:
-    before, began = _taken_ns(pid), time.perf_counter()
-    threading.Event().wait(_WINDOW_SECS)
-    return (_taken_ns(pid) - before) / 1e9 / (time.perf_counter() - began)
 
 
 def _resident_mb(pid: int) -> float:

@@ -52,11 +52,16 @@ def test_document_when_one_part_is_taken_again_then_only_its_rows_change() -> No
     at = next(number for number, line in enumerate(lines) if "**screen**" in line)
     assert changed[:at] == lines[:at]
     assert changed[at : at + 2] == [
-        "| **screen** | later | 1 s | a machine |  |  |",
-        "| screen 7 | 2 s | a¦b |  |  |  |",
+        "| **screen** `python -m bench screen` | later | 1 s | a machine |  |  |  |",
+        "| screen 7 | 2 s | a¦b |  |  |  |  |",
     ]
     assert changed[at + 2 :] == lines[at + 3 :]
     assert [line.split("**")[1] for line in changed if "**" in line] == list(parts)
+
+
+def test_document_when_a_figure_was_profiled_then_the_answer_stands_beside_it() -> None:
+    text = table.document("", ("idle",), "idle", WHEN, [("sotd at rest, 1,000 names", "1 %", "", "", "", "")])
+    assert text.endswith(f"| {table._PROFILES['sotd at rest']} |\n")
 
 
 def test_document_when_a_part_is_no_more_then_its_rows_go() -> None:
