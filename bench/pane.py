@@ -10,10 +10,9 @@ import os
 import re
 import select
 import time
-from contextlib import suppress
 from typing import TYPE_CHECKING, Self
 
-from ptyprocess import PtyProcess
+from ptyprocess import PtyProcess, PtyProcessError
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -46,9 +45,10 @@ class Pane:
         self, kind: type[BaseException] | None, fault: BaseException | None, trace: TracebackType | None
     ) -> None:
         """End the program."""
-        for _ in range(20):
-            with suppress(Exception):  # on a busy machine it is not gone a tenth of a second after SIGKILL
-                self._process.close(force=True)
+        try:
+            self._process.close(force=True)
+        except PtyProcessError:  # it was killed, but a busy machine needs more than a tenth of a second for that
+            self._process.wait()
 
     @property
     def pid(self) -> int:

@@ -100,7 +100,7 @@ def _has_stamp_shape(text: str) -> bool:
     for sign, place in (("-", 4), ("-", 7), ("T", 10), (":", 13), (":", 16), ("Z", 19)):
         if text[place] != sign:
             return False
-    return all(char.isdigit() for place, char in enumerate(text) if place not in {4, 7, 10, 13, 16, 19})
+    return (text[:4] + text[5:7] + text[8:10] + text[11:13] + text[14:16] + text[17:19] + text[20:]).isdigit()
 
 
 def age_text(seconds: float) -> str:

@@ -109,6 +109,11 @@ class DeskStore:
         with self._lock:
             return tuple(self._loaded_waiting().get(handle, {}).values())
 
+    def all_waiting(self) -> dict[str, tuple[Waits, ...]]:
+        """Return the same for every handle that has any."""
+        with self._lock:
+            return {handle: tuple(waits.values()) for handle, waits in self._loaded_waiting().items()}
+
     def let_wait(self, handle: str, letters: Iterable[Letter]) -> str:
         """Keep that these messages are listed, where they are to the person and not opened; return what went wrong."""
         with self._lock:

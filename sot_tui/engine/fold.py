@@ -7,10 +7,10 @@ be read never empties the fleet: the last good agents stay, with the time they w
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from types import MappingProxyType
 from typing import TYPE_CHECKING, TypeAlias
 
+from sot_tui.engine.asks.frozen import frozen
 from sot_tui.fleet.values import (
     Agent,
     Aside,
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import What
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class RegistryRead:
     """The registry was read whole and parsed."""
 
@@ -47,7 +47,7 @@ class RegistryRead:
     at: float
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class RegistryUnread:
     """The registry gave no good read."""
 
@@ -56,14 +56,14 @@ class RegistryUnread:
     no_home: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class MailCounted:
     """The inboxes of these handles were looked at; a handle that is not named has not changed."""
 
     mail: Mapping[str, Mail]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class LockLooked:
     """The registry lock was looked at; `seen.looks` and `seen.first_mono` are counted here."""
 
@@ -72,14 +72,14 @@ class LockLooked:
     cleared: LockCleared | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class OperatorStands:
     """The person's handle is known; an empty one says that they have none."""
 
     handle: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Faulted:
     """A duty does not do its work now."""
 
@@ -88,14 +88,14 @@ class Faulted:
     at: float
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Mended:
     """A duty does its work again."""
 
     duty: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Happened:
     """The engine did or decided something; it changes nothing but the event log."""
 
@@ -106,14 +106,14 @@ class Happened:
     """When, in seconds since the epoch; None is now."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Logged:
     """The event log has so many lines now."""
 
     lines: int
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class StanceIs:
     """Whether this engine writes is known, or is another than before."""
 
@@ -121,21 +121,21 @@ class StanceIs:
     why: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class AsideIs:
     """What the person set aside is known, or is another than before."""
 
     by_handle: Mapping[str, Aside]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class WakesAre:
     """Why rows with unread mail are not woken, or another is than before."""
 
     unwoken: Mapping[str, Unwoken]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class SessionsAre:
     """What the agents write down of their sessions, and the links of the handles, are others than before."""
 
@@ -143,21 +143,21 @@ class SessionsAre:
     links: Mapping[str, Link]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class RowsAre:
     """The rows of this box are known, or one of them is another than before."""
 
     rows: tuple[RowSeen, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class RequestsAre:
     """What waits at the doors has changed."""
 
     requests: tuple[Request, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class AwayIs:
     """The person is away, or back."""
 

@@ -35,7 +35,6 @@ from sot_tui.engine.duties import give_up, until
 from sot_tui.engine.hosting import refusal
 from sot_tui.engine.mail.mailroom import ALL
 from sot_tui.engine.ops import deltas, values
-from sot_tui.engine.rows.viewing import viewer_of
 from sot_tui.fleet.values import Fault, Fleet, Stance
 from sot_tui.wire import client as wire, versions
 
@@ -176,6 +175,8 @@ class SocketClient:
 
     async def viewer(self, row: str) -> Viewer | NotLive:
         """Open the live terminal of a row of this box: its capsule's own lane, as the engine itself does."""
+        from sot_tui.engine.rows.viewing import viewer_of  # noqa: PLC0415  (the list need not wait for a terminal)
+
         return await viewer_of(self._home.disk, self._environ, row, self._blocking)
 
     async def close(self) -> None:

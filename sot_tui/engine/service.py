@@ -36,13 +36,12 @@ from sot_tui.engine.fold import (
 from sot_tui.engine.hosting import HOST_TRY_SECS, Hosting
 from sot_tui.engine.mail.mailroom import Mailroom
 from sot_tui.engine.observe import Observer
-from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.row import BOOT_AT_ONCE
 from sot_tui.engine.session_watch import SessionWatch
 from sot_tui.engine.upkeep.comm_home import HomeKeeper
 from sot_tui.engine.upkeep.notifying import Notifying
 from sot_tui.engine.upkeep.stamps import Stamps
-from sot_tui.engine.watch import watch
+from sot_tui.engine.watch import Mailboxes, watch
 from sot_tui.fleet import look, set_aside, telling
 from sot_tui.fleet.values import Fleet, LockPhase, Stance
 from sot_tui.session import ancestry
@@ -125,7 +124,7 @@ class Engine:
         """The windows of persons in other processes."""
         self._group = asyncio.TaskGroup()
         self._duties = Duties(self._group, home.clock, self.core.tell)
-        self._mail_hint = asyncio.Event()
+        self._mail_hint, self._boxes = asyncio.Event(), Mailboxes()
         self._made, self._looked = asyncio.Event(), asyncio.Event()
         self._hosting = hosting or Hosting(home, environ, only_look)
         self._observer = Observer(home)
@@ -317,8 +316,9 @@ class Engine:
         while True:
             await self._mail_hint.wait()
             self._mail_hint.clear()
-            handles = [handle for handle in self.fleet.agents if names.is_file_safe(handle)]
-            counted = await self.core.run("count", partial(self._mailroom.counted, handles, self.fleet.operator))
+            handles, person = self.fleet.agents, self.fleet.operator
+            count = partial(self._mailroom.counted, handles, self._boxes.due(handles), person)
+            counted = await self.core.run("count", count)
             if counted:
                 self.core.tell(MailCounted(counted))
                 self._wake_hint.set()
@@ -330,7 +330,7 @@ class Engine:
         while True:
             if self.fleet.stance is not Stance.HOST:
                 await self._wait_for_home(well)
-            await watch(self._home, self.core.executor("watch"), self.core.look_hint.set, well)
+            await watch(self._home, self.core.executor("watch"), self.core.look_hint.set, well, self._boxes)
             self.core.tell(
                 Happened(What.DUTY, "watch: a watched folder is another one than it was; it is watched anew")
             )
@@ -348,6 +348,7 @@ class Engine:
         await self._made.wait()
         await until(self._looked, self._tick_s)  # the rows wait for the first picture, but not for a look that fails
         from sot_tui.engine.row_evidence import RowEvidence  # noqa: PLC0415  (as below)
+        from sot_tui.engine.rows import launch  # noqa: PLC0415  (as below)
         from sot_tui.engine.rows.supervisor import Rows  # noqa: PLC0415  (behind the first handles on the screen)
 
         rows = Rows(

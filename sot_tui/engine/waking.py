@@ -119,7 +119,7 @@ class Wakes:
         """Tick for ever; `hint` is set when mail may have landed."""
         try:
             while True:
-                self.tick()
+                self.tick(await self._blocking(partial(self._stamps, tuple(self._empty))) if self._empty else {})
                 await self._keep()
                 well()
                 await until(hint, TICK_SECS)
@@ -131,8 +131,11 @@ class Wakes:
         """Give up what is under way."""
         await give_up(*self._tasks.values())
 
-    def tick(self) -> None:
-        """Begin a look at every row that has none under way."""
+    def _stamps(self, handles: tuple[str, ...]) -> dict[str, object]:
+        return {handle: inbox.mailbox_stamp(self._home, handle) for handle in handles}
+
+    def tick(self, stamps: Mapping[str, object]) -> None:
+        """Begin a look at every row that has none under way, unless `stamps` show that its mailbox is still empty."""
         claimed: dict[str, list[Row]] = {}
         for row in self._rows.listed():
             handle = self._rows.handle_of(row)
@@ -142,11 +145,17 @@ class Wakes:
             self._say(gone, "")
         for handle, claimants in claimed.items():
             under_way = self._tasks.get(handle)
-            if under_way is None or under_way.done():
+            if under_way is not None and not under_way.done():
+                continue
+            still_empty = handle in self._empty and stamps.get(handle) == self._empty[handle]
+            if still_empty and handle not in self._rung and not self._is_first(claimants[0]):
+                self._say(handle, "")
+            else:
                 self._tasks[handle] = asyncio.create_task(self._guarded(handle, claimants), name=f"sot-wake-{handle}")
         for gone in self._tasks.keys() - claimed.keys():
             if self._tasks[gone].done():
                 del self._tasks[gone]
+                self._empty.pop(gone, None)
 
     def rung(self, letter: Letter) -> Known:
         """Tell whether a wake was typed for a message; what an earlier daemon did is not known."""
@@ -167,14 +176,14 @@ class Wakes:
             words = fault.strerror if isinstance(fault, OSError) else f"{type(fault).__name__}: {fault}"
             self._say(handle, f"its wake failed: {words}")
 
+    def _is_first(self, row: Row) -> bool:
+        return self._mono() < self._first.setdefault(row.run, self._mono() + FIRST_SECS)
+
     async def _row(self, handle: str, claimants: list[Row]) -> None:
         row = claimants[0]
-        is_first = self._mono() < self._first.setdefault(row.run, self._mono() + FIRST_SECS)
+        is_first = self._is_first(row)
         # The stamp first: a line that comes in between is counted at the next tick.
         mark = await self._blocking(partial(inbox.mailbox_stamp, self._home, handle))
-        if mark == self._empty.get(handle) and handle not in self._rung and not is_first:
-            self._say(handle, "")
-            return
         counted = await self._blocking(partial(inbox.unread, self._home, handle))
         if not isinstance(counted, inbox.Count):
             self._say(handle, BUSY if isinstance(counted, inbox.Busy) else f"its mail is not counted: {counted.why}")

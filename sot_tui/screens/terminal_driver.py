@@ -13,6 +13,8 @@ import asyncio
 import os
 import selectors
 import sys
+import threading
+import weakref
 from codecs import getincrementaldecoder
 from contextlib import suppress
 from queue import Full
@@ -112,9 +114,11 @@ class KeyParser(XTermParser):
             self._timeout_time = min(self._timeout_time, get_time() + _ESCAPE_S)
 
     @property
-    def patience(self) -> float:
+    def patience(self) -> float | None:
         """Return for how long to wait for more input before the parser has to be asked again."""
-        if not self.exact or self._timeout_time is None:
+        if self._timeout_time is None:
+            return None
+        if not self.exact:
             return _IDLE_S
         return min(_IDLE_S, max(0.0, self._timeout_time - get_time()))
 
@@ -126,6 +130,20 @@ def pressed(message: Message) -> Message:
         if key is not None:
             return events.Key(key_values.name_of(key), None)
     return message
+
+
+class _Stop(threading.Event):
+    """Textual's signal to the input thread, with a pipe: so the thread can sleep until there is something to do."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.readable, self._writable = ends = os.pipe()
+        for end in ends:
+            weakref.finalize(self, os.close, end)
+
+    def set(self) -> None:
+        super().set()
+        os.write(self._writable, b".")
 
 
 class TerminalDriver(LinuxDriver):
@@ -141,6 +159,7 @@ class TerminalDriver(LinuxDriver):
         if self._file is not None:
             self._file = Forgiving(self._file)  # type: ignore[assignment]  # the writing thread needs no more of it
         self._loop = asyncio.get_running_loop()
+        self.exit_event = self._stop = _Stop()
         self.exact = False
         """Whether keys are meant for a row just now."""
 
@@ -167,8 +186,12 @@ class TerminalDriver(LinuxDriver):
         decode = getincrementaldecoder("utf-8")("replace").decode
         with selectors.SelectSelector() as selector:
             selector.register(self.fileno, selectors.EVENT_READ)
+            selector.register(self._stop.readable, selectors.EVENT_READ)
             while not self.exit_event.is_set():
-                if selector.select(parser.patience):
+                ready = [key.fd for key, _ in selector.select(parser.patience)]
+                if self._stop.readable in ready:
+                    os.read(self._stop.readable, _AT_ONCE_BYTES)
+                elif ready:
                     parser.exact = self.exact
                     data = os.read(self.fileno, _AT_ONCE_BYTES)
                     if not data:

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from enum import Enum
 
 from sot_tui.engine.asks.command import Command
+from sot_tui.engine.asks.frozen import frozen
 
 
 class What(Enum):
@@ -56,7 +57,7 @@ class Happening:
     """False when something failed or was refused."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Events:
     """A part of the event log, oldest first."""
 
@@ -65,7 +66,7 @@ class Events:
     """Where each line also stands; empty where nothing is written."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ReadEvents(Command[Events]):
     """Bring the lines of the event log behind one of them, as far as they are still in memory; 0 brings all."""
 

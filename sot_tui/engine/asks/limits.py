@@ -5,10 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from sot_tui.engine.asks.command import Command, Outcome
+from sot_tui.engine.asks.frozen import frozen
 from sot_tui.engine.asks.rows import FromProcess
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ContinueLimited(Command[Outcome]):
     """Tell every limited agent of this box to continue, unless its reset is known to lie ahead."""
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import Enum
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.asks.command import Command, Outcome
+from sot_tui.engine.asks.frozen import frozen
 from sot_tui.fleet.values import LockState
 
 if TYPE_CHECKING:
@@ -14,12 +14,12 @@ if TYPE_CHECKING:
     from sot_tui.fleet.proc_locks import InboxLocks
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class LookAtLock(Command[LockState]):
     """Look at the registry lock now; takes nothing."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Locks:
     """Every lock of the comm home, as one look found it."""
 
@@ -28,12 +28,12 @@ class Locks:
     inboxes: InboxLocks
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class LookAtLocks(Command[Locks]):
     """Look at the registry lock, its reclaim markers and the inbox locks now; takes nothing."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class RestWrites(Command[Outcome]):
     """Let the engine's own registry writes rest, or go on: a recover dialog is open, or closed.
 
@@ -57,7 +57,7 @@ class Recovery(Enum):
     """Not proved dead, or it could not be cleared: the sentence says what to do."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Recovered:
     """The outcome of `Recover`, in one line."""
 
@@ -65,7 +65,7 @@ class Recovered:
     sentence: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Recover(Command[Recovered]):
     """Prove again that the holder is dead, then reclaim the lock (FLD-12)."""
 

@@ -6,9 +6,10 @@ from dataclasses import dataclass
 from enum import Enum
 
 from sot_tui.engine.asks.command import Command, Outcome
+from sot_tui.engine.asks.frozen import frozen
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Send(Command[Outcome]):
     """Send a message as the operator; the sentence is the one result line."""
 
@@ -74,7 +75,7 @@ BODY_CHARS = 100_000
 """Characters of a message that are brought to a screen at all; an editor gets it whole."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Page:
     """Some lines of one inbox, oldest first."""
 
@@ -94,7 +95,7 @@ class Page:
     """Lines of messages to the person that a poll has listed before and nobody has opened, oldest first."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class OpenMail(Command[Page]):
     """Read an inbox. A peek moves no cursor; a poll, which only the operator's own inbox gets, names its batch."""
 
@@ -105,7 +106,7 @@ class OpenMail(Command[Page]):
     """Peek at the lines before this one, instead of the newest of all."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Body:
     """The text of one message."""
 
@@ -117,21 +118,21 @@ class Body:
     """Why there is no text; empty when there is."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ReadLetter(Command[Body]):
     """Bring the text of a message of which only the beginning is known."""
 
     letter: Letter
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class MarkOpened(Command[Outcome]):
     """The person has opened this message: our own mark, under the state root."""
 
     letter: Letter
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Spot:
     """How far a search has come: the inboxes that are left, the first of them up to a byte."""
 
@@ -144,7 +145,7 @@ class Spot:
     """Messages found in the first inbox so far."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Found:
     """What a part of a search has found, newest first inside an inbox."""
 
@@ -155,7 +156,7 @@ class Found:
     """Inboxes that could not be read, or that hold more than is shown."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Search(Command[Found]):
     """Look through a part of all inboxes; the same again with `Found.next` goes on. It moves nothing."""
 
@@ -168,7 +169,7 @@ class Search(Command[Found]):
     spot: Spot | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Broadcast(Command["BroadcastDone"]):
     """Send a copy to every other handle, as the operator."""
 
@@ -177,7 +178,7 @@ class Broadcast(Command["BroadcastDone"]):
     """Those that an earlier try did not reach; empty means all."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class BroadcastDone:
     """What came of a broadcast."""
 
@@ -192,7 +193,7 @@ class BroadcastDone:
     """How many have a copy now."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class KeptDraft:
     """A message that is not filed yet, as it is kept under the state root."""
 
@@ -212,7 +213,7 @@ class KeptDraft:
     """When it was last changed, as a stamp."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Drafts:
     """Every draft that is kept, the oldest first."""
 
@@ -221,26 +222,26 @@ class Drafts:
     """What could not be read."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class LoadDrafts(Command[Drafts]):
     """Bring the drafts that are kept."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class KeepDraft(Command[Outcome]):
     """Keep a draft, in the place of the one of its slot."""
 
     draft: KeptDraft
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DropDraft(Command[Outcome]):
     """Remove the draft of a slot."""
 
     slot: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Sheet:
     """A private file that an editor is to be opened with."""
 
@@ -249,7 +250,7 @@ class Sheet:
     """Why there is none; empty when there is."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class LayOut(Command[Sheet]):
     """Write a text, or the whole of a message, to a private file."""
 
@@ -257,14 +258,14 @@ class LayOut(Command[Sheet]):
     letter: Letter | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class TakeUp(Command[Body]):
     """Read a sheet as the editor left it, and remove it."""
 
     sheet: Sheet
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Listed(Command[Outcome]):
     """The whole batch of a poll stands on the screen: write the cursor, from the batch's own bytes."""
 

@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from sot_tui.engine.asks.command import Command, Outcome
+from sot_tui.engine.asks.frozen import frozen
 from sot_tui.engine.asks.limits import ChangeAccount, ContinueLimited
 from sot_tui.fleet.values import Request  # noqa: TC001  (the wire reads field types at run time)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ClearDone(Command[Outcome]):
     """A person viewed this line: clear its `done`, if it is an entry of this box (WRK-18)."""
 
     handle: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class SetAside(Command[Outcome]):
     """Set the need of a handle aside until something about it changes, or take that back."""
 
@@ -24,14 +23,14 @@ class SetAside(Command[Outcome]):
     aside: bool = True
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Leave(Command[Outcome]):
     """Remove the registry entry of a stale handle; the sentence is the leave verb's own."""
 
     handle: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class RowDialog:
     """The dialog that a row's agent shows."""
 
@@ -47,21 +46,21 @@ class RowDialog:
     """The row's own terminal has no room for all of it."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ReadWholeDialog(Command[RowDialog]):
     """Bring all of a dialog that is cut: the row's terminal is made taller for a moment."""
 
     row: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ReadDialog(Command[RowDialog]):
     """Read a row's screen, and bring the dialog on it."""
 
     row: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class AnswerDialog(Command[Outcome]):
     """Give an answer in a row, if its screen still shows the very dialog that a person has seen."""
 
@@ -72,7 +71,7 @@ class AnswerDialog(Command[Outcome]):
     """`RowDialog.lines` as they stood before the person."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class AnswerNeed(Command[Outcome]):
     """Answer what waits under an id, by the numbers of its options or in words."""
 
@@ -83,19 +82,19 @@ class AnswerNeed(Command[Outcome]):
     """How it was given, for the event log."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class OnScreens:
     """The dialogs that only keys can answer, each with the key of its line."""
 
     requests: tuple[tuple[str, Request], ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ReadScreens(Command[OnScreens]):
     """Read the screens of the rows that are blocked and ask at no door."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class SetAway(Command[Outcome]):
     """The person leaves, or is back."""
 

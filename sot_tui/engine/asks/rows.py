@@ -7,9 +7,10 @@ from dataclasses import dataclass
 from sot_tui.agents import catalog
 from sot_tui.agents.conversations import Past  # noqa: TC001  (the socket reads a command by its types)
 from sot_tui.engine.asks.command import Command, Outcome
+from sot_tui.engine.asks.frozen import frozen
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class RowDone:
     """What came of a wish for a row."""
 
@@ -64,7 +65,7 @@ class OpenShell(FromProcess, Command[RowDone]):
     size: tuple[int, int] | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class EndRow(Command[Outcome]):
     """End a row's run, and keep the row or remove it."""
 
@@ -80,7 +81,7 @@ class ResumeRow(FromProcess, Command[Outcome]):
     size: tuple[int, int] | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Line:
     """A command line, for a person to read."""
 
@@ -96,7 +97,7 @@ class ResumeLine(FromProcess, Command[Line]):
     row: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Folders:
     """Folders that a person may mean."""
 
@@ -126,7 +127,7 @@ FOLDERS_LIMIT = 50
 """Folders that are brought at once; who wants another one types on."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class FarScreen:
     """What the terminal of a row on another box shows, as that box's daemon says."""
 
@@ -136,7 +137,7 @@ class FarScreen:
     """Why nothing is shown; empty when it was answered."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class LookElsewhere(Command[FarScreen]):
     """Ask another box what the terminal of a handle's row shows."""
 

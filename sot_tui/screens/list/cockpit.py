@@ -15,7 +15,7 @@ from textual.content import Content
 
 from sot_tui.engine.client import ClearDone
 from sot_tui.fleet import filters, glance, state as rules
-from sot_tui.fleet.values import Stance, State
+from sot_tui.fleet.values import Reading, Stance, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.list import layout, wording
@@ -64,7 +64,9 @@ class Cockpit(Place[None]):
             yield show.Words(id="registry-banner", classes="banner")
             yield LockBanner(self.desk)
         yield self._filter
-        yield show.Covered(self.lines, self.pane, id="cockpit", classes="below")
+        shape = self.shape  # a later change of these classes styles every piece again
+        self.pane.set_class(shape.kind == "beside", "beside", update=False)
+        yield show.Covered(self.lines, self.pane, id="cockpit", classes=shape.kind + " panel" * shape.panel)
         yield MessageLine(self.desk)
         yield KeyLine(Where.NAV)
 
@@ -145,7 +147,9 @@ class Cockpit(Place[None]):
         if self.desk.git:
             self.desk.git.look_at(line)
         instead = Content("")
-        if self.desk.has_nobody:
+        if self.desk.has_nobody and fleet.registry.reading is Reading.NOT_YET:
+            line = None
+        elif self.desk.has_nobody:
             line, instead, shape = None, wording.nobody(fleet), layout.Shape("below", 1)
             instead += f"\n\n{self.desk.offer}." if self.desk.offers else ""
         elif line is None:

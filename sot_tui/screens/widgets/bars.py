@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from textual.content import Content
+from textual.screen import Screen
 
 from sot_tui.fleet.values import Stance
 from sot_tui.screens import actions, show
@@ -112,9 +113,13 @@ class KeyLine(show.Buttons):
     def on_resize(self) -> None:
         """Show what fits."""
         parts = list(self._lead)
-        for action in self._fitting(self.content_size.width - sum(words.cell_length for words, _ in parts)):
+        # Before the first layout, so that the first frame has its keys.
+        width = self.content_size.width or (self.app.size.width - self.gutter.width) * isinstance(self.parent, Screen)
+        for action in self._fitting(width - sum(words.cell_length for words, _ in parts)):
             parts += [(key_words(actions.shown_key(action), action.label), actions.call_from_anywhere(action)), GAP]
         self.offer(parts[:-1])
+
+    on_mount = on_resize
 
     def _fitting(self, room: int) -> list[actions.Action]:
         """Return what fits, in the table's order; what leads out of here is kept before anything else."""

@@ -251,7 +251,8 @@ class Lines(ScrollView, can_focus=True):
         """Paint again what is in sight and says something else than it did."""
         top, (width, height) = self.scroll_offset.y, self.size
         for y in range(top, top + height):
-            if self._painted.get(y) != self._line(y, width):
+            if y not in self._painted or self._painted[y] != self._line(y, width):
+                self._painted.pop(y, None)  # it is not worked out again until it is painted
                 self.refresh_line(y)
 
     def render_line(self, y: int) -> Strip:
