@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 
 TYPED_SECS, LOOKED_SECS, PREVIEW_SECS = 1 / 60, 1 / 20, 1 / 10
 """Between two screens that are asked for, at least: of what answers a key, of what a person looks at, of a preview."""
+BUSY_SECS, BUSY_AFTER = 0.5, 20
+"""The same for a preview that has changed so many times without a pause of that length: a spinner is not worth more."""
 ANSWER_SECS = 0.5
 """How long after a key what comes is taken for its answer."""
 BACK_SECS = 0.25
@@ -104,6 +106,7 @@ class TerminalPicture(Widget, can_focus=True):
         self._newest: Screen | None = None
         """What came while a person marks something, and is shown when they have."""
         self._typed_at = 0.0
+        self._streak = 0
         self._back: int | None = None
         """The place of the first row that is shown, while the person looks back."""
         self._kept: dict[int, Row] = {}
@@ -182,11 +185,14 @@ class TerminalPicture(Widget, can_focus=True):
     async def _follow(self, viewer: Viewer) -> None:
         """Ask for the newest screen whenever there is one, never faster than it is looked at."""
         clock = asyncio.get_running_loop().time
+        self._streak = 0
         try:
             while not viewer.why_closed:
+                ready = clock()
                 await self._news.wait()
                 self._news.clear()
                 asked = clock()
+                self._streak = self._streak + 1 if asked - ready < BUSY_SECS else 0
                 self._take(await viewer.snapshot())
                 if self._back is not None:
                     await self._learn(viewer)
@@ -201,7 +207,7 @@ class TerminalPicture(Widget, can_focus=True):
             return BACK_SECS - spent
         if asyncio.get_running_loop().time() - self._typed_at < ANSWER_SECS:
             return TYPED_SECS - spent
-        return (LOOKED_SECS if self.has_focus else PREVIEW_SECS) - spent
+        return (LOOKED_SECS if self.has_focus else BUSY_SECS if self._streak > BUSY_AFTER else PREVIEW_SECS) - spent
 
     def _take(self, snapshot: Snapshot) -> None:
         self.snapshot = snapshot
