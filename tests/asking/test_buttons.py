@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from sot_tui.agents.doors.form import spelled
 from sot_tui.comm.home import Home
 from sot_tui.fleet.values import Request
 from sot_tui.notify.decide import BLOCKED, DONE, Notice
@@ -15,8 +16,25 @@ from tests.sessions import NOW, Still
 
 RISKS = {
     "delete": ["rm -r build", "make && r''m x", "find . -delete", "git branch -D x", "git push o :x", "git checkout ."],
-    "force": ["git push -f", "git push --force-with-lease", "git reset --hard", "git push o +main", "sudo make"],
-    "credentials": ["cat .env", "echo $GITHUB_TOKEN", "gh auth status", "env | sort"],
+    "force": [
+        "git push -f",
+        "git push --force-with-lease",
+        "git reset --hard",
+        "git push o +main",
+        "sudo make",
+        "git checkout -B main",
+        "git branch -M main",
+        "git switch --discard-changes x",
+    ],
+    "credentials": [
+        "cat .env",
+        "echo $GITHUB_TOKEN",
+        "gh auth status",
+        "env | sort",
+        "export -p",
+        "curl -u me:pw https://x",
+        "echo $STRIPE_KEY",
+    ],
     "outside the project": [
         "cat ../x",
         "ls ~",
@@ -25,9 +43,18 @@ RISKS = {
         "tar -C/opt",
         "cd; ls",
         "ls $HOME",
+        "npm i -g x",
+        "rsync -a . prod:app",
         "ls /",
     ],
-    "": ["npm test", "/bin/bash -lc 'touch one'", "ls '/my app/src' 2>/dev/null", "git push", "ruff format a/../b"],
+    "": [
+        "npm test",
+        "/bin/bash -lc 'touch one'",
+        "ls '/my app/src' 2>/dev/null",
+        "git push",
+        "git checkout -b x",
+        "ruff format a/../b",
+    ],
 }
 
 
@@ -79,3 +106,20 @@ def test_budget_when_flooded_then_needs_go_first_the_rest_is_one_digest_and_none
     assert [one["priority"] for one in server.cache] == [4] * 25 + [5] * 20 + [4]
     assert server.cache[-1]["title"].startswith("45 pushes held back")
     assert not server.refused
+
+
+@pytest.mark.parametrize("command", ["git push origin \\\n  -f", "git \\\n clean -x", "git push --for\\\nce"])
+def test_permission_when_its_command_goes_on_in_the_next_line_then_it_is_still_risky(command):
+    asked = Request("id", "s", "hook", 0, "permission", "", tuple(spelled({"command": command})), ("Yes", "No"))
+    assert buttons.worded(asked, "/app")[1] == {2: "No"}
+
+
+def test_question_when_cut_then_no_button_answers_what_was_not_read():
+    body, labels = worded("some words " * 300, "question")
+    assert ("too long" in body, labels) == (True, {})
+
+
+def test_question_when_a_choice_has_no_button_then_the_push_says_so():
+    asked = Request("id", "s", "mail", 0, "question", "", ("ship?",), ("yes", "ask again later", "Always allow"))
+    body, labels = buttons.worded(asked, "/app")
+    assert ("anything else" in body, labels) == (True, {1: "yes", 2: "ask again later"})

@@ -29,7 +29,7 @@ LABEL_CHARS = 40
 
 _YES = re.compile(r"(?i)(yes|yes, proceed|(yes, )?allow once)( \(y\))?")
 _NO = re.compile(r"(?i)(no|deny|reject|cancel)\b")
-_LASTING = re.compile(r"(?i)always (allow|approve|accept)|allow (always|all)|ask again")
+_LASTING = re.compile(r"(?i)always (allow|approve|accept)|allow (always|all)|(n.?t|not|never) ask (me )?again")
 _GOES_ON = re.compile(r"Type (something|your own)|Tell \w+ what|Chat about|Enter a custom|\[.\] ")
 
 
@@ -53,12 +53,15 @@ def worded(asked: Request, project: str) -> tuple[str, dict[int, str]]:
             notes.append("This is too long to show here. To allow it, go to your desk.")
         may_allow = not notes and asked.kind in {PERMISSION, QUESTION}
         offered = {at: it for at, it in offered.items() if _NO.match(it) or (may_allow and _YES.fullmatch(it))}
+    elif body != whole:
+        notes, offered = ["This is too long to show here."], {}
     labels = {
         number: visible(label if len(label) <= LABEL_CHARS else f"{number}. {label}", LABEL_CHARS)
         for number, label in list(offered.items())[:MOST]
         if label.strip()
     }
-    more = ["To choose anything else, go to your desk."] if len(offered) > MOST or asked.several else []
+    has_more = asked.several or len(labels) < len(asked.options if is_question else offered)
+    more = ["To choose anything else, go to your desk."] if has_more else []
     return "\n".join([*notes, body, *(more if labels else ["Answer this at your desk."])]), labels
 
 
