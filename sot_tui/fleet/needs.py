@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
 HOOK, SERVER, KEYS = "hook", "server", "keys"
 """The doors of an answer."""
+UNLISTED_SECS = 86400
+"""How long a question stays listed though it was read, if its asker has no line: it may have left for good."""
 
 
 def id_of(*facts: object) -> str:
@@ -38,6 +40,10 @@ def listed(fleet: Fleet, by_keys: Mapping[str, Request], now: float) -> list[dic
             asked = [by_keys.get(need.handle, plain)]
         asked += rules.questions_of(fleet, one) if one else []
         found += [_object(fleet, one, request, is_blocked=need.why is Why.BLOCKED) for request in asked]
+    if you := fleet.agents.get(fleet.operator):
+        have = {need["id"] for need in found}
+        recent = (it for it in rules.questions_of(fleet, you) if now - it.since < UNLISTED_SECS)
+        found += [_object(fleet, you, it, is_blocked=False) for it in recent if it.id not in have]
     return sorted(found, key=lambda need: not need["door"])
 
 

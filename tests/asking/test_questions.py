@@ -10,6 +10,8 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import Refused
 from sot_tui.comm import mounts, questions
 from sot_tui.comm.home import ensure_home, home_here
+from sot_tui.fleet import needs, open_questions
+from sot_tui.fleet.values import Agent, Fleet, Mail
 from sot_tui.session import replying
 from tests.asking.conftest import events
 from tests.asking.crew import COMMAND, Member
@@ -105,3 +107,16 @@ def test_list_when_the_person_is_asked_then_a_key_words_or_a_reply_answer_and_no
     terminal.press("q")
     until(lambda: not machine.ask("tui.person")["window"])
     assert "nobody is there" in asker.run("ask", "@operator", "hello?").stderr
+
+
+@pytest.mark.parametrize("name", ["operator", "Operator", "operator-box"])
+def test_question_when_an_agent_is_named_like_the_person_then_it_is_not_asked_instead(machine, pair, name):
+    Member(machine.folder, name)
+    assert "nobody is there" in pair[0].run("ask", "@operator", "ship it?").stderr
+
+
+def test_needs_when_an_asker_has_no_line_then_its_question_is_listed_though_read():
+    asked = open_questions.as_request(questions.Question("0" * 8, "far", "me", "which?", (), since=1.0))
+    for unread, now, count in ((1, 2, 1), (0, 2, 1), (0, 100_000, 0)):
+        fleet = Fleet(operator="me", agents={"me": Agent("me")}, mail={"me": Mail(unread=unread, questions=(asked,))})
+        assert [one["id"] for one in needs.listed(fleet, {}, now)].count(asked.id) == count

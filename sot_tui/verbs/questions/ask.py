@@ -47,7 +47,8 @@ def main(argv: list[str]) -> int:
     to, person = wait.addressed(home, here.book, target)
     if to == here.name:
         return failed(f"FAILED -> @{to}: a session cannot ask itself")
-    if to == person and not _is_there(home, here.book, person):
+    is_agents = wait.means_person(target) and not operators.has(home, to)
+    if is_agents or (to == person and not _is_there(home, here.book, person)):
         return failed(f"FAILED -> @{to}: {NOBODY}")
     asked = questions.Question(os.urandom(4).hex(), here.name, to, text, choices)
     registry.touch(home, here.name)  # first: the answer may come at once, and needs a live name

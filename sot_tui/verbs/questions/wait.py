@@ -10,7 +10,7 @@ import gc
 import os
 import re
 
-from sot_tui.base import config, options, paths
+from sot_tui.base import config, options, paths, typed
 from sot_tui.base.errors import Misuse, Refused
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import visible
@@ -78,10 +78,15 @@ def timeout_of(given: options.Given) -> float:
 def addressed(home: Home, book: registry.Registry, word: str) -> tuple[str, str]:
     """Return the handle that a word means, and the person's, for which `@operator` is short; raises Refused."""
     person = look.operator(names.declared_host(os.environ, home.procs), config.read(os.environ, home.disk))
-    handle = spelling.listed(home, book, word)
+    handle = person if person and means_person(word) else spelling.listed(home, book, word)
     if not names.is_file_safe(handle):
         raise Refused(names.not_a_handle(handle))
-    return person if person and handle == "operator" and handle not in book.agents else handle, person
+    return handle, person
+
+
+def means_person(word: str) -> bool:
+    """Tell whether a word is `@operator`, which no agent takes over by its name."""
+    return typed.handle(word).lower() == "operator"
 
 
 class Wait:
