@@ -52,6 +52,7 @@ class Server(ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}/{TOPIC}"
         self.cache, self.sinces, self.refused, self.news = [], [], [], Condition()
         self.now, self.closed, self.epoch = time.time, False, 0
+        self.most_bytes = 4096
         self.burst, self.daily, self._at = 60.0, 250, None
 
     def hang_up(self):
@@ -86,7 +87,7 @@ class Handler(BaseHTTPRequestHandler):
         said = {"id": secrets.token_hex(6), "event": "message", "topic": urlsplit(self.path).path[1:]}
         said |= {"message": body.decode(), "title": self.headers.get("Title", "").encode("latin-1").decode()}
         with server.news:
-            status = 400 if len(actions) > 3 or len(body) > 4096 else server.status(self.headers, 1)
+            status = 400 if len(actions) > 3 or len(body) > server.most_bytes else server.status(self.headers, 1)
             if status == 200:
                 server.cache.append({**said, "actions": actions, "priority": int(self.headers.get("Priority", 3))})
                 server.news.notify_all()

@@ -100,6 +100,52 @@ def test_keys_when_answers_are_forged_foreign_or_repeated_then_only_the_true_one
     row.shows("then x")
 
 
+def test_question_when_it_has_the_id_of_a_permission_then_its_answer_allows_nothing(machine, phone, claude):
+    start(machine)
+    asker, waits = Member(machine.folder, "asker"), claude.ask()
+    name = until(machine.asked)[0]["id"]
+    asker.run("send", "@operator-box", f'[question {name} 1="main"] which branch?')
+    phone.tap(phone.gets("which branch?"), "main")
+    until(lambda: waits.is_over() or phone.pushes("same id"))
+    assert not waits.is_over()
+    phone.tap(phone.gets("which branch?", 2), "main")
+    assert asker.wait("@operator", name) == (0, "answered", "main")
+    machine.run("answer", machine.asked()[0]["id"], "2")
+    assert waits.decision()["behavior"] == "deny"
+
+
+def test_push_when_the_server_keeps_refusing_one_then_the_next_still_goes_out(machine, server, phone):
+    start(machine)
+    asker, server.most_bytes = Member(machine.folder, "asker"), 1000
+    asker.ask("@operator", "word " * 300)
+    asker.ask("@operator")
+    phone.gets("which branch?")
+
+
+def test_question_when_quiet_hours_end_then_it_is_pushed_though_its_asker_is_offline(machine, phone):
+    hours = "-".join(time.strftime("%H:%M", time.localtime(time.time() + off)) for off in (-7200, 7200))
+    config = machine.write("../config/sot/tui.toml", f'quiet_hours = "{hours}"')
+    start(machine)
+    asker = Member(machine.folder, "asker")
+    name = asker.ask("@operator")
+    until(lambda: machine.ask("tui.needs")["needs"])
+    phone.tap(phone.gets("Whoever knows"), "Try it")
+    phone.gets("Buttons work")
+    machine.stop()
+    assert not phone.pushes("which branch?")
+    path = machine.folder / "comm/registry.json"
+    book = json.loads(path.read_text())
+    book["agents"]["asker"]["last_seen"] = "2020-01-01T00:00:00Z"
+    path.write_text(json.dumps(book))
+    start(machine)
+    config.write_text("")
+    phone.tap(phone.gets("which branch?"), "v2")
+    phone.gets("stays open")
+    asker.run("poll")
+    phone.tap(phone.gets("which branch?", 2), "v2")
+    assert asker.wait("@operator", name) == (0, "answered", "v2")
+
+
 def test_switch_when_an_agent_asks_or_the_server_is_closed_then_it_stays_off(machine, server, claude):
     assert "only a person" in claude.start(COMMAND, "notify", "answers", "on").result()[2]
     server.closed = True

@@ -7,6 +7,7 @@ door checks once more that this very request waits, and a screen is read again b
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
@@ -130,14 +131,15 @@ class Phone:
                 asked, one = shown[key]
                 self._dialogs[key] = Need(read.get(asked.session, asked), one)
 
-    def _due_in(self, need: Need) -> float | None:
+    def _due_in(self, need: Need, tapped: bool) -> float | None:
         """Return the seconds until a need is pushed; None if it is not."""
         (asked, one), fleet, now = need, self._core.fleet, self._home.clock.now()
         if rules.is_set_aside(fleet, one):
             return None
         if asked.door == MAIL:
-            is_there = rules.is_live(fleet, one, now) if one.host else now - asked.since < engine_pushes.LIFE_SECS
-            return 0.0 if is_there else None
+            # An offline asker's question is still news, but gets no new buttons until they would work.
+            is_news = now - asked.since < engine_pushes.LIFE_SECS and not (one.host and tapped)
+            return 0.0 if is_news or rules.is_live(fleet, one, now) else None
         return 0.0 if fleet.away or asked.door == KEYS else max(0.0, asked.since + unhooked_needs.DIALOG_SECS - now)
 
     # -- pushing -----------------------------------------------------------------------------------------------------
@@ -147,8 +149,10 @@ class Phone:
             self._changed.clear()
             await self._read_screens()
             waiting, pushed = self._waiting(), self._book.pushed()
-            due = {key: self._due_in(need) for key, need in waiting.items() if key not in pushed}
-            first = next((key for key, seconds in due.items() if seconds == 0), "")
+            tries, tapped = Counter(it.need for it in self._book.all), {it.need for it in self._book.all if it.used}
+            due = {key: self._due_in(need, key in tapped) for key, need in waiting.items() if key not in pushed}
+            # The least tried goes first, so that a push which the server refuses holds up no other.
+            first = min((key for key, seconds in due.items() if seconds == 0), key=tries.__getitem__, default="")
             if first:
                 first = "" if await self._core.run("desk", self._pusher.is_quiet_for_needs) else first
             has_work = bool(first or self._book.notes)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 from unicodedata import category
@@ -82,6 +83,10 @@ class Requests:
         if one is None:
             return None
         asked, fleet = one.request, self._core.fleet
+        if any(it.id == one.id for it in fleet.mail_of(fleet.operator).questions):  # a sender picks its question's id
+            one.id = os.urandom(4).hex()
+            self._show()
+            raise Refused(f"a question had the same id as a dialog, which is now {one.id}; nothing was sent")
         who = next((rules.named(it) for it in rules.lines(fleet) if asked in rules.requests_of(fleet, it)), "a session")
         numbers = chosen(asked, given)
         what = ", ".join(f"“{asked.options[number][:NAME_LIMIT]}”" for number in numbers)

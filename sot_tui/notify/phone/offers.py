@@ -23,7 +23,7 @@ TAPS = 2
 
 USED = "Too late: a button for this was already used."
 GONE = "Too late: this was answered elsewhere, has changed, or is gone."
-EXPIRED = f"Too late: buttons work for {LIFE_SECS // 60} minutes. A new push follows."
+EXPIRED = f"Too late: buttons work for {LIFE_SECS // 60} minutes. A new push follows if the agent is online."
 CUT_SHORT = "The daemon stopped while it passed on your answer. If the agent still waits, a new push follows."
 
 
