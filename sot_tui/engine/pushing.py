@@ -20,7 +20,7 @@ from sot_tui.comm import cursor, inbox, peeks, questions
 from sot_tui.engine.duties import until
 from sot_tui.engine.executors import Executor
 from sot_tui.engine.rows import launch
-from sot_tui.fleet import news, state as rules
+from sot_tui.fleet import news
 from sot_tui.fleet.values import MailCount
 from sot_tui.hooks import hook_entries, settings as hook_settings
 from sot_tui.notify import (
@@ -180,11 +180,7 @@ class Pusher:
         return bool(self.switch) and not self.buttons_fail
 
     def _has_buttons(self, event: events.Event) -> bool:
-        fleet = self._fleet()
-        if not self._with_buttons or event.kind != events.INPUT:
-            return False
-        lines = (rules.line_of(fleet, key) for key, one in fleet.sessions.items() if one.id == event.session_id)
-        return any(rules.requests_of(fleet, one) or unhooked_needs.shows_dialog(fleet, one) for one in lines if one)
+        return self._with_buttons and event.session_id in unhooked_needs.waiting_sessions(self._fleet())
 
     def _post(self, notice: Notice) -> str:
         if self._with_buttons:

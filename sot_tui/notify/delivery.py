@@ -90,7 +90,7 @@ def deliver(channel: Channel, frame: Frame) -> bool:
     event = frame.event
     decision = decide.decide(event)
     is_dry = frame.dry_run or channel.send is None
-    if not is_dry and channel.has_buttons and channel.has_buttons(event):
+    if not is_dry and event.kind == events.INPUT and channel.has_buttons and channel.has_buttons(event):
         decision = decide.Decision(decide.SILENT, "", "the daemon pushes this need with its answers")
     if decision.outcome != decide.SEND:
         _log(channel, event, Entry(decision.outcome, decision.reason, dry_run=is_dry))

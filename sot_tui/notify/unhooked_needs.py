@@ -62,6 +62,12 @@ def shows_dialog(fleet: Fleet, one: Agent) -> bool:
     return known.in_row and not known.ended and (known.spoken.asks or known.screen.asks)
 
 
+def waiting_sessions(fleet: Fleet) -> list[str]:
+    """Return the ids of the sessions whose dialogs are pushed with buttons, if those are on."""
+    lines = ((it.id, rules.line_of(fleet, key)) for key, it in fleet.sessions.items())
+    return [name for name, one in lines if one and (rules.requests_of(fleet, one) or shows_dialog(fleet, one))]
+
+
 def over(fleet: Fleet) -> set[str]:
     """Return the keys of the dialogs that are known not to be open."""
     looked_at = (

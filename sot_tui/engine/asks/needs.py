@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 
 from sot_tui.engine.asks.command import Command, Outcome
 from sot_tui.engine.asks.limits import ChangeAccount, ContinueLimited
+from sot_tui.engine.asks.mail import Send
 from sot_tui.fleet.values import Request  # noqa: TC001  (the wire reads field types at run time)
 
 
@@ -104,3 +106,10 @@ class SetAway(Command[Outcome]):
 
 ANSWERS = (AnswerDialog, AnswerNeed, SetAway, ChangeAccount, ContinueLimited)
 """The commands that are done only for a process that `session.person` lets answer."""
+
+
+def is_answer(command: object) -> bool:
+    """Tell whether a command is one of these, or a message that can count as the answer to a question."""
+    if isinstance(command, Send):
+        return bool(re.search(r"\[(question|answer) [0-9a-f]{8}", command.text))
+    return isinstance(command, ANSWERS)
