@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from tests.asking.conftest import phone, server, start
+from tests.asking.conftest import claude, phone, server, start
 from tests.asking.crew import Member
 from tests.asking.ntfy_server import labels
 from tests.live.set_ups import COLOURS
@@ -12,7 +12,7 @@ from tests.live.stand_in import Call
 from tests.live.test_answers_live import both, command, everywhere
 from tests.machine import until
 
-__all__ = ["phone", "server"]
+__all__ = ["claude", "phone", "server"]
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
 
 
@@ -161,3 +161,16 @@ def test_agent_when_it_asks_and_ends_its_turn_then_each_answer_wakes_it(machine,
     one.api.calls["tell them"] = runs(f"sot-tui answer {name} 2")
     one.say("tell them")
     until(lambda: other.wait("@Api-box", name)[2] == "v2", one.text)
+
+
+def test_codex_when_let_out_of_its_sandbox_then_it_answers_only_what_it_was_asked(machine, phone, session, claude):
+    one, other, waits = session("codex", "row"), Member(machine.folder, "other"), claude.ask()
+    names = [until(machine.asked)[0]["id"], other.ask("@operator")]
+    phone.gets("which branch?")
+    for number, name in enumerate(names, 1):
+        one.api.calls[f"step {number}"] = Call("exec_command", {"cmd": f"sot-tui answer {name} 1"})
+        one.say(f"step {number}")
+        until(lambda number=number: one.api.heard("only a person may do this") == number, one.text)
+        machine.run("wait", "@Api-box", "--timeout=60")
+    assert not waits.is_over()
+    assert other.wait("@operator", names[1], 0)[1] == "timeout"
