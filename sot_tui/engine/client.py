@@ -51,7 +51,6 @@ from sot_tui.engine.asks.mail import (
     TakeUp as TakeUp,
 )
 from sot_tui.engine.asks.needs import (
-    ANSWERS as ANSWERS,
     AnswerDialog as AnswerDialog,
     AnswerNeed as AnswerNeed,
     ClearDone as ClearDone,
@@ -63,6 +62,7 @@ from sot_tui.engine.asks.needs import (
     RowDialog as RowDialog,
     SetAside as SetAside,
     SetAway as SetAway,
+    is_answer as is_answer,
 )
 from sot_tui.engine.asks.rows import (
     FOLDERS_LIMIT as FOLDERS_LIMIT,

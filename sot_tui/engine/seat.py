@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Self, TypeVar, cast
 
 from sot_tui.base.errors import Refused
 from sot_tui.engine import remote
-from sot_tui.engine.client import ANSWERS, Outcome
+from sot_tui.engine.client import Outcome, is_answer
 from sot_tui.engine.duties import until, until_any
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.hand_over import Leaving
@@ -195,7 +195,7 @@ class Seat:
 
     async def do(self, command: Command[T]) -> T:
         """Carry out a command and return its outcome; while there is no engine it waits for the next one."""
-        if isinstance(command, ANSWERS):
+        if is_answer(command):
             why = await self._pool.run(lambda: person.why_not(self._home, self._environ, self._home.procs.pid()))
             if why:
                 return cast("T", Outcome(good=False, sentence=f"this dashboard cannot answer: {why}"))

@@ -378,7 +378,8 @@ def aside_of(fleet: Fleet, one: Agent) -> Aside:
     mail = fleet.mail_of(one.handle)
     found = verdict(fleet, one, float("inf"))  # a mark outlasts the work in the background
     if found.source not in {REGISTRY, NONE} and not found.fact:
-        return Aside(found.state.value, f"{found.since}", mail.for_person, mail.first)
+        newest = questions_of(fleet, one)[-1].id if found.source == MAIL else ""
+        return Aside(found.state.value, newest or f"{found.since}", mail.for_person, mail.first)
     return Aside(one.state.value if one.state else "", one.status_at, mail.for_person, mail.first)
 
 

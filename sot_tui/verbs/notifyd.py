@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base.errors import Exit
+from sot_tui.base.errors import Exit, SotError
 from sot_tui.base.light import TYPE_CHECKING
 from sot_tui.comm.home import Home, home_here
 from sot_tui.notify import settings
@@ -47,6 +47,18 @@ def main(argv: list[str]) -> int:
     return _serve(home, options.base or settings.state_base(os.environ), target)
 
 
+def _has_buttons(home: Home, target: Target | None, session: str) -> bool:
+    """Tell whether the engine says that it pushes this session's dialog to the same topic."""
+    from sot_tui.notify.phone import switch  # noqa: PLC0415  (only what serves needs these)
+    from sot_tui.wire.own_engine import OwnEngine  # noqa: PLC0415
+
+    try:
+        is_on = bool(switch.read(home, os.environ, target))
+        return is_on and session in OwnEngine(home, os.environ).ask("tui.person").get("pushes", ())
+    except SotError:
+        return False
+
+
 def _serve(home: Home, base: str, target: Target | None) -> int:
     import signal  # noqa: PLC0415  (only what serves needs these)
     from threading import Event as Flag, Thread  # noqa: PLC0415
@@ -58,7 +70,8 @@ def _serve(home: Home, base: str, target: Target | None) -> int:
     send = None if target is None else Sender.sharing(home, base, target, host).delivers
     gate = quiet_queue.gate_of(home, os.environ, base)
     served = delivery.served(home, os.environ, base, host, send, gate, say=say, warn=tell)
-    serving = server.Server(served.channel, tell, cancel=served.cancel)
+    channel = served.channel._replace(has_buttons=lambda event: _has_buttons(home, target, event.session_id))
+    serving = server.Server(channel, tell, cancel=served.cancel)
     serving.stop_at(signal.SIGTERM, signal.SIGINT)
     try:
         listening = server.listen(home, os.environ, settings.socket_path(os.environ))

@@ -15,12 +15,12 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 from sot_tui.agents.doors.form import listed
-from sot_tui.engine.client import ANSWERS, AnswerNeed, FromProcess, Outcome, ReadScreens, RestWrites
+from sot_tui.engine.client import AnswerNeed, FromProcess, Outcome, ReadScreens, RestWrites, is_answer
 from sot_tui.engine.ops import deltas, values
 from sot_tui.engine.ops.request import Asked, BadPayload, Control, Reply, refused
 from sot_tui.fleet import as_json, state as rules
 from sot_tui.fleet.needs import listed as listed_needs
-from sot_tui.notify import settings
+from sot_tui.notify import settings, unhooked_needs
 from sot_tui.notify.phone import switch
 from sot_tui.session import person
 
@@ -66,7 +66,9 @@ async def reachable(control: Control, _asked: Asked) -> Reply:
     phone = await control.in_thread(lambda: switch.read(home, environ, settings.target(home, environ)))
     is_open = bool(control.own_window) or any(peer.window for peer in control.roster.peers())
     is_live = fleet.operator in fleet.agents and rules.is_live(fleet, fleet.agents[fleet.operator], home.clock.now())
-    return Reply({"window": is_open, "phone": bool(phone), "live": is_live})
+    works = phone and not any(fault.duty == "answers" for fault in fleet.faults)
+    pushes = unhooked_needs.waiting_sessions(fleet) if works else []
+    return Reply({"window": is_open, "phone": bool(phone), "live": is_live, "pushes": pushes})
 
 
 async def unless_person(control: Control, peer: Peer) -> Reply | None:
@@ -113,7 +115,7 @@ async def do(control: Control, asked: Asked) -> Reply:
         command = values.decoded(kind, _fields(text) if text else asked.record().get("fields") or {})
     except values.BadValue as error:
         return refused("bad_command", f"{name}: {error}")
-    if isinstance(command, ANSWERS) and (denied := await unless_person(control, asked.peer)):
+    if is_answer(command) and (denied := await unless_person(control, asked.peer)):
         return denied
     why = await _not_a_person(control, asked.peer)
     if why:

@@ -68,6 +68,9 @@ class Answering(Entering):
 
     def _why_no_question(self, line: Line) -> str:
         fleet = self.desk.fleet
+        if line.state is State.YOU:
+            is_asked = rules.questions_of(fleet, line.one)
+            return "Press m, then reply to the question" if is_asked else "Select an agent first"
         if line.state is State.STALE and rules.questions_of(fleet, line.one):
             return f"{line.name} is offline and cannot get an answer. Press z to snooze it, or x to remove it"
         if line.state is not State.BLOCKED:

@@ -1,0 +1,69 @@
+"""Questions and buttons beside messages, snoozing and a separate notifier."""
+
+import json
+import os
+import subprocess
+import sys
+
+import pytest
+
+from sot_tui.comm.home import home_here
+from sot_tui.notify import client, hook, settings
+from sot_tui.notify.frame import Frame
+from tests.asking.conftest import events, start
+from tests.asking.crew import COMMAND, Member
+from tests.machine import until
+
+pytestmark = [pytest.mark.e2e, pytest.mark.daemon, pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")]
+
+SEND = """
+import os, sys
+from sot_tui.comm.home import home_here
+from sot_tui.wire.own_engine import OwnEngine
+OwnEngine(home_here(), os.environ).do("send", to="asker", text=sys.argv[1])
+"""
+
+
+@pytest.mark.usefixtures("phone")
+def test_message_when_it_would_answer_then_it_is_checked_like_an_answer(machine):
+    start(machine)
+    name = Member(machine.folder, "asker").ask("@operator")
+    until(lambda: machine.ask("tui.needs")["needs"])
+    for text in (f"> [question {name}]\n\n1", f"[answer {name} 1] main"):
+        command = ["env", "CODEX_THREAD_ID=x", sys.executable, "-c", SEND, text]
+        assert "only a person" in subprocess.run(command, capture_output=True, text=True, check=False).stderr
+
+
+def test_snooze_when_the_asker_asks_something_new_then_it_ends(machine, phone):
+    start(machine)
+    asker = Member(machine.folder, "asker")
+    asker.ask("@operator")
+    phone.gets("which branch?")
+    assert machine.do("set_aside", handle="asker")["good"]
+    asker.ask("@operator", "which port?")
+    phone.gets("which port?")
+
+
+def test_dialog_when_a_notifyd_serves_the_hooks_then_it_is_pushed_once(machine, phone, claude):
+    def notifies(session):
+        said = {"hook_event_name": "Notification", "notification_type": "permission_prompt", "message": "plain"}
+        event = hook.prepare(home_here(), hook.parse(json.dumps({**said, "session_id": session}).encode()))
+        until(
+            lambda: client.hand_over(Frame(event, "", False), settings.socket_path(os.environ), home_here().clock, 60)
+        )
+
+    with subprocess.Popen([COMMAND, "notifyd"]) as notifyd:
+        try:
+            notifies("before-the-daemon")
+            phone.gets("plain")
+            start(machine)
+            machine.do("set_away", away=True)
+            claude.ask()
+            phone.gets("make clean")
+            notifies(claude.id)
+            until(lambda: "pushes this need" in events(machine) or phone.pushes("plain")[1:])
+            assert len(phone.pushes("plain")) == 1
+            notifies("one-without-a-request")
+            phone.gets("plain", 2)
+        finally:
+            notifyd.terminate()
