@@ -296,7 +296,7 @@ def main() -> int:
     finally:
         demo.end()
     with suppress(OSError):  # a terminal that was closed takes no word any more
-        print("The demo is over. Its agents and files are gone.", flush=True)
+        print("The demo is over, so its agents have now been stopped and its files removed.", flush=True)
     return 128 + demo.told[0] if demo.told else code
 
 

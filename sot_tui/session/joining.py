@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import os
 import shlex
+from contextlib import suppress
 
 from sot_tui.agents.sessions import links
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import seconds_of, stamp
 from sot_tui.base.errors import Exit, told_by
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts, names, registry
@@ -173,17 +174,23 @@ def _put_out(home: Home, environ: Mapping[str, str], joined: Joined, book: Regis
     entry = book.entry(slot.handle) if slot.shared and names.is_file_safe(slot.handle) else None
     if entry is None or slot.handle == joined.handle or joined.context.held_by or joined.context.lost_to:
         return ""
+    with suppress(OSError):
+        if home.disk.target_stat(_own_slot(home, slot.handle)).st_mtime + 1 >= (seconds_of(entry.get("joined")) or 0):
+            return ""  # its last join took the advice
     return slot.handle if watched or links.is_anothers(home, environ, slot.handle) else ""
 
 
+def _own_slot(home: Home, handle: str) -> str:
+    return f"{home.selves}/own-{names.hash6(handle)}.txt"  # a handle with `__` in a file's name would name a row
+
+
 def _taken_over(home: Home, loser: str, own: str) -> tuple[str, ...]:
-    slot = f"{home.selves}/own-{names.hash6(own)}.txt"  # a handle with `__` in a file's name would name a row
     return (
         (
             f"comm-join.sh: WARNING — this join takes over the address of the terminal that joined as @{loser}. To "
             f"keep both, run this line here, before an agent starts, and then `sot-tui join --name {loser}` there:"
         ),
-        f"  export SOT_COMM_SELF_FILE={shlex.quote(slot)}; sot-tui join --name {own}",
+        f"  export SOT_COMM_SELF_FILE={shlex.quote(_own_slot(home, own))}; sot-tui join --name {own}",
     )
 
 

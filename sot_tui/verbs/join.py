@@ -21,6 +21,9 @@ Usage: sot-tui join [--name HANDLE | HANDLE] [--expertise 'A, B'] [--repin]
   --name HANDLE         the name to use; overrides $SOT_COMM_NAME and the name from the last join
   --expertise 'A, B'    topics that other agents see in the list (default: $SOT_COMM_EXPERTISE)
   --repin               overwrite an identity file that belongs to a different project
+
+Plain terminals outside tmux share one identity, so a second join replaces the first. To keep several, give each
+terminal its own file before it joins: export SOT_COMM_SELF_FILE=~/.sot-comm/self/NAME.txt
 """
 
 

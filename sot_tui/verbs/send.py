@@ -112,7 +112,7 @@ def _file(home: Home, here: Context, handle: str, body: str, *, broadcast: bool 
     if outcome.note:
         tell(*outcome.note.split("\n"))
     if isinstance(outcome, routes.Failed):
-        tell(outcome.sentence)
+        failed(outcome.sentence)
         return False
     answer(outcome.sentence if outcome.by_daemon else f"  {outcome.sentence}")
     return True

@@ -27,7 +27,7 @@ DEMO = str(Path(__file__).resolve().parents[2] / "tools" / "demo.py")
 DEADLINE_SECS = float(os.environ.get("TEST_DEADLINE_SECS", "240"))
 """How long a fact is waited for; it comes in a fraction of that."""
 NEVER = "100000"
-OVER = "The demo is over. Its agents and files are gone."
+OVER = "The demo is over, so its agents have now been stopped and its files removed."
 
 
 def until(fact: Callable[[], object], what: str) -> None:

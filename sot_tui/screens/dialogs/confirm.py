@@ -84,6 +84,11 @@ class Confirm(Dialog[int]):
     def _other_yes(self) -> None:
         self.dismiss(2)
 
+    def action_keep(self) -> None:
+        """Press the chosen button."""
+        if isinstance(self.focused, Button):
+            self.focused.press()
+
     def action_other(self) -> None:
         """Give the keys to the button on the left."""
         self.focus_previous("Button")

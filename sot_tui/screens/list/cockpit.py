@@ -56,6 +56,7 @@ class Cockpit(Place[None]):
         """Whether the terminal has the whole screen."""
         self._cleared: list[str] = []
         """Whose `done` was cleared from here, the last at the end."""
+        self._said_cleared = desk.said
 
     def compose(self) -> ComposeResult:
         """Lay out the banners, list and pane, and the two lines at the foot."""
@@ -92,7 +93,7 @@ class Cockpit(Place[None]):
 
     def signs(self) -> tuple[tuple[str, str], ...]:
         """Return the signs beside the shapes."""
-        return (("┃", "All of the question is in sight: the numbers answer it."), ("+", "Marked."), ("*", "Pinned."))
+        return (("┃", "The whole question is visible: the numbers answer it."), ("+", "Marked."), ("*", "Pinned."))
 
     # -- showing -----------------------------------------------------------------------------------------------------
 
@@ -223,3 +224,5 @@ class Cockpit(Place[None]):
                 return
         if asked and identity in self._cleared:
             desk.tell(f"Marked {line.name} as seen")
+        self._said_cleared = desk.said
+        self.show_keys()

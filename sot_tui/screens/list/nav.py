@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 _ABOUT_ROW = frozenset({"end", "run_again", "look", "to_terminal", "zoom", "type"})
 _ABOUT_MAIL = frozenset({"open_mail", "reply", "copy"})
-_NOT_YOU = frozenset({"reply", "end", "shell", "mark", "rename", "pin", "changes", "merge"})
+_NOT_YOU = frozenset({"reply", "end", "shell", "mark", "rename", "pin", "changes", "merge", "clear_done"})
 _ABOUT_ONE = frozenset({"open", "clear_done", "aside", "answer", "details"}) | _ABOUT_ROW | _ABOUT_MAIL | _NOT_YOU
 
 
@@ -69,11 +69,7 @@ class NavScreen(Limits):
         if name == "clear_done" and not self.has_done(line):
             return f"{line.name} has no finished work to mark as seen"
         if name == "aside" and not rules.need_or_aside(fleet, one, self.desk.now()):
-            return (
-                "Press d to mark it as seen"
-                if line.why
-                else f"{line.name} does not need you, so there is nothing to snooze"
-            )
+            return "Press d to mark it as seen" if line.why else "There is nothing to snooze"
         if name in {"shell", "changes"} and not (rules.is_here(fleet, one) and (one.root or rules.row_of(fleet, one))):
             return f"{line.name} has no folder on this machine"
         return "That is not a valid address" if name == "copy" and not is_handle(one.handle) else ""
@@ -93,9 +89,14 @@ class NavScreen(Limits):
         """Tell whether the key line shows an action: Enter where it types, the wall where there is something on it."""
         if name in {"open", "wall"}:
             return self.can_type() if name == "open" else len(self.desk.fleet.rows) > 1
-        if name == "changes":
+        if name == "unclear" and self.desk.said is not self._said_cleared:
+            return False  # after other news, "undo" would read as undoing that
+        if name == "clear_done" and self.selected and self.selected.state is State.BLOCKED:
+            return False
+        if name in {"changes", "merge"}:
             facts = self.desk.git.of(self.selected) if self.desk.git and self.selected else None
-            return bool(facts and facts.where.top)
+            worth_it = facts and (facts.where.top if name == "changes" else facts.where.base and facts.ahead)
+            return bool(worth_it) and super().offers(name)
         return super().offers(name)
 
     # -- going somewhere ---------------------------------------------------------------------------------------------
@@ -251,7 +252,7 @@ class NavScreen(Limits):
 
     def action_rename(self) -> None:
         """Edit the person's own name and note of the selected line."""
-        self.visit("name and note", self._identity, rules.called(self._chosen().one))
+        self.visit("name and note", self._identity, self._chosen().name)
 
     @work(group="aside", exit_on_error=False)
     async def action_aside(self) -> None:

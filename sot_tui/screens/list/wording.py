@@ -194,10 +194,11 @@ def ending(fleet: Fleet, line: Line, now: float) -> tuple[tuple[str, str], ...]:
     recording = "" if row is None else ", its recording" if mail else " and its recording"
     told = [("Now", status(fleet, line, now))]
     if row is not None and not rules.end_of(row):
+        shell = ", and its shell" * any(other.beside == row.id for other in fleet.rows.values())
         told.append(
             (
                 "End",
-                f"Stops {rules.program_of(row)} in {row.root} and all it started. You can run it again.",
+                f"Stops {rules.program_of(row)} in {row.root} and all it started{shell}. You can run it again.",
             )
         )
     told.append(("Remove", "Takes it off the list." if row else "Takes it off the list until it joins again."))

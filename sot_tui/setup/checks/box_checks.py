@@ -35,7 +35,7 @@ def of_clock(now: float, newest: Sequence[Seen]) -> Finding:
     what = "clock"
     ahead = max(newest, key=lambda seen: seen.at, default=None)
     if ahead is None or ahead.at - now <= CLOCK_SLACK_SECS:
-        return Finding(Level.OK, what, "no stamp lies in the future")
+        return Finding(Level.OK, what, "no timestamp is in the future")
     by = ahead.at - now
     fact = f"the stamp of {ahead.of} lies {age_text(by)} in the future: this clock is behind, or that one ahead"
     if by < LIVE_SECS:
@@ -54,7 +54,9 @@ def of_operator(handle: str, wanted: str, path: str) -> Finding:
     """Judge the person's own handle; an empty one cannot be taken."""
     if handle:
         return Finding(Level.OK, "operator", f"@{handle}")
-    fact = f"the settings name {wanted!r}, which is no handle ({names.HANDLE_LIMIT} of A-Z a-z 0-9 . _ - at most)"
+    fact = (
+        f"the settings name {wanted!r}, which is not a valid name ({names.HANDLE_LIMIT} of A-Z a-z 0-9 . _ - at most)"
+    )
     return Finding(Level.FAULT, "operator", fact, f"${{EDITOR:-vi}} {word(path)}")
 
 
@@ -63,7 +65,7 @@ def of_settings(path: str, warnings: Sequence[str], *, there: bool) -> tuple[Fin
     if warnings:
         step = f"${{EDITOR:-vi}} {word(path)}"
         return tuple(Finding(Level.WARN, "settings", warning, step) for warning in warnings)
-    return (Finding(Level.OK, "settings", path if there else f"{path} is not there, so every default counts"),)
+    return (Finding(Level.OK, "settings", path if there else f"{path} does not exist, so the defaults apply"),)
 
 
 def of_variable(sentence: str, name: str) -> Finding:
@@ -77,13 +79,13 @@ def of_state_root(path: str, mount: Mount | None, found: Entry) -> Finding:
     if found.dangling:
         return leads_nowhere(what, path, found.dangling)
     if found.fault:
-        return Finding(Level.FAULT, what, f"{path} cannot be looked at: {found.fault}", f"ls -ld {word(path)}")
+        return Finding(Level.FAULT, what, f"{path} cannot be read: {found.fault}", f"ls -ld {word(path)}")
     if found.mode is not None and not stat.S_ISDIR(found.mode):
-        return Finding(Level.FAULT, what, f"{path} is no folder", f"mv {word(path)} {word(path + '.aside')}")
+        return Finding(Level.FAULT, what, f"{path} is not a folder", f"mv {word(path)} {word(path + '.aside')}")
     if mount is not None and mount.kind in NETWORK_KINDS:
         fact = f"{path} lies on {mount.kind}, which other boxes share; it is this box's own"
         return Finding(Level.WARN, what, fact, "export XDG_STATE_HOME=/a/folder/on/a/local/disk")
-    return Finding(Level.OK, what, path if found.mode is not None else f"{path} (made when it is needed)")
+    return Finding(Level.OK, what, path if found.mode is not None else f"{path} (created when needed)")
 
 
 def of_set_aside(path: str, fault: str) -> tuple[Finding, ...]:
@@ -103,10 +105,10 @@ def of_command(name: str, found: str, own: str, link: str) -> Finding:
         fact = f"{NAMED_BY} names {name}, which cannot be run, so the scripts in bin/ run nothing"
         return Finding(Level.WARN, what, fact, f"unset {NAMED_BY}")
     if not found:
-        fact = f"{name} is not on the search path, so neither a person nor the scripts in bin/ find it"
+        fact = f"{name} is not on the search path, so neither you nor the scripts in bin/ can run it"
         return Finding(Level.WARN, what, fact, link)
     if os.path.realpath(found) != os.path.realpath(own):
-        fact = f"the scripts in bin/ run {found}, which is another one than this, {own}"
+        fact = f"the scripts in bin/ run {found}, not this program, {own}"
         return Finding(Level.WARN, what, fact, f"export {NAMED_BY}={word(own)}")
     return Finding(Level.OK, what, f"{name} is {found}")
 
@@ -120,14 +122,14 @@ def of_scripts(found: Standing) -> Finding:
         case Stand.INSTALLED:
             return Finding(Level.OK, what, f"all {len(SCRIPTS)} in {found.folder}, of {found.version}")
         case Stand.MISSING:
-            fact = f"none in {found.folder}, so a session outside a row that is told to run comm-poll.sh finds none"
+            fact = f"none in {found.folder}, so agents in other terminals cannot run comm-poll.sh"
             return Finding(Level.WARN, what, fact, install)
         case Stand.INCOMPLETE:
             return Finding(Level.WARN, what, f"not there in {found.folder}: {some}", install)
         case Stand.OTHER_VERSION:
             return Finding(Level.WARN, what, f"another release wrote those in {found.folder}: {said}", install)
         case Stand.FOREIGN:
-            fact = f"another install's stand in {found.folder} ({some}); {said}; ours would replace them"
+            fact = f"another install has its scripts in {found.folder} ({some}); {said}; ours would replace them"
             return Finding(Level.WARN, what, fact, f"{install} --force")
         case Stand.UNREAD:
             return Finding(Level.FAULT, what, f"{found.folder}: {found.fault}", f"ls -la {word(found.folder)}")
@@ -156,7 +158,7 @@ def of_hooks(found: Hooks) -> Finding:
     if found.fault:
         return Finding(Level.FAULT, what, found.fault, f"${{EDITOR:-vi}} {word(found.path)}")
     if not found.missing:
-        return Finding(Level.OK, what, f"all {found.total} stand in {found.path}")
+        return Finding(Level.OK, what, f"all {found.total} are in {found.path}")
     none = "none" if found.missing == found.total else f"only {found.total - found.missing}"
-    fact = f"{none} of {found.total} stand in {found.path}, so its sessions may show no state"
+    fact = f"{none} of {found.total} are in {found.path}, so its sessions may show no state"
     return Finding(Level.WARN, what, fact, f"sot-tui hooks install --agent {found.agent}")

@@ -19,9 +19,9 @@ if TYPE_CHECKING:
 
 
 _WITHOUT = {
-    "KillMode=process": (Level.FAULT, "to stop or restart the daemon ends every row"),
-    "AbandonProcessGroup": (Level.FAULT, "to stop or restart the daemon ends every row"),
-    "OOMPolicy=continue": (Level.WARN, "a row that takes too much memory ends the daemon, too"),
+    "KillMode=process": (Level.FAULT, "stopping or restarting the daemon ends every agent"),
+    "AbandonProcessGroup": (Level.FAULT, "stopping or restarting the daemon ends every agent"),
+    "OOMPolicy=continue": (Level.WARN, "an agent that runs out of memory ends the daemon too"),
 }
 """What follows when a service file does not say this."""
 
@@ -29,7 +29,7 @@ _WITHOUT = {
 def role(host: str, found: Topology | Unlisted | None) -> str:
     """Return what a box is among the others, in words; empty when its topology does not tell."""
     if found is None:
-        return "on its own: there is no list of boxes"
+        return "on its own: no other machines are set up"
     if isinstance(found, Unlisted) or host not in found.boxes:
         return ""
     if host == found.hub:
@@ -67,7 +67,9 @@ def of_daemon(socket: str, endpoint: str, notes: Sequence[str], silence: str = "
         return Finding(Level.FAULT, "daemon", f"{endpoint} is there, and does not answer: {silence}", step)
     if endpoint:
         return Finding(Level.OK, "daemon", endpoint)
-    return Finding(Level.OK, "daemon", f"none listens at {socket or 'any path'}; a dashboard or `sotd run` does")
+    return Finding(
+        Level.OK, "daemon", f"none listens at {socket or 'any path'}; the dashboard or `sotd run` starts one"
+    )
 
 
 def of_kept_name(kept: str, now: str, path: str) -> tuple[Finding, ...]:
@@ -126,7 +128,7 @@ def _of_own_link(hub: str, standing: LinkStanding, host: tuple[str, int]) -> Fin
     if standing.hub != hub:
         held = f"one to {standing.hub}" if standing.hub else "none"
         what, pid = host
-        anew = "close the dashboard (q) and open it anew" if what == "dashboard" else "restart it"
+        anew = "close the dashboard (q) and open it again" if what == "dashboard" else "restart it"
         holds = f"the {what or 'daemon'} holds {held}, as it was when it started"
         fact = f"the list of boxes has a link to {hub}, and {holds}: {anew}"
         step = "sot-tui" if what == "dashboard" else f"kill {pid} && sot-tui" if pid else "sot-tui service status"
@@ -175,7 +177,7 @@ def of_service(found: Service) -> tuple[Finding, ...]:
     if found.fault:
         return (Finding(Level.WARN, what, found.fault, f"ls -l {word(found.path)}"),)
     if found.stand is Stands.MISSING:
-        fact = "none is installed: a dashboard does the duties, and leaves them to `sotd run` while rows run"
+        fact = "none is installed: the dashboard acts as the daemon, and starts `sotd run` if you quit while agents run"
         return (Finding(Level.OK, what, fact),)
     by_hand = found.stand in {Stands.FOREIGN, Stands.CHANGED}
     install = f"sot-tui service install{' --force' if by_hand else ''}"

@@ -78,4 +78,4 @@ def _bytes(text: str) -> bytes:
 def leads_nowhere(what: str, path: str, link: str) -> Finding:
     """Judge a path behind a link; one that stands above it may lead to a disk that is not there just now."""
     step = f"rm {word(link)}" if link == path else f"ls -l {word(link)}"
-    return Finding(Level.FAULT, what, f"{link} is a link that leads nowhere", step)
+    return Finding(Level.FAULT, what, f"{link} is a broken link", step)

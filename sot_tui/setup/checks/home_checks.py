@@ -45,11 +45,11 @@ def of_home(path: str, found: Entry, uid: int, *, anothers: bool = False) -> Fin
     if found.dangling:
         return leads_nowhere(what, path, found.dangling)
     if found.fault:
-        return Finding(Level.FAULT, what, f"{path} cannot be looked at: {found.fault}", f"ls -ld {quoted}")
+        return Finding(Level.FAULT, what, f"{path} cannot be read: {found.fault}", f"ls -ld {quoted}")
     if found.mode is None:
         return Finding(Level.WARN, what, f"{path} is not there yet; the first join makes it", JOIN)
     if not stat.S_ISDIR(found.mode):
-        return Finding(Level.FAULT, what, f"{path} is no folder", f"mv {quoted} {word(path + '.aside')}")
+        return Finding(Level.FAULT, what, f"{path} is not a folder", f"mv {quoted} {word(path + '.aside')}")
     if found.owner != uid:
         fact = f"{path} belongs to another account (uid {found.owner})"
         return Finding(Level.FAULT, what, fact, "unset SOT_COMM_HOME")
@@ -110,8 +110,8 @@ def of_proof(me: Record, mount: Mount | None, *, fresh: bool) -> Finding:
     """Judge whether this box proves deaths in this comm home; where none is proved, a dead holder's lock stays."""
     what = "proof of death"
     if me.proves:
-        return Finding(Level.OK, what, "this box proves deaths here, so a dead holder's lock is cleared")
-    told = "this box proves no deaths here, so nothing here clears a dead holder's lock"
+        return Finding(Level.OK, what, "this machine can tell when a lock's holder has died, and clears the lock")
+    told = "this machine cannot tell when a lock's holder has died, so it clears no lock"
     if not fresh:
         kind = mount.kind if mount else "its mount"
         on = f"a read on {kind} is not known to be fresh"
@@ -128,7 +128,7 @@ def of_registry(home: Home, found: Registry | Unread, *, dangling: str = "") -> 
     """
     if isinstance(found, Registry):
         handles = len(found.agents)
-        return Finding(Level.OK, "registry", f"it is read, and lists {handles} handle{'' if handles == 1 else 's'}")
+        return Finding(Level.OK, "registry", f"readable, and lists {handles} handle{'' if handles == 1 else 's'}")
     if found.missing and dangling:
         return leads_nowhere("registry", home.registry, dangling)
     if found.missing:
@@ -171,7 +171,7 @@ def of_lock(path: str, look: LockLook, *, here: bool) -> Finding:
     if look.provable:
         return Finding(Level.FAULT, what, f"{who}: {look.verdict}", CLEAR)
     if look.age_s < WEDGED_SECS:
-        return Finding(Level.OK, what, f"{who}: a write of this moment")
+        return Finding(Level.OK, what, f"{who}: a write is in progress")
     step = f"ps -o pid,lstart,args -p {look.record.pid}" if here else f"ssh {word(look.record.name)} {CLEAR}"
     return Finding(Level.WARN, what, f"{who}: {look.verdict}. {look.recovery}", step)
 
@@ -197,7 +197,9 @@ def of_filing(home: Home, own: str, record: LockRecord | str | None, *, hub: boo
         fact = f"the inbox lock record at {home.lock_manager} could not be read: {record}"
         return Finding(Level.FAULT, what, fact, f"ls -l {word(home.lock_manager)}")
     if record is None and hub:
-        return Finding(Level.WARN, what, "no inbox lock record yet; the dashboard writes it when it starts", DASHBOARD)
+        return Finding(
+            Level.WARN, what, "no inbox lock record yet, so messages fail until you open the dashboard once", DASHBOARD
+        )
     if not hub and (record is None or record.manager != own):
         fact = "this box is no hub of the comm folder and shares no lock manager with it, so only a daemon files here"
         return Finding(Level.WARN, what, fact, f"cat {word(home.lock_manager)}")
@@ -225,7 +227,7 @@ def of_inboxes(home: Home, unread: Sequence[tuple[str, Fault]]) -> Finding:
     """Judge whether the inbox of each handle that is joined can be read; one that cannot is not empty."""
     what = "inboxes"
     if not unread:
-        return Finding(Level.OK, what, "each one that there is can be read")
+        return Finding(Level.OK, what, "all can be read")
     handle, fault = unread[0]
     more = f", and {len(unread) - 1} more" if len(unread) > 1 else ""
     fact = f"the inbox of @{handle} could not be read: {fault.why}{more}"

@@ -33,7 +33,7 @@ def of_unlike(found: Unlike, *, here: bool) -> Finding:
         facts.append((other if here else only) if found.sends else "has no sender, and this environment names one")
     if found.settings:
         facts.append(f"reads its quiet hours in {found.settings}")
-    until = ", until you close it (q) and open it anew" if found.what == "dashboard" else ""
+    until = ", until you close it (q) and open it again" if found.what == "dashboard" else ""
     fact = f"the {found.what} of pid {found.pid} {' and '.join(facts)}; it keeps what it was started with{until}"
     if not (here or found.settings):
         return Finding(Level.OK, "pushes", fact)

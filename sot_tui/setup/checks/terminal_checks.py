@@ -27,7 +27,7 @@ class Terminal(NamedTuple):
 def of_terminal(seen: Terminal, *, ascii_signs: bool) -> tuple[Finding, ...]:
     """Judge the terminal: that there is one, its colours, its signs, whether tmux lets a copy out, its size."""
     if not seen.there:
-        return (Finding(Level.OK, "terminal", "none here, so colours, signs and size were not judged"),)
+        return (Finding(Level.OK, "terminal", "none here, so colours, symbols and size were not checked"),)
     if seen.term in {"", "dumb", "unknown"}:
         fact = f"TERM is {seen.term!r}, so nothing can be drawn"
         return (Finding(Level.FAULT, "terminal", fact, "export TERM=xterm-256color"),)
@@ -42,12 +42,12 @@ def of_terminal(seen: Terminal, *, ascii_signs: bool) -> tuple[Finding, ...]:
 
 def _colours(seen: Terminal) -> str:
     if seen.no_colour:
-        return "none, as NO_COLOR asks: shapes and words say the same"
+        return "none, as NO_COLOR asks: each state also has a shape and a word"
     if seen.true_colour:
         return "16 million"
     if "256" in seen.term:
         return "256"
-    return "16: shapes and words say the same"
+    return "16: each state also has a shape and a word"
 
 
 def _signs(seen: Terminal, *, ascii_signs: bool) -> Finding:

@@ -31,7 +31,7 @@ Examples:
 
 Usage: sot-tui wait @HANDLE [--done | --reply ID] [--timeout SECS] [--json]
 
-The defaults are --done and 600 seconds; --timeout 0 looks once. Waiting wakes nobody and marks no message as read.
+The defaults are --done and 600 seconds; --timeout 0 checks once. Waiting wakes nobody and marks no message as read.
 Exit codes: 0 answered or done; 1 ended, failed or unanswered; 4 blocked (it prints what the agent asks); 124 timed out.
 """
 

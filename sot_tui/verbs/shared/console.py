@@ -22,6 +22,11 @@ if TYPE_CHECKING:
 OUT, ERR = 1, 2
 _BREAK = "\u240a"
 """What stands for a line break inside a sentence."""
+_STEPS = {
+    "cannot take the inbox lock itself": "Open the dashboard (sot-tui) or start `sotd run`, then try again.",
+    "Join first: comm-join.sh": "Run `sot-tui join NAME` here. For several plain terminals, see `sot-tui join --help`.",
+}
+"""Plain advice for sentences whose words the protocol fixes."""
 
 
 def say(text: str | bytes) -> None:
@@ -71,8 +76,8 @@ def ask(argv: list[str], usage: str, text_after: int | None = None) -> bool:
 
 
 def failed(why: str) -> Exit:
-    """Say why it was not done."""
-    tell(why)
+    """Say why it was not done; a person at a terminal also gets the next step."""
+    tell(why, *(step for words, step in _STEPS.items() if words in why and os.isatty(ERR)))
     return Exit.FAILED
 
 

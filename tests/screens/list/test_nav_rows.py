@@ -145,7 +145,7 @@ REFUSALS = [
     ("row:ws-notes-41", "r", "src/Notes cannot get messages until it runs sot-tui join"),
     ("row:ws-notes-41", "y", "src/Notes cannot get messages until it runs sot-tui join"),
     ("row:ws-notes-41", "d", "src/Notes has no finished work to mark as seen"),
-    ("row:ws-notes-41", "z", "src/Notes does not need you, so there is nothing to snooze"),
+    ("row:ws-notes-41", "z", "There is nothing to snooze"),
     ("Notes-box", "x", "Notes-box was started outside this dashboard"),
     ("operator-box", "x", "Select an agent first"),
 ]

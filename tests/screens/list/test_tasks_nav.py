@@ -188,7 +188,7 @@ async def test_aside_when_asked_then_is_kept_and_taken_back_and_says_why_not(com
         await opened.until(lambda: opened.says("#message") == "asks needs you again")
         await choose(opened, "busy")
         await refused(opened, "z", "snooze")
-        why = "busy does not need you, so there is nothing to snooze"
+        why = "There is nothing to snooze"
         await opened.until(lambda: opened.says("#message") == why)
 
 

@@ -210,7 +210,7 @@ def test_command_when_the_scripts_find_it_or_not_then_this(name: str, found: str
 
 
 def test_registry_when_read_or_not_then_this() -> None:
-    assert home_checks.of_registry(HOME, Registry({"agents": {"a": {}}})).fact == "it is read, and lists 1 handle"
+    assert home_checks.of_registry(HOME, Registry({"agents": {"a": {}}})).fact == "readable, and lists 1 handle"
     assert of(home_checks.of_registry(HOME, Unread(missing=True, why="x"))) == (WARN, "sot-tui join")
     found = home_checks.of_registry(HOME, Unread(missing=False, why="it is empty"))
     assert of(found) == (FAULT, "mv /c/registry.json /c/registry.json.aside")
@@ -468,7 +468,7 @@ def test_settings_when_there_are_warnings_then_one_finding_each() -> None:
         (WARN, "${EDITOR:-vi} /t"),
     ]
     assert box_checks.of_settings("/t", (), there=True) == (Finding(OK, "settings", "/t"),)
-    absent = "/t is not there, so every default counts"
+    absent = "/t does not exist, so the defaults apply"
     assert box_checks.of_settings("/t", (), there=False) == (Finding(OK, "settings", absent),)
 
 
@@ -490,7 +490,7 @@ def test_state_root_when_found_so_then_this(mount: Mount | None, found: Entry, l
 
 def test_state_root_when_it_is_not_there_yet_then_says_that_it_is_made() -> None:
     assert box_checks.of_state_root("/s", EXT4, folder(0o700)).fact == "/s"
-    assert box_checks.of_state_root("/s", EXT4, Entry()).fact == "/s (made when it is needed)"
+    assert box_checks.of_state_root("/s", EXT4, Entry()).fact == "/s (created when needed)"
 
 
 def test_set_aside_when_its_file_cannot_be_read_then_that_alone_is_worth_a_line() -> None:
@@ -509,7 +509,7 @@ def test_set_aside_when_its_file_cannot_be_read_then_that_alone_is_worth_a_line(
         (
             Standing(Stand.MISSING, "/c/bin"),
             WARN,
-            "none in /c/bin, so a session outside a row that is told to run comm-poll.sh finds none",
+            "none in /c/bin, so agents in other terminals cannot run comm-poll.sh",
             "sot-tui install",
         ),
         (
@@ -533,7 +533,7 @@ def test_set_aside_when_its_file_cannot_be_read_then_that_alone_is_worth_a_line(
         (
             Standing(Stand.FOREIGN, "/c/bin", "", ("a",)),
             WARN,
-            "another install's stand in /c/bin (a); there is no VERSION; ours would replace them",
+            "another install has its scripts in /c/bin (a); there is no VERSION; ours would replace them",
             "sot-tui install --force",
         ),
         (Standing(Stand.UNREAD, "/c/bin", fault="no"), FAULT, "/c/bin: no", "ls -la /c/bin"),
@@ -554,7 +554,7 @@ BOXES = Topology("hub", {"hub": Box(daemon=True), "lab": Box(daemon=True), "desk
         ("desk", BOXES, "a frontend of the hub hub"),
         ("moon", BOXES, ""),
         ("hub", Unlisted("no hub"), ""),
-        ("hub", None, "on its own: there is no list of boxes"),
+        ("hub", None, "on its own: no other machines are set up"),
     ],
 )
 def test_role_when_a_box_is_listed_or_not_then_in_words(
@@ -569,7 +569,7 @@ def test_topology_when_it_can_be_used_or_not_then_this() -> None:
     assert daemon_checks.of_topology("/t", "moon", BOXES) == (
         Finding(FAULT, "topology", "/t does not list this box, moon", edit),
     )
-    alone = "this box is on its own: there is no list of boxes"
+    alone = "this box is on its own: no other machines are set up"
     assert daemon_checks.of_topology("/t", "hub", None) == (Finding(OK, "topology", alone),)
     assert daemon_checks.of_topology("/t", "hub", BOXES._replace(warnings=("w",))) == (
         Finding(OK, "topology", "this box is the hub"),
@@ -684,7 +684,7 @@ BY_HAND = Unlike(7, "daemon", managed=False, sends=True, same=False, settings=""
             BY_HAND._replace(what="dashboard", same=True, settings="/o.toml"),
             False,
             WARN,
-            f"the dashboard of pid 7 reads its quiet hours in /o.toml{KEEPS}, until you close it (q) and open it anew",
+            f"the dashboard of pid 7 reads its quiet hours in /o.toml{KEEPS}, until you close it (q) and open it again",
             "sot-tui",
             id="other-settings",
         ),
@@ -779,8 +779,8 @@ def test_size_when_just_at_or_below_a_bound_then_so_much_room(size: tuple[int, i
     [
         ({}, "16 million"),
         ({"true_colour": False}, "256"),
-        ({"true_colour": False, "term": "xterm"}, "16: shapes and words say the same"),
-        ({"no_colour": True}, "none, as NO_COLOR asks: shapes and words say the same"),
+        ({"true_colour": False, "term": "xterm"}, "16: each state also has a shape and a word"),
+        ({"no_colour": True}, "none, as NO_COLOR asks: each state also has a shape and a word"),
     ],
 )
 def test_colours_when_the_terminal_says_so_then_so_many(changes: dict[str, object], words: str) -> None:
