@@ -153,46 +153,51 @@ class Pane(Horizontal):
 
     def _show_question(self, line: Line | None, width: int) -> tuple[Asked, range]:
         """Show what a line asks; return it, and the rows of the window that it stands on."""
-        fleet, view, ask = self._desk.fleet, self.view, self._words["ask"]
-        asks = line is not None and line.state is State.BLOCKED
-        waiting = rules.answerable(fleet, line.one, self._desk.now()) if line and asks else []
-        by_mail = bool(waiting) and waiting[0].door == MAIL
-        if by_mail and self.has_class("entered"):  # it holds nothing up in the terminal
-            waiting = []
-        found = self._on_screen() if asks and not by_mail and (waiting or not view.typing) else None
+        fleet, now, view, entered = self._desk.fleet, self._desk.now(), self.view, self.has_class("entered")
+        held, found = self._questions(line)
+        there = entered or view.screen_shown is not None or view.is_opening or view.is_live
+        if held.request and not entered:
+            lines = question.dialog_lines(held.dialog, width)
+            view.display = there and (found is not None or held.request.door == MAIL) and len(lines) < self._room()
+            view.end_at(found.rows.start if found else None)
+            return held._replace(in_sight=self._put_lines(lines)), self._words["ask"].region.line_range
+        view.display = there
+        view.end_at(None)
+        if found and not view.typing:
+            dialog = found.dialog
+            in_sight = self._put_lines(question.dialog_lines(RowDialog((), dialog.keys, "", dialog.labels), width))
+            rows = view.lines_of(found.rows, found.columns)
+            return Asked(dialog, None, in_sight and bool(rows) and not dialog.cut, found.unfinished), rows
+        looks = view.screen_shown and not view.typing
+        self._put("ask", wording.below_terminal(fleet, line, now) if line and looks else Content(""))
         # A hook may hold a request without the agent drawing anything of it.
-        undrawn = Asked(question.as_dialog(waiting[0], len(waiting) - 1), waiting[0]) if waiting and not found else None
-        requests, found = [] if self.has_class("entered") else waiting, None if view.typing else found
-        there = self.has_class("entered") or view.screen_shown is not None or view.is_opening or view.is_live
-        room = self.size.height - 1 - (self._words["panel"].outer_size.height if self._words["panel"].display else 0)
-        dialog = question.as_dialog(requests[0], len(requests) - 1) if requests else found.dialog if found else None
-        lines = (
-            question.dialog_lines(dialog if requests else RowDialog((), dialog.keys, "", dialog.labels), width)
-            if dialog
-            else []
-        )
-        view.display = there and not (requests and ((found is None and not by_mail) or len(lines) >= room))
-        view.end_at(found.rows.start if requests and found else None)
-        if dialog is None:
-            self._put(
-                "ask",
-                wording.below_terminal(fleet, line, self._desk.now())
-                if line and view.screen_shown and not view.typing
-                else Content(""),
-            )
-            return undrawn or Asked(), range(0)
+        return Asked() if found else held, range(0)
+
+    def _questions(self, line: Line | None) -> tuple[Asked, OnScreen | None]:
+        """Return the first request that a door holds for a line, and the dialog on its screen."""
+        if line is None or line.state is not State.BLOCKED:
+            return Asked(), None
+        waiting = rules.answerable(self._desk.fleet, line.one, self._desk.now())
+        if not waiting:
+            return Asked(), None if self.view.typing else self._on_screen()
+        held = Asked(question.as_dialog(waiting[0], len(waiting) - 1), waiting[0])
+        if waiting[0].door == MAIL:  # it holds nothing up in the terminal
+            return Asked() if self.has_class("entered") else held, None
+        return held, self._on_screen()
+
+    def _room(self) -> int:
+        """Return the rows between the card and the panel."""
+        panel = self._words["panel"]
+        return self.size.height - 1 - (panel.outer_size.height if panel.display else 0)
+
+    def _put_lines(self, lines: list[str]) -> bool:
+        """Show a question's lines below the terminal, and tell whether all are in sight."""
+        ask, room = self._words["ask"], self._room()
         fits = len(lines) <= room
         shown = lines if fits else [*lines[: max(0, room - 1)], f"  … {len(lines) - room + 1} more lines"]
         self._put("ask", Content("\n".join(shown)))
-        in_sight = (
-            self.display
-            and fits
-            and (not lines or (ask.size.height == len(lines) and self.region.contains_region(ask.region)))
-        )
-        if requests or found is None:
-            return Asked(dialog, requests[0], in_sight), ask.region.line_range
-        rows = view.lines_of(found.rows, found.columns)
-        return Asked(dialog, None, in_sight and bool(rows) and not dialog.cut, found.unfinished), rows
+        laid_out = not lines or (ask.size.height == len(lines) and self.region.contains_region(ask.region))
+        return self.display and fits and laid_out
 
     def _on_screen(self) -> OnScreen | None:
         screen = self.view.screen_shown if self.view.is_live else None
