@@ -12,26 +12,30 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Iterable
 
     from textual.app import App
     from textual.events import Event
     from textual.message_pump import MessagePump
 
 WAIT_SECS = 10.0
-"""Seconds that a key waits at most: what hangs must not take the keyboard with it."""
+"""Seconds that keys wait for one thing, all of them together: what hangs must not take the keyboard with it."""
 _CALM_ROUNDS = 3
 """Rounds of the loop in which a worker that was just started gets to open its screen."""
 _QUICK_ROUNDS = 200
 
 
 class KeyQueue:
-    """`give` gets each event in its turn; `held` tells whether the screen is still getting ready for the next."""
+    """`give` gets each event in its turn; `held` returns what is still getting ready for the next."""
 
-    def __init__(self, app: App[None], give: Callable[[Event], Awaitable[None]], held: Callable[[], bool]) -> None:
+    def __init__(
+        self, app: App[None], give: Callable[[Event], Awaitable[None]], held: Callable[[], Iterable[object]]
+    ) -> None:
         self._app, self._give, self._held = app, give, held
         self._waiting: deque[Event] = deque()
         self._task: asyncio.Task[None] | None = None
+        self._hung: set[object] = set()
+        """What was waited for in vain, for as long as it stays busy."""
 
     @property
     def is_empty(self) -> bool:
@@ -59,8 +63,13 @@ class KeyQueue:
 
     async def _settle(self) -> None:
         app, calm, rounds, deadline = self._app, 0, 0, monotonic() + WAIT_SECS
-        while calm < _CALM_ROUNDS and app.screen_stack and monotonic() < deadline:
-            busy = self._held() or _is_busy(app) or any(map(_is_busy, app.screen.walk_children(with_self=True)))
+        while calm < _CALM_ROUNDS and app.screen_stack:
+            busy = {*self._held(), *filter(_is_busy, (app, *app.screen.walk_children(with_self=True)))}
+            if monotonic() >= deadline:
+                self._hung = busy
+                return
+            self._hung &= busy
+            busy -= self._hung
             calm, rounds = 0 if busy else calm + 1, rounds + 1
             await asyncio.sleep(0.002 if busy and rounds > _QUICK_ROUNDS else 0)
 

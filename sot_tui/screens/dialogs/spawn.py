@@ -69,8 +69,6 @@ class SpawnScreen(Dialog[str]):
         self._folders = Folders()
         self._listed: str | None = None
         """What stood in the folder's field when those folders were asked for."""
-        self._completes = ""
-        """What stood there when a person wanted it completed, and nothing was known yet."""
         self._starting = False
         self._fault = ""
 
@@ -129,15 +127,15 @@ class SpawnScreen(Dialog[str]):
 
     @work(group="folders", exclusive=True, exit_on_error=False)
     async def _list(self, typed: str) -> None:
-        self._folders = await self.desk.client.do(ListFolders(full_path(typed)))
-        self._listed = typed
-        if self.is_open:
+        await self._read_folders(typed)
+
+    async def _read_folders(self, typed: str) -> None:
+        found = await self.desk.client.do(ListFolders(full_path(typed)))
+        if self.is_open and typed == self.piece("spawn-folder", Field).value:
+            self._folders, self._listed = found, typed
             self.piece("spawn-agent", Pick).add(Option(*agent) for agent in self._folders.agents)
             self._show_fields()
             self._show_known()
-            # Not of an older list: what is marked there is another folder than the one that was typed.
-            if self._completes and self._completes == typed == self.piece("spawn-folder", Field).value:
-                self._complete()
 
     def _known(self) -> tuple[str, ...]:
         """Return the folders that what stands in the field may mean."""
@@ -197,19 +195,15 @@ class SpawnScreen(Dialog[str]):
         """Mark the one below."""
         self._completion.down()
 
-    def action_complete(self) -> None:
+    @work(group=OPENING, exit_on_error=False)
+    async def action_complete(self) -> None:
         """Take the marked one, as soon as it is known; where there is none, go to the next field."""
-        folder = self.piece("spawn-folder", Field)
-        if self._keeps_folder():
-            self._go_on()
-            return
-        self._completes = folder.value if folder.has_focus and self._listed != folder.value else ""
-        if not self._completes:
-            self._complete()
-
-    def _complete(self) -> None:
-        self._completes = ""
-        if not self._completion.take():
+        folder, keeps = self.piece("spawn-folder", Field), self._keeps_folder()
+        if not keeps and self.focused is folder and self._listed != (typed := folder.value):
+            await self._read_folders(typed)
+            if not self.is_open or folder.value != typed:
+                return
+        if keeps or not self._completion.take():
             self._go_on()
 
     def _folder_taken(self, folder: str) -> str:

@@ -16,6 +16,7 @@ from textual.containers import Vertical
 from textual.content import Content
 from textual.events import DescendantFocus, MouseDown
 
+from sot_tui.engine.client import Key
 from sot_tui.fleet import glance, state as rules
 from sot_tui.fleet.values import Stance, State
 from sot_tui.screens import places, show
@@ -28,7 +29,6 @@ from sot_tui.screens.terminal.view import TerminalView
 from sot_tui.screens.widgets.bars import GAP, KeyLine, key_words
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import Key
     from sot_tui.screens.desk import Desk
 
 PAUSE_SECS = 0.7
@@ -51,6 +51,7 @@ class Entering(Cockpit):
         self._left: tuple[Key, float, str, bool, list[str], str] | None = None
         """By which key and when a terminal was left, and how to get back there."""
         self._deaf_until = 0.0
+        self._overdue: set[object] = set()
         self._was_done = False
 
     @property
@@ -68,21 +69,27 @@ class Entering(Cockpit):
         return self.pane.view.typing and self.is_active
 
     @property
-    def holds_keys(self) -> bool:
-        """Tell whether the next key has to wait: for a terminal, or until the one that was left has got all before."""
+    def holds_keys(self) -> set[object]:
+        """Return what the next key waits for: a screen, a terminal, or the one that was left until it has got all."""
         view = self.pane.view
-        if (self._entered and view.is_opening) or (view.is_sending and not view.typing):
-            return True
-        return any(worker.group == OPENING and not worker.is_finished for worker in self.workers)
+        waits = (self._entered and view.is_opening) or (view.is_sending and not view.typing)
+        return self._opening() | ({Where.ROW} if waits else set())
+
+    def _opening(self) -> set[object]:
+        return {worker for worker in self.workers if worker.group == OPENING and not worker.is_finished}
 
     def take(self, what: Key | str | None) -> bool:
         """Take a key or a paste before any screen sees it, and tell whether that was all."""
         keys, at = self.desk.keys, self.desk.typed_at
         own = None if isinstance(what, str) else keys.meant(what)
         left, self._left = self._left, None
+        overdue, self._overdue = self._overdue, self._opening()
+        if self._overdue - overdue and not (own or self.takes_keys or what == Key("escape")):
+            self.drop_typing()  # the keys have waited in vain for the screen that they were typed at
+            self.desk.refuse("This is taking a while, so what you typed ahead was ignored")
         if own and own == keys.next_need_key:
             self.go_to_next_need()
-        elif own and left and own == left[0] and at - left[1] <= own_keys.AGAIN_SECS:
+        elif own and left and own == left[0] and at - left[1] <= own_keys.AGAIN_SECS and self.desk.line(left[2]):
             self.go_to(left[2])
             self.enter(whole=left[3])
             self._wall, self._came_from = left[4:]

@@ -49,6 +49,9 @@ def read(config: Config) -> tuple[OwnKeys, str]:
             keys[name] = key
         else:
             fault = f'{config.path}: {name} = "{said}" is not used; write a key like "f12" or "ctrl+g"'
+    if (both := keys["next_need_key"]) in OwnKeys(**keys).leaving:
+        keys["next_need_key"] = None
+        fault = f'{config.path}: {spoken(both)} leaves a terminal, so set next_need_key to another key or to ""'
     return OwnKeys(**keys), fault
 
 

@@ -6,7 +6,8 @@ import pytest
 from textual._xterm_parser import XTermParser
 
 from sot_tui.base import config
-from sot_tui.engine.client import AnswerDialog, Key, Send
+from sot_tui.engine.client import AnswerDialog, Folders, Key, ListFolders, OpenShell, Send
+from sot_tui.screens import key_queue
 from sot_tui.screens.list import entering
 from sot_tui.screens.terminal import own_keys, question
 from tests.screens.list.scenes import Scene, cockpit, press
@@ -69,6 +70,43 @@ async def test_burst_when_it_opens_the_form_then_the_rest_is_its_folder():
         assert one.app.focused.value == "/srv/next"
 
 
+async def test_burst_when_it_has_a_tab_for_the_folder_then_the_rest_follows_the_completion():
+    async def listed(_):
+        await asyncio.sleep(0.1)
+        return Folders(names=("/srv",))
+
+    async with cockpit(TWO) as one:
+        one.engine.answers[ListFolders] = listed
+        await burst(one, "n/s\tx")
+        assert one.app.focused.value == "/srv/x"
+
+
+async def test_keys_when_what_they_wait_for_hangs_then_they_are_no_commands_and_later_ones_do_not_wait(monkeypatch):
+    async def hangs(_):
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr(entering, "PAUSE_SECS", 0)
+    async with cockpit(TWO) as one:
+        one.engine.answers[OpenShell] = hangs
+        await burst(one, "!")
+        await one.until(lambda: one.engine.asked_for(OpenShell))
+        monkeypatch.setattr(key_queue, "WAIT_SECS", 0.01)
+        await burst(one, "jx")
+        assert (one.app.screen, one.lines.selected) == (one.nav, "a-box")
+        monkeypatch.setattr(key_queue, "WAIT_SECS", 600)
+        await burst(one, "j\rls")
+        assert typed(one, "b") == "ls"
+
+
+@pytest.mark.parametrize("keys", ["fM", "Whq", "U"])
+async def test_next_need_when_other_screens_lie_over_the_list_then_it_is_offered_and_closes_them(keys):
+    async with cockpit({"a": "? make", "b": "o"}, (50, 20)) as one:
+        await burst(one, f"j{keys}")
+        assert "1 needs you   F9 next" in one.screen_text()
+        await burst(one, "\x1b[20~")
+        assert (one.app.screen, one.lines.selected) == (one.nav, "a-box")
+
+
 async def test_number_when_it_was_typed_before_its_question_was_shown_then_it_answers_nothing(monkeypatch):
     monkeypatch.setattr(question, "READ_SECS", 0)
     async with cockpit({"a": "? make", "b": "? rm -r /"}) as one:
@@ -94,6 +132,16 @@ async def test_leave_key_when_the_second_comes_late_or_is_the_other_then_nothing
         assert (typed(one, "a"), one.nav.takes_keys) == ("", False)
 
 
+async def test_leave_key_when_its_agent_is_gone_before_the_second_then_no_other_gets_it(monkeypatch):
+    monkeypatch.setattr(own_keys, "AGAIN_SECS", 600)
+    async with cockpit(TWO) as one:
+        await burst(one, f"\r{F12}")
+        one.engine.show(Scene({"b": "o"}).fleet)
+        await one.until(lambda: one.lines.selected == "b-box")
+        await burst(one, F12)
+        assert (typed(one, "b"), one.nav.takes_keys) == ("", False)
+
+
 async def test_keys_when_the_terminal_ends_under_them_then_they_are_no_commands(monkeypatch):
     monkeypatch.setattr(entering, "PAUSE_SECS", 600)
     async with cockpit(TWO) as one:
@@ -116,6 +164,12 @@ async def test_own_keys_when_they_are_set_or_empty_then_the_usual_ones_go_to_the
         assert "^g back to the list" in one.says("#keys")
         await burst(one, "\x07j")
         assert (typed(one, "a"), one.lines.selected) == ("F12^]F9", "b-box")
+
+
+def test_own_key_when_it_is_set_for_both_jobs_then_it_leaves_and_that_is_said():
+    keys, fault = keys_of(leave_key="F9")
+    assert (keys.leave_key, keys.next_need_key) == (Key("f9"), None)
+    assert "next_need_key" in fault
 
 
 @pytest.mark.parametrize("said", ["q", "enter", "hyper+x", "ctrl+nosuch", "f99"])
