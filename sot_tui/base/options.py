@@ -14,6 +14,8 @@ if TYPE_CHECKING:
 
 _HELP = {"-h": False, "--help": False}
 _SHOWN_CHARS = 80
+_TEXTS = (" QUESTION...", " WORDS...")
+"""Placeholders of free text that options may follow."""
 
 
 class Given(NamedTuple):
@@ -57,12 +59,14 @@ def read(argv: Sequence[str], usage: str, text_after: int | None = None) -> Give
     In a command that ends in free text, `text_after` is the number of words before that text. From the text's first
     word on, nothing is an option.
     """
-    return scan(argv, declared(usage), text_after)
+    return scan(argv, declared(usage), text_after, takes_text=any(text in usage for text in _TEXTS))
 
 
-def scan(argv: Sequence[str], options: Mapping[str, bool], text_after: int | None = None) -> Given:
+def scan(
+    argv: Sequence[str], options: Mapping[str, bool], text_after: int | None = None, *, takes_text: bool = False
+) -> Given:
     """Do what `read` does, for a table of options."""
-    known = {**options, **_HELP}
+    known, takes_text = {**options, **_HELP}, takes_text or text_after is not None
     found: list[tuple[str, str]] = []
     words: list[str] = []
     wrong = ""
@@ -70,15 +74,15 @@ def scan(argv: Sequence[str], options: Mapping[str, bool], text_after: int | Non
     while left and (text_after is None or len(words) <= text_after) and (word := left.pop()) != "--":
         name, equals, value = word.partition("=")
         if name not in known:
-            if _is_like_an_option(word) or (text_after is None and word.startswith("-") and word != "-"):
-                wrong = wrong or _unknown(name, options, takes_text=text_after is not None)
+            if _is_like_an_option(word) or (not takes_text and word.startswith("-") and word != "-"):
+                wrong = wrong or _unknown(name, options, takes_text=takes_text)
             else:
                 words.append(word)
         elif equals and not known[name]:
             wrong = wrong or f"{name} takes no value"
         elif equals or not known[name]:
             found.append((name, value))
-        elif left and left[-1] not in known:
+        elif left and left[-1].partition("=")[0] not in known:
             found.append((name, left.pop()))
         else:
             wrong = wrong or f"{name} needs a value"
