@@ -53,7 +53,7 @@ def candidates(program: str, before: list[str], word: str) -> list[str]:
     option, equals, value = word.partition("=")
     if equals and option.startswith("--"):
         return [one if one[0] == ":" else f"{option}={one}" for one in candidates(program, [*before, option], value)]
-    found = _after_verb(program, before, word) if before else _verbs(program)
+    found = _after_verb(program, before, word) if before not in ([], ["help"]) else _verbs(program)
     shown = (one for one in dict.fromkeys(found) if word or one[0] != "-")
     return [one for one in shown if one[0] == ":" or one.lower().startswith(word.lower())]
 
@@ -74,16 +74,20 @@ def _after_verb(program: str, before: list[str], word: str) -> list[str]:
         else usage.syntax(usage.of(verb), f"sot-tui {verb}")
     )
     if value := syntax.options.get(before[-1]):
-        return _values("ACCOUNT" if before[-1] == "--account" else value)
+        return _values("ACCOUNT" if before[-1] == "--account" else value, word)
     if word.startswith("-"):
         return [*syntax.options, "--help"]
     if syntax.words and set(syntax.words).isdisjoint(before[1:]):
         return syntax.words
-    has_handle = any(one.startswith("@") for one in before)
-    return [value for one in syntax.placeholders if not (has_handle and "HANDLE" in one) for value in _values(one)]
+    if choices := syntax.second.get(before[-1]):
+        return _values(choices, word)
+    listed = {name.lower() for name in _values("HANDLE", "")}
+    has_handle = any(one.startswith("@") or one.lower() in listed for one in before[1:])
+    wanted = (one for one in syntax.placeholders if not (has_handle and "HANDLE" in one))
+    return [value for one in wanted for value in _values(one, word)]
 
 
-def _values(placeholder: str) -> list[str]:
+def _values(placeholder: str, word: str) -> list[str]:
     """Return what a placeholder stands for here. A name that a shell could take for more than a word is left out."""
     if placeholder.startswith(("FILE", "PATH", "FOLDER")):
         return [":folders" if placeholder == "FOLDER" else ":files"]
@@ -98,4 +102,5 @@ def _values(placeholder: str) -> list[str]:
         with suppress(OSError):
             own = os.listdir(catalog.own_folder(os.environ))
             found += [name.removesuffix(".toml") for name in own if name.endswith(".toml")]
-    return [f"@{name}" if placeholder[0] == "@" else name for name in found if names.is_file_safe(name)]
+    sign = "@" * (placeholder.endswith("HANDLE") and (word or placeholder)[0] == "@")
+    return [sign + name for name in found if names.is_file_safe(name)]

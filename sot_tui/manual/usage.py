@@ -15,8 +15,9 @@ from sot_tui import cli
 from sot_tui.base.light import NamedTuple
 
 _OPTION = re.compile(r"(?<![\w-])(--?[a-z][a-z-]*)(?: ('[^']*'|@?\w[\w:.|-]*))?")
-_LIST = re.compile(r"(?m)^(?!Usage)(?:[A-Z]+ is|[A-Z][^:\n]*:) ([a-z][^.]*)")
-"""How a placeholder is spelled out: "VERB is a, b or c." or "Events: a, b (why), c."."""
+_LISTS = {"VERB": r"(?m)^VERB is ([a-z][^.]*)", "EVENT": r"(?m)^  ([a-z-]+(?:, [a-z-]+)*)  "}
+"""Where a placeholder is spelled out: in "VERB is a, b or c.", or in the first column of a table."""
+_SECOND = re.compile(r"(?m)^([a-z-]+) \[([a-z|]+)\]")
 
 
 class Syntax(NamedTuple):
@@ -26,6 +27,8 @@ class Syntax(NamedTuple):
     """Each with its placeholder or its choices (`a|b`); empty if it takes no value."""
     words: list[str]
     placeholders: list[str]
+    second: dict[str, str]
+    """The choices (`a|b`) that follow one of the words."""
 
 
 def of(verb: str) -> str:
@@ -48,9 +51,10 @@ def forms(usage: str, command: str) -> list[str]:
 def syntax(usage: str, command: str) -> Syntax:
     """Return what a help text allows after a command such as `sot-tui hooks`."""
     text = "\n".join(forms(usage, command))
-    rest = re.findall(r"@?\w[\w.-]*", _OPTION.sub("", text))
+    rest = re.findall(r"@?\w[\w.-]*", _OPTION.sub("", _SECOND.sub(r"\1", text)))
     words = [word for word in rest if word.islower()]
-    if {"VERB", "STATE", "EVENT"} & set(rest):
-        for listed in _LIST.findall(re.sub(r"\s\([^)]*\)", "", usage)):
+    for placeholder in _LISTS.keys() & rest:
+        for listed in re.findall(_LISTS[placeholder], usage):
             words += [word for word in re.split(r",\s+|\s(?:and|or)\s", listed) if re.fullmatch(r"[a-z-]+", word)]
-    return Syntax(dict(_OPTION.findall(text)), words, [word for word in rest if not word.islower()])
+    placeholders = [word for word in rest if not word.islower()]
+    return Syntax(dict(_OPTION.findall(text)), words, placeholders, dict(_SECOND.findall(text)))

@@ -18,6 +18,8 @@ LINES = {
     "sot-tui hooks install --agent=ge": "hooks|install|--agent=gemini",
     "sot-tui send @do": "send|@Docs-box",
     "sot-tui send @Docs-box --file my\\ n": "send|@Docs-box|--file|my notes",
+    "sot-tui merge do": "merge|Docs-box",
+    "sot-tui leave --name @do": "leave|--name|@Docs-box",
     "sot-tui spawn my": "spawn|my project",
     "sotd topology pl": "topology|plan",
 }
@@ -79,6 +81,28 @@ def test_options_when_a_help_text_shows_them_then_they_are_completed():
         shown = " ".join(re.findall(rf"(?m)^  (?:sot-tui {verb} |(?=--))(\S+(?: \S+)*)", text))
         assert set(re.findall(r"--[a-z-]+", shown)) <= set(completion.candidates("sot-tui", [verb], "-")), verb
     assert {"working", "idle", "done"} <= set(completion.candidates("sot-tui", ["status"], ""))
+
+
+@pytest.mark.usefixtures("_things")
+@pytest.mark.parametrize(
+    ("line", "wanted"),
+    [
+        ("sot-tui wait ", "@Docs-box"),
+        ("sot-tui changes do", "Docs-box"),
+        ("sot-tui ask docs-box ", ""),
+        ("sot-tui notify ", "test answers"),
+        ("sot-tui notify answers ", "on off"),
+        ("sot-tui notify answers on ", ""),
+        ("sot-tui notify test ", ""),
+        ("sot-tui relay send ", "@Docs-box"),
+        ("sot-tui hook pro", "prompt"),
+        ("sot-tui status ", "working idle blocked waiting done"),
+        ("sot-tui help mer", "merge"),
+    ],
+)
+def test_candidates_when_words_stand_before_then_only_what_may_follow_them(line, wanted):
+    program, *before, word = line.split(" ")
+    assert [one.split("\t")[0] for one in completion.candidates(program, before, word)] == wanted.split()
 
 
 def test_man_page_when_formatted_then_it_has_every_help_text_and_no_warning():
