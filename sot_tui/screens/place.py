@@ -13,7 +13,7 @@ from textual import on
 from textual.events import MouseDown, ScreenResume
 from textual.screen import ModalScreen, Screen
 from textual.widget import Widget
-from textual.worker import Worker, WorkerState
+from textual.worker import Worker, WorkerState, get_current_worker
 
 from sot_tui.fleet.values import LockPhase, Stance
 from sot_tui.screens import actions, places, show
@@ -61,6 +61,8 @@ class Place(Screen[T]):
         super().__init__()
         self.desk = desk
         self._pieces: dict[str, Widget] = {}
+        self.askers: set[object] = set()
+        """The workers that wait for the person: keys must not wait for them."""
 
     def piece(self, name: str, kind: type[W]) -> W:
         """Return the piece of this screen with an id; a notice may come while the screen is being taken apart."""
@@ -81,7 +83,11 @@ class Place(Screen[T]):
 
     async def ask(self, name: str, *given: object, **named: object) -> Any:
         """Open another place, from a worker, and return what it is dismissed with."""
-        return await self.app.push_screen_wait(places.make(name, self.desk, *given, **named))
+        self.askers.add(worker := get_current_worker())
+        try:
+            return await self.app.push_screen_wait(places.make(name, self.desk, *given, **named))
+        finally:
+            self.askers.discard(worker)
 
     @property
     def is_open(self) -> bool:

@@ -21,6 +21,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.history import taking_up
 from sot_tui.screens.history.preview import Preview
+from sot_tui.screens.list.entering import OPENING
 from sot_tui.screens.place import Place
 from sot_tui.screens.widgets.bars import KeyLine, MessageLine
 from sot_tui.screens.widgets.field import Field
@@ -211,7 +212,8 @@ class Browser(Place[None]):
     def action_take_up(self, *, fork: bool = False) -> None:
         """Go on in the conversation. The worker is the app's: closing this screen must not stop a start halfway."""
         self._is_starting = True
-        self.app.run_worker(self._start(self.hits[self.lines.selected or ""], fork=fork), exit_on_error=False)
+        hit = self.hits[self.lines.selected or ""]
+        self.app.run_worker(self._start(hit, fork=fork), group=OPENING, exit_on_error=False)
 
     async def _start(self, hit: search.Hit, *, fork: bool) -> None:
         try:

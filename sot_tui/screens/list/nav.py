@@ -337,9 +337,8 @@ class NavScreen(Limits):
             if command.fault:
                 self.desk.refuse(f"{line.name}: {command.fault}")
             else:
-                self._ask_to_run(line, row, command.text)
+                await self._ask_to_run(line, row, command.text)
 
-    @work(group="leave", exit_on_error=False)
     async def _ask_to_run(self, line: Line, row: RowSeen, command: str) -> None:
         lines = (("Command", command), ("Folder", row.folder or row.root), ("Last run", wording.ended(row)))
         if await self.ask("confirm", f"Run {line.name} again?", lines, "Run", ends_nothing=True):

@@ -1,0 +1,31 @@
+"""Keys typed right behind a start wait for the agent, also where a question comes in between."""
+
+import asyncio
+
+import pytest
+
+from bench.transcripts import write
+from sot_tui.engine.client import CreateRow, Folders, ListFolders, ResumeRow, RowDone
+from sot_tui.screens import key_queue
+from tests.screens.list.scenes import cockpit
+from tests.screens.terminal.test_key_order import burst, typed
+
+
+@pytest.mark.parametrize(("keys", "shown"), [("h\r", "1 found"), ("a", "again?")], ids=["take up", "run again"])
+async def test_keys_when_typed_behind_a_start_then_the_agent_gets_them(comm_home, monkeypatch, keys, shown):
+    monkeypatch.setattr(key_queue, "WAIT_SECS", 600)
+    write(comm_home.parent / "home", "claude", "/src/a", "ox")
+    async with cockpit({"a": "-"}) as one:
+
+        async def started(_):
+            await asyncio.sleep(0.5)
+            del one.engine.viewers["a"]
+            one.engine.put("a", "o")
+            return RowDone(good=True, sentence="", row="a")
+
+        one.engine.answers |= {CreateRow: started, ResumeRow: started, ListFolders: Folders(project="/src/a")}
+        await burst(one, keys)
+        await one.until(lambda: shown in one.screen_text())
+        await burst(one, "\r\rjk")
+        assert one.nav.takes_keys
+        await one.until(lambda: typed(one, "a") == "jk")
