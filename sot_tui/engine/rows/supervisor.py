@@ -1,33 +1,26 @@
-"""The rows of this box: made, started, watched, adopted, resumed, ended and removed (docs/wire.md).
+"""The rows of this box: made, looked up, typed into, resumed, ended and removed (docs/wire.md).
 
-A row's capsule outlives this process, so nothing here is sure of one: it is asked over its lane, every two seconds and
-at once when the lane closes. What its run's own record says on disk counts as its end; a capsule that is gone without
-one crashed, and is started again, each time a little later, until the budget is spent. A capsule that is there and does
-not answer is unreachable and never replaced; a run that is not ours is foreign and left alone. Every change of a row is
-made under its own lock, and the registry's lock is only ever taken inside that, never the other way.
+`capsule_care` starts, judges and ends each row's process. Every change of a row is made under its own lock, and the
+registry's lock is only ever taken inside that, never the other way.
 """
 
 from __future__ import annotations
 
 import asyncio
-import secrets
-import signal
-from collections import deque
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.agents import catalog
 from sot_tui.base import paths
-from sot_tui.base.clock import age_text
-from sot_tui.base.errors import SotError, Unreadable
+from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import Line
 from sot_tui.engine.duties import give_up, until
-from sot_tui.engine.rows import bindings, capsules, launch, origin, orphans, start_checks, voyage
-from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone, until_still
-from sot_tui.engine.rows.row import BOOT_AT_ONCE, LATCHED, RUNS, Phase, Refused, Row, Wanted, run_id
+from sot_tui.engine.rows import bindings, capsules, launch, origin, start_checks
+from sot_tui.engine.rows.capsule_care import CapsuleCare, Kept
+from sot_tui.engine.rows.lane import Lane, LaneGone, until_still
+from sot_tui.engine.rows.row import BOOT_AT_ONCE, LATCHED, RUNS, Phase, Refused, Row, Wanted
 from sot_tui.engine.rows.store import Store, one_holder
 from sot_tui.session.rows import NO_HANDLE
 
@@ -43,16 +36,8 @@ OBSERVE_SECS = 2.0
 """Seconds between two looks at a row's capsule (docs/wire.md)."""
 STEADY_SECS = 6.0
 """The same while the row's capsule has answered and its lane is open: an end or a crash closes the lane at once."""
-LANE_SECS = 2.0
-"""Seconds in which a capsule answers."""
 CRASH_PAUSES = (1.0, 3.0, 7.0, 15.0, 30.0)
 """Seconds before a crashed capsule is started again, the first time, the second, ... (docs/wire.md)."""
-CRASH_WINDOW_SECS = 60.0
-"""Seconds in which there may be so many crashes; with one more the row is given up."""
-END_SECS = 20.0
-"""Seconds in which an ended run must be on disk: the capsule's own steps to end an agent, and some."""
-_LONG_AGO_SECS = 60.0
-"""From when on an end is told with how long ago it was: no engine ran, or it was not to be seen."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,24 +56,7 @@ class Gone:
     row: Row
 
 
-@dataclass(slots=True)
-class _Kept:
-    """One row, and what this process knows of its capsule."""
-
-    row: Row
-    lock: asyncio.Lock = field(default_factory=asyncio.Lock)
-    lane: Lane | None = None
-    status: LaneStatus | None = None
-    failures: int = 0
-    crashes: deque[float] = field(default_factory=deque)
-    poke: asyncio.Event = field(default_factory=asyncio.Event)
-    observer: asyncio.Task[None] | None = None
-    environ: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """What it was last started from; a restart after a crash gets the same."""
-    size: tuple[int, int] | None = None
-
-
-class Rows:
+class Rows(CapsuleCare):
     """Every row of this box; alive between `begin` and `close`."""
 
     def __init__(
@@ -102,20 +70,11 @@ class Rows:
         told: Callable[[str, bool], None],
         crash_pauses: tuple[float, ...] = CRASH_PAUSES,
     ) -> None:
-        """`blocking` runs work on the disk, `starting` the start of a capsule, each in threads; `told` logs a line."""
-        self._crash_pauses = crash_pauses
-        self.end_secs = END_SECS
-        """How long the end of a run is waited for."""
-        self.on_lane: Callable[[str, Lane], None] = lambda _row, _lane: None
-        """Hears of each lane that is opened, with its row's id."""
-        self._home = home
-        self._environ = dict(environ)
-        self.here = replace(here, path=environ.get("PATH", ""))
-        self._blocking, self._starting, self._told = blocking, starting, told
+        super().__init__(
+            home, environ, here, blocking=blocking, starting=starting, told=told, crash_pauses=crash_pauses
+        )
         self._store = Store(home, environ, here.host)
-        self._rows: dict[str, _Kept] = {}
         self._by_slot: dict[str, str] = {}
-        self._listeners: list[Callable[[str, Row], None]] = []
         self._makes = asyncio.Lock()
         self._loaded = False
         self.began = False
@@ -130,7 +89,7 @@ class Rows:
             self._told(fault, False)
         bound = await self._blocking(lambda: bindings.in_registry(self._home, self.here.host, rows))
         for row in one_holder(rows, bound):
-            self._rows[row.id] = _Kept(row)
+            self._rows[row.id] = Kept(row)
         await self._read_slots()
         self._loaded = True
 
@@ -140,7 +99,7 @@ class Rows:
             await self.load()
         gate = asyncio.Semaphore(BOOT_AT_ONCE)
 
-        async def boot(kept: _Kept) -> None:
+        async def boot(kept: Kept) -> None:
             async with gate:
                 await self._boot(kept)
 
@@ -216,7 +175,7 @@ class Rows:
             if isinstance(checked, Refused):
                 return checked
             before = self._rows.get(checked.id)
-            kept = before or _Kept(checked)
+            kept = before or Kept(checked)
             async with kept.lock:
                 was = kept.row
                 kept.row, kept.environ, kept.size = checked, environ, wanted.size
@@ -420,10 +379,7 @@ class Rows:
 
     # -- a row's start -----------------------------------------------------------------------------------------------
 
-    async def _environment(self, asker: int) -> Mapping[str, str]:
-        return await self._starting(lambda: origin.environment(self._home, self._environ, asker))
-
-    async def _saved_and_started(self, kept: _Kept) -> Refused | None:
+    async def _saved_and_started(self, kept: Kept) -> Refused | None:
         row = kept.row
         try:
             await self._blocking(lambda: self._store.save(row))
@@ -431,7 +387,7 @@ class Rows:
             return Refused("persist_failed", f"row '{row.slug}' could not be saved: {error.strerror}")
         return await self._start(kept, resumes=False)
 
-    async def _roll_back(self, kept: _Kept, was: Row | None) -> None:
+    async def _roll_back(self, kept: Kept, was: Row | None) -> None:
         row = kept.row
         with suppress(OSError):
             if was is None:
@@ -442,78 +398,13 @@ class Rows:
                 kept.row = was
                 await self._blocking(lambda: self._store.save(was))
 
-    async def _start(self, kept: _Kept, *, resumes: bool) -> Refused | None:
-        """Start a capsule for a row; what it says against it is the refusal. The row's lock is held."""
-        row = kept.row
-        self._set(kept, phase=Phase.STARTING, activation_error="")
-        run = run_id(self._home.clock.now(), secrets.token_bytes(10))
-        columns, lines = capsules.fitted(kept.size)
-        kept.environ = kept.environ or await self._environment(0)
-        try:
-            ready = await self._blocking(
-                partial(launch.prepare, self._home, row, kept.environ, self.here, resumes=resumes)
-            )
-            order = capsules.Order(
-                folder=paths.row_folder(self._environ, row.id),
-                run=run,
-                root=row.cwd,
-                words=ready.words,
-                environ=ready.environ,
-                columns=columns,
-                lines=lines,
-                resumes=resumes,
-            )
-            started = await self._starting(lambda: capsules.start(self._home.disk, order))
-        except launch.NotFound as why:
-            started = capsules.NotStarted(str(why))
-        except OSError as error:
-            started = capsules.NotStarted(
-                f"{error.filename or paths.state_root(self._environ)} cannot be used: {error.strerror}"
-            )
-        if isinstance(started, capsules.NotStarted):
-            phase = Phase.UNREACHABLE if started.held else Phase.TERMINAL
-            self._set(kept, phase=phase, activation_error=started.why)
-            return Refused("capsule_spawn_failed", f"capsule workspace could not be started: {started.why}")
-        self._set(kept, run=run, ended="", ended_at=0.0, crashed=False, past=None)
-        kept.failures = 0
-        await self._look(kept)
-        kept.poke.set()
-        return None
-
     # -- a row's capsule, watched ------------------------------------------------------------------------------------
 
-    async def _boot(self, kept: _Kept) -> None:
-        """Adopt a row's capsule, or resume its run; a run that has ended, or never began, is left."""
-        async with kept.lock:
-            folder = self._folder(kept)
-            if self._rows.get(kept.row.id) is not kept:
-                return  # it was removed before its turn came
-            try:
-                run = await self._blocking(lambda: voyage.pointer(self._home.disk, folder))
-            except Unreadable as fault:
-                self._set(kept, phase=Phase.UNREACHABLE)
-                self._tell_of(kept, fault.sentence)
-                return
-            if not run:
-                return
-            self._set(kept, run=run)
-            if await self._opened(kept):
-                if await self._look(kept) and kept.status:
-                    kept.environ = await self._blocking(
-                        partial(origin.of_capsule, self._home, self._environ, kept.status.pid)
-                    )
-                return
-            if await self._settled(kept):
-                return
-            if kept.lane is None and kept.row.phase is not Phase.FOREIGN:
-                self._told(f"row '{kept.row.slug}' fell silent: its run is resumed", True)
-                await self._start(kept, resumes=True)
-
-    def _watch(self, kept: _Kept) -> None:
+    def _watch(self, kept: Kept) -> None:
         if kept.observer is None or kept.observer.done():
             kept.observer = asyncio.create_task(self._observe(kept), name=f"sot-row-{kept.row.slug}")
 
-    async def _observe(self, kept: _Kept) -> None:
+    async def _observe(self, kept: Kept) -> None:
         """Look at a row's capsule for as long as the row is there; no fault of one look ends it."""
         while True:
             steady = kept.lane is not None and kept.row.phase is Phase.READY
@@ -532,206 +423,20 @@ class Rows:
                 said = (fault.strerror if isinstance(fault, OSError) else "") or f"{type(fault).__name__}: {fault}"
                 self._tell_of(kept, said)
 
-    def _tell_of(self, kept: _Kept, fault: str) -> None:
-        """Tell what is wrong with a row, and keep it; what each look finds again is told once."""
-        if kept.row.activation_error != fault:
-            self._set(kept, activation_error=fault)
-            self._told(f"row '{kept.row.slug}': {fault}", False)
-
-    async def _observed(self, kept: _Kept) -> float | None:
-        """Look once; return after how long a crashed capsule is to be started again, None when it is not."""
-        async with kept.lock:
-            if not kept.row.run or (kept.row.phase in LATCHED and kept.lane is None):
-                return None
-            if await self._opened(kept) and await self._look(kept):
-                return None
-            if await self._settled(kept):
-                return None
-            kept.failures += 1
-            if kept.failures < 2:
-                kept.poke.set()
-                await asyncio.sleep(CLOSED_SECS)
-                return None
-            folder = self._folder(kept)
-            if await self._blocking(lambda: capsules.is_held(self._home.disk, folder)):
-                self._set(kept, phase=Phase.UNREACHABLE)
-                return None
-            return await self._crashed(kept)
-
-    async def _crashed(self, kept: _Kept) -> float | None:
-        now = self._home.clock.monotonic()
-        while kept.crashes and now - kept.crashes[0] > CRASH_WINDOW_SECS:
-            kept.crashes.popleft()
-        if len(kept.crashes) >= len(self._crash_pauses):
-            # A row that is given up holds its handle no more, so its agent must be gone.
-            home, folder = self._home, self._folder(kept)
-            left = await self._starting(lambda: orphans.end_orphan(home.disk, home.clock, home.procs, folder))
-            if left:
-                self._set(kept, phase=Phase.UNREACHABLE)
-                self._tell_of(kept, left)
-                return None
-            why = f"its capsule crashed {len(kept.crashes)} times within {CRASH_WINDOW_SECS:g} s"
-            self._set(kept, phase=Phase.TERMINAL, activation_error=why, ended_at=self._home.clock.now(), crashed=True)
-            self._told(f"row '{kept.row.slug}' is given up: {why}", False)
-            return None
-        pause = self._crash_pauses[len(kept.crashes)]
-        kept.crashes.append(now)
-        self._set(kept, phase=Phase.UNREACHABLE)
-        self._told(f"row '{kept.row.slug}': its capsule is gone; it is started again in {pause:g} s", False)
-        return pause
-
-    async def _restart(self, kept: _Kept) -> None:
-        async with kept.lock:
-            if kept.row.phase is Phase.UNREACHABLE and kept.row.id in self._rows and not await self._settled(kept):
-                await self._start(kept, resumes=True)
-
-    async def _opened(self, kept: _Kept) -> bool:
-        """Open the row's lane if it is not; tell whether it is open. One of another version makes the row foreign."""
-        if kept.lane is not None and not kept.lane.closed.is_set():
-            return True
-        await self._let_go(kept)
-        try:
-            lane = await Lane.open(paths.lane_socket(self._folder(kept)), LANE_SECS)
-        except LaneForeign:
-            self._set(kept, phase=Phase.FOREIGN)
-            return False
-        except LaneGone:
-            return False
-        kept.lane = lane
-        lane.on_closed(kept.poke.set)
-        self.on_lane(kept.row.id, lane)
-        return True
-
-    async def _look(self, kept: _Kept) -> bool:
-        """Ask the row's capsule how it stands; tell whether it answered."""
-        if not await self._opened(kept) or kept.lane is None:
-            return False
-        try:
-            status = await kept.lane.status()
-        except LaneGone:
-            await self._let_go(kept)
-            return False
-        kept.status, kept.failures = status, 0
-        self._set(kept, phase=_PHASES.get(status.phase, Phase.UNREACHABLE), run=status.run)
-        return True
-
-    async def _settled(self, kept: _Kept) -> bool:
-        """Tell whether the row's run is known to be over, or not ours, by what is on disk."""
-        row = kept.row
-        folder = paths.row_folder(self._environ, row.id)
-        try:
-            record = await self._blocking(lambda: voyage.record(self._home.disk, folder, row.run))
-        except Unreadable as fault:  # it may have ended, or not: nothing is started, and nothing ended, on a guess
-            self._set(kept, phase=Phase.UNREACHABLE)
-            self._tell_of(kept, fault.sentence)
-            return True
-        if record is None:
-            self._set(kept, phase=Phase.FOREIGN)
-            return True
-        if record.ended is None:
-            return row.phase is Phase.FOREIGN
-        words, ended = record.words, record
-        if row.phase is not Phase.ENDED and await self._blocking(
-            lambda: voyage.is_news(self._home.disk, folder, ended)
-        ):
-            ago = self._home.clock.now() - record.ended
-            when = f", {age_text(ago)} ago" if ago >= _LONG_AGO_SECS else ""
-            self._told(f"row '{row.slug}' has ended: {words}{when}", True)
-        # A shell ends with the status of its last command, which says nothing of the shell.
-        failed = record.signal or (record.exit and (row.agent != catalog.SHELL.key or row.command))
-        crashed = bool(failed) and not record.reason and signal.SIGINT not in {record.signal, (record.exit or 0) - 128}
-        self._set(kept, phase=Phase.ENDED, ended=words, activation_error="", ended_at=record.ended, crashed=crashed)
-        kept.status = None
-        return True
-
-    async def _ended(self, kept: _Kept, reason: str) -> str:
-        """End a row's run and prove it; return why that is not proved, "" when it is. The row's lock is held."""
-        if not kept.row.run:  # it was not looked at yet, or has never run
-            try:
-                run = await self._blocking(lambda: voyage.pointer(self._home.disk, self._folder(kept)))
-            except Unreadable as unread:
-                return unread.sentence
-            if not run and kept.row.phase is Phase.STOPPED:
-                return ""
-            self._set(kept, run=run)
-        if kept.row.phase is Phase.FOREIGN:
-            return "its run belongs to another implementation"
-        clock = self._home.clock
-        deadline = clock.monotonic() + self.end_secs
-        if await self._opened(kept) and kept.lane is not None:
-            self._set(kept, phase=Phase.ENDING)
-            with suppress(LaneGone, TimeoutError):
-                await kept.lane.end(reason)
-                async with asyncio.timeout(self.end_secs):
-                    await kept.lane.closed.wait()
-        try:
-            while not (over := await self._over(kept)) and clock.monotonic() < deadline:  # noqa: ASYNC110  (a lock file)
-                await asyncio.sleep(CLOSED_SECS)
-        except OSError as error:
-            return f"whether its capsule lives cannot be told: {error.strerror}"
-        if not over:
-            kept.poke.set()
-            fault = kept.status.fault if await self._look(kept) and kept.status is not None else ""
-            return f"its capsule is there, and does not end{f': {fault}' if fault else ''}"
-        await self._let_go(kept)
-        if kept.row.phase is not Phase.ENDED:
-            # Its capsule was killed, and wrote nothing down: the agent may have outlived it.
-            home, folder = self._home, self._folder(kept)
-            left = await self._starting(lambda: orphans.end_for_good(home.disk, home.clock, home.procs, folder, reason))
-            if left:
-                kept.poke.set()
-                return left
-            self._set(kept, phase=Phase.ENDED, ended=reason)
-        return ""
-
-    async def _over(self, kept: _Kept) -> bool:
-        """Tell whether no capsule of the row lives any more: it holds its row's lock for as long as it does."""
-        folder = self._folder(kept)
-        if await self._blocking(lambda: capsules.is_held(self._home.disk, folder)):
-            return False
-        await self._settled(kept)
-        return True
-
-    async def _let_go(self, kept: _Kept) -> None:
-        lane, kept.lane, kept.status = kept.lane, None, None
-        if lane is not None:
-            await lane.close()
-
     # -- what is kept ------------------------------------------------------------------------------------------------
 
-    def _folder(self, kept: _Kept) -> str:
-        return paths.row_folder(self._environ, kept.row.id)
-
-    def _kept(self, key: str) -> _Kept | None:
+    def _kept(self, key: str) -> Kept | None:
         return self._rows.get(key) or next((kept for kept in self._rows.values() if kept.row.slug == key), None)
 
-    def _set(self, kept: _Kept, **changes: object) -> None:
-        """Change what is known of a row; whoever listens hears of it."""
-        after = replace(kept.row, **changes)  # type: ignore[arg-type]  # the names are those of a row
-        if after != kept.row:
-            kept.row = after
-            if self._rows.get(after.id) is kept:
-                self._say("run_changed", after)
-
-    async def _rewrite(self, kept: _Kept, **changes: Any) -> None:
+    async def _rewrite(self, kept: Kept, **changes: Any) -> None:
         """Save a row with these changes, and only then count it as such."""
         after = replace(kept.row, **changes)
         await self._blocking(lambda: self._store.save(after))
         kept.row = replace(kept.row, **changes)
 
-    def _say(self, action: str, row: Row) -> None:
-        for changed in tuple(self._listeners):
-            changed(action, row)
-
     async def _read_slots(self) -> None:
         ids = tuple(self._rows)
         self._by_slot = await self._blocking(lambda: bindings.in_slots(self._home, self.here, ids))
-
-
-CLOSED_SECS = 0.2
-"""Seconds between two looks at a lane that has just closed: the end of a run comes to disk before its capsule goes."""
-
-_PHASES = {"starting": Phase.STARTING, "ready": Phase.READY, "ending": Phase.ENDING, "ended": Phase.ENDING}
 
 
 def _unknown(key: str) -> Refused:
