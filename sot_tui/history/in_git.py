@@ -10,11 +10,20 @@ import re
 from contextlib import suppress
 
 from sot_tui.base.errors import SotError, Unreadable
-from sot_tui.work import checkout, git
+from sot_tui.base.light import NamedTuple
+from sot_tui.work import checkout, cleaning, git
+from sot_tui.work.merge import trial
 
 MERGED, NOT_MERGED, UNKNOWN = "merged", "not merged", "not known"
 COMMITTED, NOT_COMMITTED = "committed", "not committed"
-_SQUASHED, _TRAILER = "refs/sot-tui/merged", "Squashed-from: "
+
+
+class _Commit(NamedTuple):
+    id: str
+    at: int
+    origin: str
+    """When it was authored, and its subject: a rebase keeps both."""
+    paths: list[str]
 
 
 def removed_worktree(folder: str) -> tuple[str, str]:
@@ -33,8 +42,8 @@ class Branch:
         self.top, self.project = gone or folder, repository or folder
         self._base, self._state = "", UNKNOWN
         self._dirty: dict[str, float] = {}
-        self._commits: list[tuple[str, int, list[str]]] = []
-        self._made_here: list[tuple[str, int, list[str]]] = []
+        self._commits: list[_Commit] = []
+        self._made_here: list[_Commit] = []
         self._unmerged: set[str] = set()
         try:
             here = checkout.of(self.project)
@@ -55,9 +64,9 @@ class Branch:
 
     def _look(self, top: str, name: str, since: str) -> str:
         """Read the branch's commits, and return how it stands as a whole."""
-        refs = _ask(top, "for-each-ref", "--format=%(refname)", "refs/heads", _SQUASHED).split("\n")
+        refs = _ask(top, "for-each-ref", "--format=%(refname)", "refs/heads", cleaning.MERGED).split("\n")
         ref, base = f"refs/heads/{name}", f"refs/heads/{self._base}"
-        squashed = [one for one in refs if one.rpartition("/")[0] == f"{_SQUASHED}/{name}"]
+        squashed = [one for one in refs if one.rpartition("/")[0] == f"{cleaning.MERGED}/{name}"]
         if ref in refs:
             self._commits = _commits(top, since, ref, *squashed)
             self._made_here = _commits(top, since, "-g", "--grep-reflog=^commit", ref)
@@ -68,9 +77,11 @@ class Branch:
         if ref not in refs:
             self._commits = self._made_here = [commit for one in merges for commit in _commits(top, since, one)]
             return MERGED if merges else UNKNOWN
-        ahead = _ask(top, "rev-list", ref, "--not", base, *squashed, "--").split()
-        said = _ask(top, "log", since, f"--grep=^{_TRAILER}", "--format=%b", base, "--")
-        tips = [commit for commit in ahead if _TRAILER + commit in said]  # squashed, and not cleaned up yet
+        # Commits that came in from the base may touch the same files, and are merged by nature.
+        ahead = set(_ask(top, "rev-list", ref, *squashed, "--not", base, "--").split())
+        own = {one.origin for one in self._made_here}
+        self._commits = [one for one in self._commits if one.id in ahead or one.origin in own]
+        tips = trial.squashed(top, base, ref)  # squashed, and not cleaned up yet
         self._unmerged = set(_ask(top, "rev-list", ref, "--not", base, *squashed, *tips, "--").split())
         return NOT_MERGED if self._unmerged else MERGED if merges or tips else ""
 
@@ -78,8 +89,8 @@ class Branch:
         """Return the files of a turn and what became of them; empty where there is nothing to merge."""
         files = {path.removeprefix(f"{self.top}/") for path in edited}
         files |= {path for path, written in self._dirty.items() if began <= written <= ended}
-        files |= {path for _, at, paths in self._made_here if began <= at <= ended for path in paths}
-        first = {path: commit for commit, at, paths in self._commits if at >= began for path in paths if path in files}
+        files |= {path for one in self._made_here if began <= one.at <= ended for path in one.paths}
+        first = {path: one.id for one in self._commits if one.at >= began for path in one.paths if path in files}
         state = self._state
         if any(path not in first or 0 < self._dirty[path] <= ended for path in files & self._dirty.keys()):
             state = NOT_COMMITTED
@@ -106,8 +117,8 @@ def _merges(top: str, name: str, base: str, since: str) -> list[str]:
     return [f"{old}..{new}" for new, old in forwards] + [f"{old}..{new}" for old, new in merges]
 
 
-def _commits(top: str, *which: str) -> list[tuple[str, int, list[str]]]:
-    """Return id, time and files of some commits, the newest first. No path begins with the slash that parts them."""
-    said = _ask(top, "log", "-z", "--name-only", "--no-renames", "--no-merges", "--format=/%H %ct", *which, "--")
-    found = re.finditer(r"/([0-9a-f]{40,}) (\d+)\0\n((?:[^/\0][^\0]*\0)*)", said)
-    return [(one[1], int(one[2]), one[3].split("\0")[:-1]) for one in found]
+def _commits(top: str, *which: str) -> list[_Commit]:
+    """Return some commits, the newest first. No path begins with the slash that parts them."""
+    said = _ask(top, "log", "-z", "--name-only", "--no-renames", "--no-merges", "--format=/%H %ct %at%f", *which, "--")
+    found = re.finditer(r"/([0-9a-f]{40,}) (\d+) ([^\0]*)\0\n((?:[^/\0][^\0]*\0)*)", said)
+    return [_Commit(one[1], int(one[2]), one[3], one[4].split("\0")[:-1]) for one in found]

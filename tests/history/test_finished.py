@@ -106,3 +106,14 @@ def test_command_when_run_then_it_prints_each_turn_and_documented_keys(home, run
     page = (RECORDED.parents[2] / "docs/json.md").read_text()
     assert [key for key in run("finished", "--json")["turns"][0] if f"`{key}`" not in page] == []
     run("finished", "x", code=2)
+
+
+@pytest.mark.parametrize("update", ["rebase -X theirs", "merge --no-edit -X ours"])
+def test_finished_when_the_base_changed_the_same_file_then_that_is_not_taken_for_the_turns_work(home, repo, update):
+    tree = Path(adding.add(str(repo), "x").path)
+    write(home, "claude", tree, "task", NOON, branch="wt/x")
+    sh(repo, f"echo theirs >notes.md; {COMMIT}", NOON + 300)
+    sh(tree, f"echo mine >notes.md; {COMMIT}; git {update} main")
+    assert groups()[0].turns[1].state == "not merged"
+    sh(repo, "git merge wt/x")
+    assert groups()[0].turns[1].state == "merged"
