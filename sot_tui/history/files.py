@@ -10,14 +10,16 @@ import io
 import os
 import re
 import stat
-from itertools import compress
+from itertools import compress, filterfalse
 from operator import attrgetter, not_
 
+from sot_tui.agents.sessions.codex_files import names_in
 from sot_tui.agents.sessions.machine import Machine
-from sot_tui.agents.sessions.session import Files, newest_first, object_in, text
+from sot_tui.agents.sessions.session import Files, object_in
 from sot_tui.agents.transcripts import claude_records, codex_records
 from sot_tui.agents.transcripts.events import SUBAGENT
 from sot_tui.base import config
+from sot_tui.base.disk import read_head
 from sot_tui.base.jsonline import text_at
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 
@@ -31,7 +33,7 @@ if TYPE_CHECKING:
 FORMATS = {one.table.key: one for one in (claude_records.FORMAT, codex_records.FORMAT)}
 LINE_BYTES = 4 << 20
 """The longest line that is read. Parsing one can take fifteen times its size."""
-_CHUNK = 120 << 10
+_CHUNK, _SMALL_BYTES = 120 << 10, 1 << 20
 
 
 class Source(NamedTuple):
@@ -91,7 +93,7 @@ class Archive:
         more = config.read(self.environ, self.home.disk).of("agent_folders")
         for agent, folder in Machine(self.home, self.environ, more).folders():
             if kind := FORMATS.get(agent):
-                self.names |= Files(self.home.disk).read(f"{folder}/{kind.names}", _names, end=True)
+                self.names |= Files(self.home.disk).read(f"{folder}/{kind.names}", names_in, end=True)
                 for name, depth in kind.trees:
                     if (real := os.path.realpath(f"{folder}/{name}")) not in seen:
                         seen.add(real)
@@ -121,6 +123,19 @@ class Archive:
     def _note(self, path: str, error: OSError) -> None:
         if not isinstance(error, FileNotFoundError | NotADirectoryError):
             self.skipped[path] = error.strerror or "it cannot be read"
+
+    def may_hold(self, file: File, needle: bytes) -> bool:
+        """Rule a small file out in one piece, which is quicker than by its `lines`; in doubt it may hold the bytes."""
+        if not needle or file.size > _SMALL_BYTES:
+            return True
+        try:
+            data = read_head(self.home.disk, file.path, file.size)
+        except OSError:
+            return True
+        kind, lines = file.source.format, io.BytesIO(data)
+        if kind.header and kind.header in data[:100].partition(b"\n")[0]:
+            lines.readline()
+        return len(data) < file.size or needle in b"".join(filterfalse(re.compile(kind.noise).match, lines)).lower()
 
     def lines(self, file: File, *, with_work: bool = False) -> Iterator[tuple[int, bytes]]:
         """Yield the lines in which something may be said, numbered; `with_work` also those of edits and ends."""
@@ -175,7 +190,3 @@ def said_in(file: File, lines: Iterable[tuple[int, bytes]]) -> Iterator[Said]:
             if kind == SUBAGENT:
                 return
             yield Said(kind, words, number, text_at(record, "timestamp")[:40])
-
-
-def _names(data: bytes) -> dict[str, str]:
-    return {text(one, "id"): text(one, "thread_name") for one in reversed(list(newest_first(data)))}

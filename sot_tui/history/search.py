@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import re
 from collections import deque
-from contextlib import closing
 
 from sot_tui.agents.conversations import is_id
 from sot_tui.agents.sessions.session import moment
@@ -24,6 +23,8 @@ if TYPE_CHECKING:
 EXCERPT_CHARS, MESSAGE_CHARS, PREVIEW_CHARS = 200, 20_000, 300_000
 _HEAD_BYTES = 1 << 18
 """Bytes at a file's beginning that are kept for its folder and its first prompt."""
+_AHEAD_SHARE, _AHEAD_BYTES = 500, 5 << 20
+"""The newest 1/500 of the files, up to this size, are read first: asking a large index would delay their hits."""
 _NEVER_ESCAPED = re.compile(r"[a-z0-9_.,:;!?()#%*=@-]+")
 
 
@@ -51,11 +52,22 @@ def hits(archive: Archive, words: tuple[str, ...], *, may_index: bool = False) -
     files, seen = archive.files(), set()
     wanted_id = words[0] if len(words) == 1 and re.fullmatch(r"[0-9a-f]{8}[0-9a-f-]*", words[0]) else ""
     named = {key: name for key, name in archive.names.items() if words and holds(name, words)}
-    with closing(index.Reader(archive, words)) as indexed:
-        for file in files:
+    indexed, read_bytes, needle = None, 0, _needle(words)
+    hit: Hit | None = None
+    try:
+        for number, file in enumerate(files):
             if archive.stopped:
                 return
-            hit = None if file.version in indexed.ruled_out else _first(archive, file, words, indexed.messages(file))
+            if not indexed and (number >= len(files) // _AHEAD_SHARE or read_bytes + file.size > _AHEAD_BYTES):
+                indexed = index.Reader(archive, words)
+            if not indexed or file.version not in indexed.known:
+                read_bytes += file.size
+                # After a hit the next one is likely, and the quick look would be wasted.
+                hit = _first(archive, file, words) if hit or archive.may_hold(file, needle) else None
+            elif file.version in indexed.ruled_out:
+                hit = None
+            else:
+                hit = _first(archive, file, words, indexed.messages(file))
             if not hit and wanted_id and wanted_id in file.path and file.id.startswith(wanted_id):
                 hit = _first(archive, file, ())
             if not hit and named and (name := named.get(file.id)) and (hit := _first(archive, file, ())):
@@ -63,13 +75,25 @@ def hits(archive: Archive, words: tuple[str, ...], *, may_index: bool = False) -
             if hit and is_id(conversation := file.id) and conversation not in seen:  # two accounts may have a copy
                 seen.add(conversation)
                 yield hit
-    if may_index and words:
-        index.catch_up(archive, sum(file.size for file in files if file.version not in indexed.known))
+    finally:  # also where the caller has had enough
+        if indexed:
+            indexed.close()
+        if may_index and words:
+            index.catch_up(archive, read_bytes)
 
 
 def holds(text: str, words: tuple[str, ...]) -> bool:
     """Tell whether a text has all the words."""
-    return bool(text) and all(map(text.lower().__contains__, words))
+    text = text.lower()
+    return bool(text) and all(word in text or _place(text, word) >= 0 for word in words)
+
+
+def _place(text: str, word: str) -> int:
+    """Return where a word stands in a text, else -1. A blank in a phrase also stands for a line break."""
+    if " " not in word.strip():
+        return text.find(word)
+    found = re.search(r"\s+".join(map(re.escape, re.split(r"(?<=\S) +(?=\S)", word))), text)
+    return found.start() if found else -1
 
 
 def _first(archive: Archive, file: File, words: tuple[str, ...], known: list[Said] | None = None) -> Hit | None:
@@ -84,11 +108,17 @@ def _first(archive: Archive, file: File, words: tuple[str, ...], known: list[Sai
     return None
 
 
+def _needle(words: tuple[str, ...]) -> bytes:
+    """Return the longest part of the words that JSON writes as it is."""
+    parts: list[str] = _NEVER_ESCAPED.findall(" ".join(words))
+    return max(parts, key=len, default="").encode()
+
+
 def _likely(
     lines: Iterable[tuple[int, bytes]], words: tuple[str, ...], head: list[tuple[int, bytes]]
 ) -> Iterator[tuple[int, bytes]]:
     """Yield the lines that may hold the words, and put the first few of all lines into `head`."""
-    needle = max(_NEVER_ESCAPED.findall(" ".join(words)), key=len, default="").encode()
+    needle = _needle(words)
     room, is_foreign = _HEAD_BYTES, not needle and not "".join(words).isascii()
     for numbered in lines:
         line = numbered[1]
@@ -112,7 +142,7 @@ def _about(all_said: Iterable[Said]) -> tuple[str, str]:
 
 def cut(text: str, words: tuple[str, ...], chars: int, lead: int) -> str:
     """Return so many characters of a text, from at most `lead` before the first word on."""
-    place = text.lower().find(words[0]) if words else 0
+    place = _place(text.lower(), words[0]) if words else 0
     start = 0 if place <= lead else text.find(" ", place - lead, place) + 1 or place - lead
     return "…" * (start > 0) + text[start : start + chars] + "…" * (start + chars < len(text))
 

@@ -189,3 +189,21 @@ def test_preview_when_the_conversation_is_long_then_it_is_the_part_around_the_hi
     (hit,) = search.hits(archive, ("idea",))
     first, *between, last = (said.text for said in search.preview(archive, hit, ("idea",)))
     assert (first[:7], "idea" in between, last[:5]) == ("Earlier", True, "Later")
+
+
+def test_index_when_a_long_search_ends_at_its_limit_then_it_is_made_too(home, run):
+    path = write(home, "claude", "/p", "idea")
+    append(path, prompt("x" * (2 << 20)))  # where the indexer stops reading
+    os.truncate(path, index.WORTH_BYTES + 1)
+    run("find", "idea", "--limit", "1")
+
+    def known():
+        with closing(index.Reader(Archive(home_here(), os.environ), ())) as reader:
+            return reader.known
+
+    until(known)
+
+
+def test_find_when_a_phrase_spans_a_line_break_then_it_is_found_as_it_is_shown(home, find):
+    write(home, "codex", "/p", "long " * 90 + "the rate\n  limit")
+    assert [hit["text"][-14:] for hit in find('"rate limit"')] == ["the rate limit"]

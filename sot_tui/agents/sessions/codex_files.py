@@ -52,7 +52,7 @@ class Threads:
         """Yield them, but for those of sub-agents."""
         known, self.logs = self.logs, {}
         held = list(self._held())
-        names = self._files.read(f"{self._folder}/session_index.jsonl", _names, end=True) if held else {}
+        names = self._files.read(f"{self._folder}/session_index.jsonl", names_in, end=True) if held else {}
         for thread, pid, opened in held:
             log = known.get(thread) or next(iter(conversations.files_of(codex.TABLE, self._folder, thread)), "")
             if log:
@@ -87,7 +87,8 @@ class Threads:
                     yield thread, max(0, holders[lock.st_ino]), lock.st_mtime
 
 
-def _names(data: bytes) -> dict[str, str]:
+def names_in(data: bytes) -> dict[str, str]:
+    """Return each thread's newest name, by its id."""
     return {text(one, "id"): text(one, "thread_name") for one in reversed(list(newest_first(data)))}
 
 

@@ -51,4 +51,5 @@ FORMAT = events.Format(
     (b'"task_complete"', b'"changes"'),
     _events,
     "session_index.jsonl",
+    b'"session_meta"',
 )

@@ -49,6 +49,8 @@ class Format(NamedTuple):
     events: Callable[[dict[str, Any]], Iterator[Event]]
     names: str = ""
     """The file that holds the names of all its conversations."""
+    header: bytes = b""
+    """A word near the beginning of a first line that is long, and in which nothing is said."""
 
 
 def texts(content: object) -> list[str]:
