@@ -28,7 +28,7 @@ def moment(at: float, form: str = "%Y-%m-%d %H:%M") -> str:
 def path(folder: str) -> str:
     """Return a folder with `~` for the person's home."""
     home = paths.home_folder(os.environ)
-    return "~" + folder.removeprefix(home) if folder.startswith(f"{home}/") else folder
+    return "~" + folder.removeprefix(home) if f"{folder}/".startswith(f"{home}/") else folder
 
 
 def duration(secs: float) -> str:

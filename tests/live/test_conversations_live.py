@@ -71,3 +71,20 @@ def test_conversation_when_three_others_share_its_folder_then_the_right_one_goes
 
     press("bandicoot", "F", "\t\r")
     assert goes_on(0, "bandicoot", "hyrax")[1] not in ids.values()
+
+
+@pytest.mark.parametrize("once", ["claude -p", "codex exec --skip-git-repo-check"])
+def test_conversation_when_begun_above_the_state_root_then_it_goes_on_in_a_folder_of_its_own(machine, set_up, once):
+    set_up(once.split()[0], hooks=False)
+    machine.write("../config/sot/agents/claude.toml", 'start = ["--permission-mode", "default"]')
+    words = [*once.split(), "ibex"]
+    subprocess.run(words, cwd=machine.folder, stdin=subprocess.DEVNULL, capture_output=True, check=True)
+    machine.start()
+    screen = machine.plain("sot-tui")
+    for shown, keys in (("new agent", "hibex\r"), ("1 found", "\r"), ("a folder of its own", "\r")):
+        screen.shows(shown)
+        screen.type(keys)
+    row = InRow(machine, until(lambda: machine.ask("workspace.list")["workspaces"], screen.text)[0]["workspace_id"])
+    row.becomes("blocked")
+    row.answer("2" if "claude" in once else "1")
+    row.shows("ibex")

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.conversations import Past
 from sot_tui.engine.client import CreateRow, ListFolders
 from sot_tui.fleet import explanation, state as rules
-from sot_tui.history import in_git, wording
+from sot_tui.history import in_git, own_folder, wording
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
@@ -44,15 +44,22 @@ async def start(place: Place[None], hit: Hit, size: tuple[int, int], *, fork: bo
             return ""
         fork = said == 1
     past = Past(hit.file.id, source.folder, fork)
-    wish = await _placed(place, CreateRow("", hit.folder, source.format.table.key, size=size, past=past))
+    return await _started(place, CreateRow("", hit.folder, source.format.table.key, size=size, past=past), past)
+
+
+async def _started(place: Place[None], asked: CreateRow, past: Past, *, may_move: bool = True) -> str:
+    desk, wish = place.desk, await _placed(place, asked)
     if wish is None:
         return ""
     done = await desk.client.do(wish)
+    if done.code == "state_root_inside_project" and may_move:
+        folder = await _ask_for_folder(place, wish.root, past)
+        return folder and await _started(place, replace(asked, root=folder), past, may_move=False)
     if not done.good:
         desk.refuse(done.sentence)
         return ""
     await desk.listed(done.row)
-    desk.tell(f"{'Forked' if fork else 'Took up'} the conversation in {wording.path(done.worktree or wish.root)}")
+    desk.tell(f"{'Forked' if past.fork else 'Took up'} the conversation in {wording.path(done.worktree or wish.root)}")
     return rules.row_key(done.row)
 
 
@@ -79,6 +86,17 @@ async def _placed(place: Place[None], wish: CreateRow) -> CreateRow | None:
     if said == 1:
         return replace(wish, worktree=f"{'fork' if wish.past and wish.past.fork else 'again'}-{os.urandom(2).hex()}")
     return replace(wish, instead_of=row.id) if said else None
+
+
+async def _ask_for_folder(place: Place[None], was: str, past: Past) -> str:
+    """Return a folder of the conversation's own, made with the person's consent; else nothing."""
+    folder = own_folder.path_for(past)
+    lines = (("Was in", f"{wording.path(was)}, which holds sot-tui's own files"), ("Continue in", wording.path(folder)))
+    if not await place.ask("confirm", "It needs a folder of its own", lines, "Continue", ends_nothing=True):
+        return ""
+    if why := await to_thread(own_folder.make, folder):
+        place.desk.refuse(why)
+    return "" if why else folder
 
 
 async def _ask_for_room(place: Place[None], row: RowSeen, *, can_branch: bool) -> int:

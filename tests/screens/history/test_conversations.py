@@ -32,7 +32,8 @@ async def look_for(opened, word):
 @pytest.fixture
 def starts(machine):
     log = machine.write("starts", "")
-    machine.write(".local/bin/claude", f'#!/bin/sh\necho "$PWD [$CLAUDE_CONFIG_DIR] $*" >>{log}; exec cat').chmod(0o700)
+    script = f'#!/bin/sh\nprintf "%s\\n" "$PWD [$CLAUDE_CONFIG_DIR] $*" >>{log}; exec cat'
+    machine.write(".local/bin/claude", script).chmod(0o700)
     commit = "git -c user.name=A -c user.email=a@example.com commit -q --allow-empty -m start"
     subprocess.run(commit.split(), cwd=machine.project, check=True)
     return lambda: log.read_text().splitlines()
@@ -107,3 +108,16 @@ async def test_conversation_when_open_in_another_terminal_then_it_asks_first(com
         await pilot.press("enter")
         await sees(opened, "still open elsewhere")
         assert "pts/3" in opened.screen_text()
+
+
+async def test_conversation_when_begun_where_no_row_can_be_then_it_gets_a_folder(machine, comm_home, starts):
+    write(machine.home, "claude", machine.folder, "ox", session="one")  # it holds the state root, as ~ usually does
+    async with joined(comm_home) as opened:
+        await opened.until(lambda: opened.engine.rows)
+        await look_for(opened, "ox")
+        await opened.pilot.press("enter")
+        await sees(opened, "~/conversations/")
+        assert not (machine.home / "conversations").exists()
+        await opened.pilot.press("enter")
+        await opened.until(lambda: starts() and opened.app.screen is opened.nav)
+        assert starts()[0].startswith(f"{machine.home}/conversations/one [] --permission-mode auto --resume one ")
