@@ -20,11 +20,12 @@ _RESET = (
 )
 _JUST_PAST_SECS = 120
 """Words name no seconds, so a reset that seems just past is not tomorrow's."""
+_HALF_YEAR_SECS = 183 * 86400
 
 
 def is_limit(words: str) -> bool:
-    """Tell whether words begin as such a refusal does; a question that merely mentions a limit does not."""
-    return re.match(_OPENING, words) is not None
+    """Tell whether words begin as such a refusal does, and ask nothing: `continue` must never answer a question."""
+    return re.match(_OPENING, words) is not None and not re.search(r"\?(?!\w)", words)
 
 
 @lru_cache(256)
@@ -46,7 +47,7 @@ def reset_in(words: str, said_at: float) -> float:
         )
         if month:
             reset = reset.replace(month=_MONTHS.index(month.lower()) + 1, day=int(day))
-        if reset.timestamp() < said_at - _JUST_PAST_SECS:
+        if reset.timestamp() < said_at - (_HALF_YEAR_SECS if month else _JUST_PAST_SECS):
             reset = reset.replace(year=reset.year + 1) if month else reset + timedelta(days=1)
         return reset.timestamp()
     except (ValueError, LookupError, OSError, OverflowError):

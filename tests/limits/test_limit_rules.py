@@ -26,6 +26,7 @@ def fleet_of(*reports, way="report"):
         ("resets 7pm (Europe/Berlin)", "2026-12-25T18:00:00Z"),
         ("resets 12:30am (UTC)", "2026-12-26T00:30:00Z"),
         ("resets 3:59pm (UTC)", "2026-12-25T15:59:00Z"),
+        ("resets Dec 24 at 9am (UTC)", "2026-12-24T09:00:00Z"),
         ("resets Jan 1 at 9am (UTC)", "2027-01-01T09:00:00Z"),
         ("try again at Dec 28th, 2026 7:05 PM (UTC)", "2026-12-28T19:05:00Z"),
         *((words, stamp(0)) for words in ("resets 99:99", "resets 7pm (No/Where)", "resets 5 days from now")),
@@ -35,7 +36,15 @@ def test_reset_when_named_in_words(words, reset):
     assert stamp(limit_words.reset_in(words, NOW)) == reset
 
 
-@pytest.mark.parametrize("words", ["Context limit reached", "API Error: 400", "Shall I retry on API Error: 429?"])
+@pytest.mark.parametrize(
+    "words",
+    [
+        "Context limit reached",
+        "API Error: 400",
+        "Shall I retry on API Error: 429?",
+        "Usage limit reached on staging. Buy more? It is $90",
+    ],
+)
 def test_failure_when_no_limit_of_a_plan_then_each_is_a_need(words):
     assert len(rules.needs_you(fleet_of(*[HIT._replace(says=words)] * 2), NOW)) == 2
 
