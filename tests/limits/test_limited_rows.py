@@ -100,3 +100,23 @@ def test_command_when_it_hangs_then_it_is_stopped_with_its_children(machine):
     start(machine, 1)
     until(lambda: logged(machine, "was stopped after 1 s"))
     until(lambda: not any("987" in processes.words_of(pid) for pid in machine.pids()))
+
+
+def test_move_all_when_one_went_on_while_the_person_was_asked_then_it_is_not_stopped(machine, open_dashboard):
+    machine.write(".claude-auth/work/settings.json", {})
+    first, busy, last = start(machine, 3)
+    for one in (first, busy, last):
+        one.type(HIT)
+        one.becomes("limited")
+    terminal = open_dashboard(120, 40)
+    until(lambda: terminal.text().count("Limited") >= 3, terminal.text)
+    terminal.press("U")
+    terminal.shows("Account for")
+    terminal.press("Enter")
+    terminal.shows("Move all 3")
+    busy.type("continue\r")
+    terminal.shows("1 working")
+    terminal.click("Move all 3")
+    first.becomes("working")
+    last.becomes("working")
+    assert len(list(machine.home.glob(".claude-auth/work/projects/p/*"))) == 2

@@ -55,8 +55,8 @@ class AccountPicker(Dialog[str]):
         return Piece("▌ " if chosen else "  ", "bar"), Piece(label), Piece(show.fit(f" {left}", width - 18), "dim")
 
     def on_mount(self) -> None:
-        """Begin at the first other account."""
-        other = next(name for name in self._accounts if name != self._current)
+        """Begin at the first other account; one that is not known is most likely the default."""
+        other = next(name for name in self._accounts if name != (self._current or self._accounts[0]))
         self.piece("accounts", Lines).show(self._accounts, first=other)
 
     @on(Lines.Opened)

@@ -74,8 +74,14 @@ class Limits(Answering):
         )
         others = f"Move all {len(rows)}" if rows[1:] else ""
         if said := await self.ask("confirm", f"Move {line.name} to {account}?", lines, "Move", others):
-            for count, key in enumerate(rows[: 1 if said == 1 else None], 1):
+            # Each is looked at when its turn comes: one that has gone on meanwhile must not be stopped.
+            due = (key for key in rows if key == rows[0] or (said != 1 and self._is_limited(key)))
+            for count, key in enumerate(due, 1):
                 done = await desk.client.do(ChangeAccount(key, account))
                 desk.report(done, f"Moved {f'{count} agents' if count > 1 else line.name} to the account {account}")
                 if not done.good:
                     break
+
+    def _is_limited(self, row: str) -> bool:
+        one = rules.line_of(self.desk.fleet, rules.row_key(row))
+        return one is not None and rules.state_of(self.desk.fleet, one, self.desk.now()) is State.LIMITED
