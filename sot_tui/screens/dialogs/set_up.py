@@ -18,6 +18,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.engine.client import Outcome
 from sot_tui.fleet.own_marks import SCREEN
 from sot_tui.fleet.values import Stance
+from sot_tui.history import wording
 from sot_tui.hooks import switches, targets
 from sot_tui.notify import settings
 from sot_tui.screens import show
@@ -56,11 +57,6 @@ def _lacking(home: Home, *, notify: bool) -> list[Target]:
     return [one for one in targets.present(os.environ) if targets.lacks_hooks(home, one, notify=notify)]
 
 
-def _short(path: str) -> str:
-    home = paths.home_folder(os.environ)
-    return "~" + path.removeprefix(home) if path.startswith(f"{home}/") else path
-
-
 def _names(found: list[Target]) -> str:
     return ", ".join(dict.fromkeys(one.table.name for one in found))
 
@@ -77,7 +73,7 @@ async def hooks(app: App[object], desk: Desk, home: Home) -> None:
         return
     lines = (
         ("Why", "Agents report their status, notice messages, and can be answered from here."),
-        ("Adds", f"Hooks and two skills in {', '.join(_short(one.folder) for one in lacking)}"),
+        ("Adds", f"Hooks and two skills in {', '.join(wording.path(one.folder) for one in lacking)}"),
         ("Keeps", "Your settings, and a backup of them."),
         ("Undo", "sot-tui hooks uninstall"),
     )
@@ -132,7 +128,7 @@ class Pushes(Confirm):
         lines = (
             ("Phone", "Subscribe to this address in the ntfy app. Anyone who knows it can read along."),
             ("Sends", "A test now; then your agents' questions, results and messages."),
-            ("Saves", f"The address in {_short(paths.topic_file(os.environ))}{also}."),
+            ("Saves", f"The address in {wording.path(paths.topic_file(os.environ))}{also}."),
         )
         question = "Pushes are on. Change or test them?" if kept else "Send pushes to your phone?"
         super().__init__(desk, question, lines, "Save and test")
