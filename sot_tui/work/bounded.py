@@ -12,7 +12,10 @@ from sot_tui.work.git import READ_S, REPOSITORY_VARIABLES
 _UNSET = (*REPOSITORY_VARIABLES, "GIT_DIFF_OPTS", "GH_REPO", "GH_FORCE_TTY", "GH_DEBUG", "CLICOLOR_FORCE")
 _LOOKING = {"LC_ALL": "C", "GIT_OPTIONAL_LOCKS": "0", "GIT_ALLOW_PROTOCOL": ""}
 """With no protocol allowed, a partial clone fetches nothing."""
-_SETTINGS = ("fsmonitor=", "hooksPath=/dev/null", "splitIndex=false", "safecrlf=false", "bigFileThreshold=10m")
+_SETTINGS = (
+    "core.fsmonitor=", "core.hooksPath=/dev/null", "core.splitIndex=false", "core.safecrlf=false",
+    "core.bigFileThreshold=10m", "core.ignoreStat=false", "status.showStash=false", "diff.suppressBlankEmpty=false",
+)  # fmt: skip
 
 
 def run(command: list[str], folder: str, more: dict[str, str], bound: float, feed: bytes) -> tuple[int, bytes, str]:
@@ -45,7 +48,7 @@ class Look:
 
     def ask(self, *words: str, feed: bytes = b"") -> bytes:
         """Return what git prints, which is nothing when it silently says no; raises Unreadable."""
-        command = ["git", *(word for setting in _SETTINGS for word in ("-c", f"core.{setting}")), *words]
+        command = ["git", *(word for setting in _SETTINGS for word in ("-c", setting)), *words]
         try:
             code, out, said = run(command, self.folder, self.environ, self._until - time.monotonic(), feed)
         except TimeoutError:

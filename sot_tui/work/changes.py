@@ -1,6 +1,6 @@
 """What has changed in a checkout (decision 0049).
 
-The files as they are now become a git tree, by way of a copy of the index and an object folder of our own. Every
+The files as they are now become a git tree, by way of a small index and an object folder of our own. Every
 comparison is then one of two trees. Nothing is written to the repository and none of its locks is taken, which rules
 out `git diff`: it rewrites the index in spite of GIT_OPTIONAL_LOCKS=0.
 """
@@ -10,12 +10,14 @@ from __future__ import annotations
 import os
 import stat
 import time
-from contextlib import suppress
 
 from sot_tui.base.errors import Refused, Unreadable, told_by
-from sot_tui.base.light import NamedTuple
-from sot_tui.work import checkout
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.work import checkout, git, grafting
 from sot_tui.work.bounded import Look
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
 
 BOUND_S = 20.0
 """Seconds for one reading."""
@@ -90,7 +92,7 @@ def read(folder: str, bound: float = BOUND_S, store: str = "", last: Facts | Non
             facts = facts._replace(where=where, notes=where.notes, base=where.base, stamps=_stamps(where))
             facts = _with_base(look, facts)
             began = time.monotonic()
-            status = look.ask("status", "--porcelain", "-z", "-uall", "--no-renames", "--ignore-submodules=none")
+            status = look.ask("status", "--porcelain=2", "-z", "-uall", "--no-renames", "--ignore-submodules=none")
             facts = facts._replace(clean=not status, status=status, took=time.monotonic() - began)
         with tempfile.TemporaryDirectory(prefix="sot-changes-") as scratch:
             use_store(look, facts.where, store or scratch)
@@ -147,36 +149,49 @@ def _with_base(look: Look, facts: Facts) -> Facts:
 
 def _snapshot(look: Look, facts: Facts, index: str) -> tuple[str, tuple[File, ...]]:
     """Return the tree of the files as they are, and the changes that it leaves out."""
-    import shutil  # noqa: PLC0415  (slow to import)
-
+    head = facts.where.head or facts.fork
     if facts.clean:
-        return facts.where.head or facts.fork, ()
-    with suppress(FileNotFoundError):  # a new repository has none
-        shutil.copy2(f"{facts.where.git_folder}/index", index)  # with its time, by which git tells what to read again
+        return head, ()
     look.environ["GIT_INDEX_FILE"] = index
-    gone, there, unread = _sorted_out(facts)
-    for paths, how in ((gone, ["--force-remove"]), (there, ["--add", "--remove", "--replace"])):
-        if paths:
-            look.ask("update-index", *how, "-z", "--stdin", feed=os.fsencode("\0".join([*paths, ""])))
-    return look.line("write-tree", "--missing-ok"), tuple(unread)
+    entries = list(_entries(facts.status))
+    gone, there, unread = _sorted_out(facts.where.top, entries)
+    # What is staged also tells git how to read a file's mode and line ends.
+    if known := [f"{staged}\t{path}" for _, staged, path in entries if staged and path not in gone]:
+        look.ask("update-index", "-z", "--index-info", feed=git.joined(known))
+    look.ask("update-index", "--add", "--remove", "--replace", "-z", "--stdin", feed=git.joined(there))
+    files = {path: "" for sign, _, path in entries if sign != "?"}
+    for line in look.line("ls-files", "--stage", "-z").split("\0")[:-1]:
+        mode, blob, _ = line.split(" ", 2)
+        files[line.partition("\t")[2]] = f"{mode} {'commit' if mode == '160000' else 'blob'} {blob}"
+    return grafting.graft(look, head, files), tuple(unread)
 
 
-def _sorted_out(facts: Facts) -> tuple[list[str], list[str], list[File]]:
+def _entries(status: bytes) -> Iterator[tuple[str, str, str]]:
+    """Yield how each file differs from the index (`U` for a conflict), its `MODE ID` there if any, and its path."""
+    for line in os.fsdecode(status).split("\0")[:-1]:
+        if line[0] == "?":
+            yield "?", "", line[2:].removesuffix("/")
+        else:
+            said = line.split(" ", 10 if line[0] == "u" else 8)
+            sign, blob = ("U", said[8]) if line[0] == "u" else (said[1][1], said[7])
+            yield sign, f"{said[4]} {blob}" if int(said[4]) else "", said[-1]
+
+
+def _sorted_out(top: str, entries: list[tuple[str, str, str]]) -> tuple[set[str], list[str], list[File]]:
     """Return the paths to take out of the index, those to read into it, and the files that are only named."""
-    gone: list[str] = []
+    gone: set[str] = set()
     there: list[str] = []
     unread, room = [], ALL_BYTES
-    for entry in os.fsdecode(facts.status).split("\0")[:-1]:
-        sign, path, note = entry[1], entry[3:].removesuffix("/"), ""
-        whole, conflict = f"{facts.where.top}/{path}", "U" in entry[:2] or entry[:2] == "AA"
-        if sign == " ":
+    for sign, _, path in entries:
+        whole, note = f"{top}/{path}", ""
+        if sign == ".":
             continue
         try:
             found = os.lstat(whole)
         except (FileNotFoundError, NotADirectoryError):
             found = None
-        if found is None or (sign == "D" and not conflict):
-            gone.append(path)
+        if found is None or sign == "D":
+            gone.add(path)
             continue
         if stat.S_ISDIR(found.st_mode):
             note = "repository" if sign == "?" else "submodule"
@@ -186,7 +201,7 @@ def _sorted_out(facts: Facts) -> tuple[list[str], list[str], list[File]]:
             note = "unreadable"
         if note:
             unread.append(File(path, _STATUS.get(sign, "modified"), note))
-        if conflict or note in {"", "submodule"}:
+        if sign == "U" or note in {"", "submodule"}:
             there.append(path)
             room -= found.st_size
     return gone, there, unread

@@ -62,14 +62,15 @@ def _rows(patch: str) -> list[Row]:
     if not re.search(r"(?m)^[-+ ].*(?<!\r)\n(?!\\)", patch.split("\n", 2)[2]):
         patch = patch.replace("\r\n", "\n")  # line ends are shown only where they differ
     rows, old, new = [], 1, 1
-    for hunk in PatchSet(io.StringIO(patch))[0]:
+    hunks = PatchSet(io.StringIO(patch), metadata_only=True)[0]  # its object for each line would double the time
+    for hunk, body in zip(hunks, patch[:-1].split("\n@@ ")[1:], strict=True):
         if hunk.target_start > new:
             rows.append(Row(FOLD, "", old, new, hunk.target_start - new))
-        rows += [
-            Row(line.line_type, line.value.removesuffix("\n"), line.source_line_no or 0, line.target_line_no or 0)
-            for line in hunk
-        ]
-        old, new = hunk.source_start + hunk.source_length, hunk.target_start + hunk.target_length
+        old, new = hunk.source_start, hunk.target_start
+        for line in body.split("\n")[1:]:
+            was, stays = line[0] in " -", line[0] in " +"
+            rows.append(Row(line[0], line[1:], old * was, new * stays))
+            old, new = old + was, new + stays
     return [*rows, Row(FOLD, "", old, new)] if all(row.sign == SAME for row in rows[-_CONTEXT:]) else rows
 
 

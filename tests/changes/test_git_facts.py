@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import subprocess
 
 import pytest
 
@@ -165,3 +166,30 @@ def test_command_when_the_agent_runs_nowhere_then_it_and_the_list_tell_its_chang
         assert (code, out, why in err) == (1, b"", True)
     assert json.loads(box.run("changes", "plain", "--json")[1])["files"] is None
     assert box.run("changes")[0] == 2
+
+
+@pytest.mark.parametrize(
+    "work",
+    [
+        "echo x >a/b/c; git add a; echo y >a/d; git mv cart.py ':[e]*'; mkdir -p n/e; echo >n/e/w; git add -N n",
+        "rm -r a cart.py; echo x >a; mkdir cart.py; echo x >cart.py/in",
+        "git rm -r --cached a; rm a/b/c; echo x >new; git add new; rm new",
+        "rm -r ./*",
+        "mkdir $(seq 201); for n in $(seq 201); do echo >$n/x; done; echo x >a/d",
+        "git config core.fileMode false; git config core.autocrlf input; chmod +x a/d; printf 'x\\r\\n' >>a/d",
+        (
+            "git config status.showStash true; git config status.branch true; git config diff.suppressBlankEmpty true;"
+            "git update-ref --create-reflog refs/stash HEAD; echo x >>a/b/c"
+        ),
+        "git sparse-checkout init --cone; echo x >cart.py",
+    ],
+    ids=["staged", "swapped", "unstaged", "emptied", "many folders", "modes", "settings", "sparse"],
+)
+def test_tree_when_only_changed_folders_are_written_then_it_is_the_one_that_git_would_commit(repo, work):
+    start = "mkdir -p a/b ':[e]*'; echo >a/b/c; printf 'd\\r\\n' >a/d; echo >':[e]*/f'"
+    subprocess.run(["sh", "-ec", start], cwd=repo, check=True)
+    commit(repo)
+    subprocess.run(["sh", "-ec", work], cwd=repo, check=True)
+    found = look(repo, review.UNCOMMITTED)
+    git(repo, "add", "-A")
+    assert found.facts.tree == git(repo, "write-tree")
