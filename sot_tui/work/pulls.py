@@ -1,4 +1,4 @@
-"""The person's pull requests and their checks: one question to `gh` for all worktrees of a repository.
+"""Pull requests and their checks: one question to `gh` for all worktrees of a repository.
 
 Answers are kept in one file for all windows and commands, and so is the moment of the last question. That moment is
 written before GitHub is asked, under a lock: whatever happens, the next question comes a minute later at the earliest.
@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import fcntl
 import os
+import re
 from contextlib import suppress
 
 from sot_tui.base import jsonline, paths, stored
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
-from sot_tui.work import gh
+from sot_tui.work import gh, git
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -24,7 +25,9 @@ if TYPE_CHECKING:
 PAUSE_S, LIMITED_S, ASK_S, KEPT_S = 60, 900, 45, 7 * 86400
 MOST = 500
 """The newest so many are asked for; gh fetches the pages."""
-_FIELDS = "number,url,state,isDraft,headRefName,headRefOid,statusCheckRollup"
+CROWDED_S = 86400
+"""For so long, a repository with more than that is asked only for the person's own."""
+_FIELDS = "number,url,state,isDraft,headRefName,headRefOid,statusCheckRollup,isCrossRepository,headRepositoryOwner"
 _PASSED = {"SUCCESS", "NEUTRAL", "SKIPPED"}
 _RUNNING = {"", "PENDING", "EXPECTED"}
 
@@ -51,6 +54,8 @@ class Answer(NamedTuple):
     """When `pulls` were read; a question that fails leaves both as they were."""
     fault: str = ""
     pulls: tuple[Pull, ...] = ()
+    crowded: float = 0.0
+    """When everybody's pull requests were last too many to read."""
 
     def of(self, where: Checkout) -> Pull | None:
         """Return a checkout's pull request. Branch names are used again, so an ended one must be of this commit."""
@@ -69,8 +74,8 @@ class Pulls:
         """Return the answers by the repository's git folder; a damaged file holds none."""
         try:
             return {
-                key: Answer(float(asked), float(at), str(fault), tuple(_kept(*one) for one in pulls))
-                for key, (asked, at, fault, pulls) in stored.read(self._disk, self._path).items()
+                key: Answer(float(asked), float(at), str(fault), tuple(_kept(*one) for one in pulls), *map(float, more))
+                for key, (asked, at, fault, pulls, *more) in stored.read(self._disk, self._path).items()
             }
         except (OSError, jsonline.NotStrict, TypeError, ValueError):
             return {}
@@ -95,16 +100,25 @@ class Pulls:
             return
         answer = known.get(where.common, Answer())._replace(asked=now)
         self._write(known | {where.common: answer})
-        words = ("pr", "list", "--author", "@me", "--state", "all", "--limit", str(MOST), "--json", _FIELDS)
-        ran = gh.run(where.top, *words, bound=bound)
+        own = ("--author", "@me") * (now - answer.crowded < CROWDED_S)
+        ran = gh.run(
+            where.top, "pr", "list", *own, "--state", "all", "--limit", str(MOST), "--json", _FIELDS, bound=bound
+        )
         try:
-            answer = Answer(now, now, "", _parsed(ran.out)) if ran.ok else answer._replace(fault=ran.why)
+            listed = jsonline.decode_object(b'{"all":%s}' % ran.out)["all"] if ran.ok else []
+            gave_up = re.search(r"HTTP 50[24]", ran.why) or self._clock.now() - now >= ASK_S
+            if not own and (len(listed) >= MOST or gave_up):
+                answer = answer._replace(crowded=now)
+            found = _parsed(listed if own else _without_strangers(listed, where.top))
+            answer = answer._replace(at=now, fault="", pulls=found) if ran.ok else answer._replace(fault=ran.why)
         except (jsonline.NotStrict, TypeError, ValueError, KeyError, AttributeError):
             answer = answer._replace(fault="gh's answer could not be read")
         self._write(known | {where.common: answer})
 
     def _write(self, known: dict[str, Answer]) -> None:
-        plain = {key: [*one[:-1], [[*pr[:-1], [*pr.failed]] for pr in one.pulls]] for key, one in known.items()}
+        plain = {
+            key: [*one[:3], [[*pr[:-1], [*pr.failed]] for pr in one.pulls], one.crowded] for key, one in known.items()
+        }
         stored.write(self._disk, f"{self._path}.tmp", self._path, plain)
 
 
@@ -119,9 +133,19 @@ def _kept(*said: Any) -> Pull:
     return Pull(int(number), str(url), str(state), str(branch), str(head), int(passed), int(running), names)
 
 
-def _parsed(out: bytes) -> tuple[Pull, ...]:
+def _without_strangers(listed: list[Any], top: str) -> list[Any]:
+    """Leave out forks that are not among the remotes: anybody can have a branch of the same name."""
+    owners = re.findall(r"([^/:\s]+)/[^/\s]+/? \(push\)", git.line(top, "remote", "-v").lower())
+    return [
+        one
+        for one in listed
+        if not one.get("isCrossRepository") or (one.get("headRepositoryOwner") or {}).get("login", "").lower() in owners
+    ]
+
+
+def _parsed(listed: list[Any]) -> tuple[Pull, ...]:
     found = []
-    for one in jsonline.decode_object(b'{"all":%s}' % out)["all"]:
+    for one in listed:
         runs = sorted(one.get("statusCheckRollup") or (), key=_started)
         last = {  # a check that was run again counts once
             (run.get("workflowName"), run.get("name") or run.get("context") or at): (

@@ -10,7 +10,7 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.work import changes, pulls, summary
-from tests.changes.repos import pull
+from tests.changes.repos import git, pull
 
 PASSED = {"name": "lint", "status": "COMPLETED", "conclusion": "SUCCESS", "startedAt": "2"}
 FAILED = PASSED | {"conclusion": "FAILURE", "startedAt": "1"}
@@ -83,3 +83,17 @@ def test_gh_when_it_is_missing_then_nothing_is_said_or_written(ask, monkeypatch,
     monkeypatch.setenv("PATH", str(tmp_path))
     assert not ask()
     assert not os.path.exists(paths.own_state(os.environ))
+
+
+def test_pull_request_when_another_account_opened_it_then_it_is_found_unless_from_a_strangers_fork(gh, ask, tmp_path):
+    def fork(owner):
+        return pull(8, owner, "abc") | {"isCrossRepository": True, "headRepositoryOwner": {"login": owner}}
+
+    git(tmp_path, "init")
+    git(tmp_path, "remote", "add", "fork", "git@example.com:me/shop.git")
+    gh.lists([pull(7, "bot", "abc"), fork("Me"), fork("stranger")])
+    assert [bool(ask(0, branch)) for branch in ("bot", "Me", "stranger")] == [True, True, False]
+    gh.lists([fork("stranger")] * pulls.MOST)
+    for after in (60, 120, 60 + pulls.CROWDED_S):
+        ask(after)
+    assert ["@me" in call for call in gh.calls] == [False, False, True, False]
