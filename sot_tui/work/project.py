@@ -1,6 +1,7 @@
 """A project's own settings, and its set-up and check commands (decision 0048).
 
 The settings are git's (`git config sot-tui.check 'make test'`), so a clone or a branch can never bring a command along.
+An agent can write them too, so a set-up that is new to a repository is shown and asked about before it runs.
 """
 
 from __future__ import annotations
@@ -9,8 +10,10 @@ import os
 import re
 from contextlib import suppress
 
+from sot_tui.base import paths
 from sot_tui.base.errors import Refused, SotError
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import visible
 from sot_tui.work import git
 
 if TYPE_CHECKING:
@@ -18,10 +21,19 @@ if TYPE_CHECKING:
 
 NOT_SET_UP = "sot-tui-not-set-up"
 """An empty file in a worktree's git folder, until its set-up has succeeded."""
-_SET_UP_FIRST = """\
-printf 'Setting up: %s\\n' "$2"
-(cd "$1" && /bin/sh -c "$2") || { code=$?; echo "Set-up failed (exit $code). Run again to retry."; exit $code; }
-rm -f "$3"; shift 3; exec "$@"
+_ASK = """\
+[ -e "$2" ] && exit
+printf 'This project has a new set-up command (%s characters):\\n  %s\\n' "${#1}" "$1"
+printf 'Run it, now and in later worktrees? [y/N] '
+read -r answer; case $answer in [yY] | [yY]es) ;; *) echo 'Set-up skipped.'; exit 1;; esac
+umask 077; mkdir -p "${2%/*}" && touch "$2"; exit 0
+"""
+_SET_UP_FIRST = f"""\
+if ({_ASK}); then
+printf 'Setting up: %s\\n' "$1"
+(cd "$3" && /bin/sh -c "$4") || {{ code=$?; echo "Set-up failed (exit $code). Run again to retry."; exit $code; }}
+rm -f "$5"
+fi; shift 5; exec "$@"
 """
 _LOOK_SECS, _END_SECS = 0.1, 2.0
 _READ_BYTES = 1 << 20
@@ -57,7 +69,23 @@ def due_set_up(top: str) -> tuple[str, str]:
 def set_up_first(top: str) -> tuple[str, ...]:
     """Return what goes before an agent's command line so that a due set-up runs in its terminal."""
     command, note = due_set_up(top)
-    return ("/bin/sh", "-c", _SET_UP_FIRST, "sh", top, command, note) if command else ()
+    return ("/bin/sh", "-c", _SET_UP_FIRST, "sh", *_question(command, note), top, command, note) if command else ()
+
+
+def agreed(command: str, note: str) -> bool:
+    """Tell whether a due set-up may run, asking in this terminal if it is new."""
+    import subprocess  # noqa: PLC0415  (slow to import)
+
+    return not subprocess.call(["/bin/sh", "-c", _ASK, "sh", *_question(command, note)], stdout=2)
+
+
+def _question(command: str, note: str) -> tuple[str, str]:
+    """Return a set-up as it is shown, and the file outside the repository that says it was agreed to."""
+    import hashlib  # noqa: PLC0415  (slow to import)
+
+    repository = os.path.dirname(os.path.dirname(note))
+    digest = hashlib.sha256(os.fsencode(f"{repository}\0{command}")).hexdigest()
+    return visible(command, len(command) + 1), f"{paths.own_state(os.environ)}/set-ups/{digest}"
 
 
 def run(folder: str, command: str, heard: Callable[[bytes], None]) -> int:

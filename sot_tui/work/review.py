@@ -128,6 +128,15 @@ class Review:
             self._scratch = tempfile.TemporaryDirectory(prefix="sot-changes-")
             self._store = self._scratch.name
         self.seen = self._read("seen.json", Seen()) or Seen()
+        return self._comments()
+
+    def unsent(self) -> int:
+        """Return how many comments were never sent, as far as they can be read."""
+        with suppress(OSError):
+            return sum(not one.sent for one in self._comments()[0])
+        return 0
+
+    def _comments(self) -> tuple[list[Comment], list[str]]:
         names = sorted(os.listdir(self._own)) if os.path.isdir(self._own) else []
         found = {name: self._read(name, Comment()) for name in names if name.removesuffix(".json").isdecimal()}
         good = [one._replace(id=name.removesuffix(".json")) for name, one in found.items() if one]

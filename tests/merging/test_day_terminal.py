@@ -51,6 +51,9 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     for name in ("cart", "docs", "tax"):
         started = machine.do("create_row", label="", root=str(project.work), agent="robin", worktree=name)
         rows[name] = InRow(machine, started["row"])
+        if name == "cart":
+            rows[name].shows("[y/N]")
+            rows[name].type("y\r")
         rows[name].shows("set up with the key")
     turn("cart", "echo 'RATE = 2' >price.py")
     turn("docs", "echo draft >guide; git add guide; git commit -qm draft; git reset -q HEAD~; echo final >guide")

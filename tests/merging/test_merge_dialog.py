@@ -37,6 +37,17 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
         assert lines_of(comm_home, "a")[0]["msg"].endswith("> 99\n> 100")
         assert project.tip("main") == before
 
+        await opens("git config sot-tui.check 'echo other'; echo broken; false")
+        await opened.pilot.press("ctrl+s")
+        await opened.until(lambda: "Check echo other" in " ".join(opened.screen_text().split()))
+        await opened.pilot.press("escape")
+        await closed()
+
+        await opens(f"true{' x' * 400}; echo unseen")
+        assert "too long to show" in opened.app.screen.why_not("start")
+        await opened.pilot.press("escape")
+        await closed()
+
         await opens("true")
         await opened.pilot.press("M")
         await opened.until(lambda: "Cancel Squash" in " ".join(opened.screen_text().split()))
@@ -56,6 +67,10 @@ def test_set_up_when_it_fails_then_it_runs_again_until_it_has_succeeded_once(pro
     command = ["sh", "-c", "echo agent runs; exec cat"]
     made = machine.do("create_row", label="", root=str(project.work), agent="none", command=command, worktree="a")
     row, beside = InRow(machine, made["row"]), project.tree("a").parent
+    row.shows("[y/N]")
+    assert "test -e ../mended" in row.text()
+    assert not (beside / "runs").exists()
+    row.type("y\r")
     row.becomes("ended", "crashed")
     (beside / "mended").touch()
     again()

@@ -180,3 +180,19 @@ def test_process_when_it_is_a_dashboards_look_then_it_holds_no_worktree(project)
     env = {**os.environ, "GIT_OPTIONAL_LOCKS": "0"}
     with subprocess.Popen(["git", "cat-file", "--batch"], cwd=project.work, env=env, stdin=subprocess.PIPE):
         assert not git.process_in(str(project.work))
+
+
+def test_set_up_when_it_is_new_or_changed_then_a_terminal_is_asked_once(project):
+    def new(name, answer):
+        ours, theirs = pty.openpty()
+        os.write(ours, answer)
+        said = project.box.run("worktree-new", name, stdin=theirs)[2]
+        os.close(ours)
+        os.close(theirs)
+        assert b"\x1b" not in said
+        return b"[y/N]" in said, (project.tree(name) / "ran").exists()
+
+    project.git("config", "sot-tui.setup", "touch ran")
+    assert [new("a", b"y\n"), new("b", b"\n")] == [(True, True), (False, True)]
+    project.git("config", "sot-tui.setup", "touch ran #\x1b[2K\rnpm ci")
+    assert new("c", b"\n") == (True, False)

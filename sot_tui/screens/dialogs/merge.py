@@ -7,6 +7,7 @@ check; a merge that has begun is finished. Once the work is merged or handed bac
 from __future__ import annotations
 
 import asyncio
+import os
 from itertools import pairwise
 from threading import Event
 from typing import TYPE_CHECKING
@@ -27,6 +28,7 @@ from sot_tui.screens.widgets.bars import KeyLine
 from sot_tui.screens.widgets.pick import Option, Pick
 from sot_tui.work.merge import plan as plans, steps, wording
 from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, SQUASH, Wish
+from sot_tui.work.review import Review
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -59,6 +61,7 @@ class MergeDialog(Dialog[None]):
         self._busy = "Trying the merge …"
         self._failed: steps.Done | None = None
         self._output = steps.Tail()
+        self._unsent = 0
         self._left = Event()
 
     def compose(self) -> ComposeResult:
@@ -100,14 +103,17 @@ class MergeDialog(Dialog[None]):
 
     @work(group="plan", exclusive=True, exit_on_error=False)
     async def _look(self) -> None:
-        line = self.desk.line(self._key)
+        line, was = self.desk.line(self._key), self._plan
         try:
             if line is None or not (line.one.root and rules.is_here(self.desk.fleet, line.one)):
                 raise Refused("That agent has no folder on this machine")
+            self._unsent = await asyncio.to_thread(Review(os.environ, line.one.root, writes=False).unsent)
             self._plan = await asyncio.to_thread(plans.make, self._home, line.one.root, self._everybody())
         except SotError as error:
             self._plan, self._failed = None, steps.Done(good=False, sentence=error.sentence)
         else:
+            if was and _agreed_to(was) != _agreed_to(self._plan):  # a failed check's output must not hide a new plan
+                self._output = steps.Tail()
             if not (self._wish.method and self._plan.subjects):
                 self._wish = Wish(self._plan.method)
         self._busy = ""
@@ -166,7 +172,18 @@ class MergeDialog(Dialog[None]):
             return "" if can else "There is no task that the agent could be sent"
         if plan is None or not (plan.subjects or (name == "start" and wording.removes(plan, self._wish))):
             return "There is nothing to merge"
-        return wording.obstacle(plan, self._wish) if name == "start" else ""
+        return self._obstacle(plan) if name == "start" else ""
+
+    def _rows(self) -> int:
+        """Return the rows that the facts and the result share."""
+        height = self.app.size.height
+        return height - _FRAME_ROWS - _GAP_ROWS * (height >= HIGH_FROM)
+
+    def _obstacle(self, plan: plans.Plan) -> str:
+        """Return why the plan cannot be carried out. An agent can write the check, so it has to be seen whole."""
+        check, most = plan.settings.check * bool(plan.subjects), min(_MOST_LINES, max(2, self._rows() - 1))
+        cut = len(show.hang("", check, self.room(_MOST_CELLS) - 1, _LABEL_CELLS, most + 1).split()) > most
+        return wording.obstacle(plan, self._wish) or "The check is too long to show here. Use sot-tui merge" * cut
 
     def _show(self) -> None:
         if not self.is_open:
@@ -182,13 +199,14 @@ class MergeDialog(Dialog[None]):
             self.piece("merge-how", Pick).add([Option(PULL_REQUEST, "pull request")])
         self.piece("merge-how", Pick).preset(wish.method)
         self.piece("merge-then", Pick).preset("clean" if wish.clean else "keep")
-        fault = self._failed.sentence if self._failed else wording.obstacle(plan, wish) if plan else ""
-        said = self._busy or fault or self.desk.fleet.stance_why
+        fault = self._failed.sentence if self._failed else self._obstacle(plan) if plan else ""
+        unsent = f"{show.counted(self._unsent, 'comment')} of yours not sent yet" * bool(self._unsent)
+        said = self._busy or fault or self.desk.fleet.stance_why or unsent
         result = show.hang("", said, room, 0, _MOST_LINES).stylize("$second" if self._busy else "b $error")
         self.put("merge-result", result)
         self.piece("merge-result", show.Words).display = bool(said)
-        height, body = self.app.size.height, self.piece("merge-body", VerticalScroll)
-        rows = height - _FRAME_ROWS - _GAP_ROWS * (height >= HIGH_FROM) - (len(result.split()) if said else 0)
+        body = self.piece("merge-body", VerticalScroll)
+        rows = self._rows() - (len(result.split()) if said else 0)
         body.styles.max_height, body.display = max(2, rows), plan is not None
         output = [show.words(line, "$second") for line in self._output.lines()]
         facts = wording.lines(plan, wish) if plan else []
@@ -283,3 +301,7 @@ class MergeDialog(Dialog[None]):
         for screen in self.app.screen_stack[:0:-1] if self.is_open else ():
             screen.dismiss()
         self.desk.say(Outcome(done.good, done.sentence))
+
+
+def _agreed_to(plan: plans.Plan) -> object:
+    return plan.source, plan.target, plan.settings, {one.row for one in plan.rows}

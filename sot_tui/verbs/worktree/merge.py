@@ -80,7 +80,7 @@ def _merge(home: Home, here: Context, given: options.Given, method: str) -> int:
     method, message = method or plan.method, given.values.get("--message", "").strip()
     wish = plans.Wish(method, not given.has("--keep"), not given.has("--no-check"), message)
     facts = (f"  {label:<10} {text}" for label, text in wording.lines(plan, wish))
-    say("".join(f"{visible(line)}\n" for line in (wording.title(plan, wish), *facts)))
+    say("".join(f"{visible(line, len(line) + 1)}\n" for line in (wording.title(plan, wish), *facts)))
     why = wording.obstacle(plan, wish)
     if given.has("--dry-run"):
         return failed(f"{_SAYS} {why}") if why else Exit.OK

@@ -78,7 +78,7 @@ def main(argv: list[str]) -> int:
 def _set_up(path: str) -> str:
     """Run the project's set-up here, as no row's terminal will; return why it failed."""
     command, note = projects.due_set_up(path)
-    if command:
+    if command and (not os.isatty(0) or projects.agreed(command, note)):
         tell(f"Setting up: {command}")
         with Relay() as relay:
             if code := projects.run(path, command, relay.heard):

@@ -71,10 +71,10 @@ def _merge_lines(plan: Plan, wish: Wish) -> list[tuple[str, str]]:
     check = plan.settings.check if wish.check else ""
     without = f" (runs without {_counted(plan.behind, 'newer commit')} of {plan.target})" if plan.behind else ""
     found = [
+        ("Check", check and check + without),  # first, so that nothing can push it out of sight
         ("Brings", f"{_counted(len(plan.subjects), 'commit')}, {size}"),
         ("", some(plan.subjects, 3, "; ")),
         ("Conflicts", "None" if plan.result.tree else some(plan.result.conflicts) or "In renamed folders"),
-        ("Check", check and check + without),
     ]
     if wish.method == PULL_REQUEST:
         more = f", with {_counted(plan.unpushed, 'unpushed commit')} of {plan.target}" if plan.unpushed else ""
