@@ -69,7 +69,7 @@ def _rows(patch: str) -> list[Row]:
         old, new = hunk.source_start, hunk.target_start
         for line in body.split("\n")[1:]:
             was, stays = line[0] in " -", line[0] in " +"
-            rows.append(Row(line[0], line[1:], old * was, new * stays))
+            rows.append(Row(line[0], line[1:], old * was, new * stays, 0))  # a default is slow to fill in
             old, new = old + was, new + stays
     return [*rows, Row(FOLD, "", old, new)] if all(row.sign == SAME for row in rows[-_CONTEXT:]) else rows
 

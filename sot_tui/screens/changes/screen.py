@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from sot_tui.work.review import Comment, Compared
 
 _ABOUT_CODE = frozenset({"comment", "range", "fold", "open_outside", "next_change", "previous_change"})
-_MOST_ROWS, _SLOW_SECS = 8, 0.08
+_MOST_ROWS, _SLOW_SECS, _SOON_SECS = 8, 0.08, 0.15
 
 
 class ChangesScreen(Place[None]):
@@ -98,11 +98,12 @@ class ChangesScreen(Place[None]):
         except SotError as fault:
             return review.Compared(facts, "", (), {}, f"{self._folder}: {fault.sentence}")
 
-    def on_mount(self) -> None:
-        """Show the first reading."""
+    async def on_mount(self) -> None:
+        """Show the first reading. If it comes soon, no empty screen is painted before it."""
         self.watch(self.diff, "scroll_y", self._place_field, init=False)
         self.time_passed()
         self._begin()
+        await asyncio.wait([self._first], timeout=_SOON_SECS)
 
     @work(group=OPENING, exit_on_error=False)
     async def _begin(self) -> None:
