@@ -36,7 +36,7 @@ def main(argv: list[str]) -> int:
     if fleet is None:
         return Exit.FAILED
     try:
-        one = agent_folder.named(fleet, given.words[0])
+        one = agent_folder.named(fleet, given.words[0], first=True)
     except Refused as refused:
         return failed(f"FAILED: {refused.sentence}; nothing was explained")
     now = home.clock.now()

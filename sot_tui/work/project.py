@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import re
+from binascii import b2a_base64
 from contextlib import suppress
 
 from sot_tui.base import paths
@@ -29,7 +30,10 @@ read -r answer; case $answer in [yY] | [yY]es) ;; *) echo 'Set-up skipped.'; exi
 umask 077; mkdir -p "${2%/*}" && touch "$2"; exit 0
 """
 _SET_UP_FIRST = f"""\
-if ({_ASK}); then
+report() {{ printf '\\033]7501;state=%s\\007' "$1"; }}
+[ -e "$2" ] || report blocked:kind=question:msg={b2a_base64(b"Run the new set-up command?", newline=False).decode()}
+({_ASK}); code=$?; report clear
+if [ $code = 0 ]; then
 printf 'Setting up: %s\\n' "$1"
 (cd "$3" && /bin/sh -c "$4") || {{ code=$?; echo "Set-up failed (exit $code). Run again to retry."; exit $code; }}
 rm -f "$5"

@@ -85,7 +85,7 @@ def test_row_of_another_box_when_viewed_then_its_box_is_asked_and_clears_its_don
     until(lambda: state(hub, "shop-wing") == "done", "it is done again")
     dashboard.until(lambda: dashboard.says("✓ shop-wing again"), "and so it says")
     dashboard.press("d")
-    dashboard.until(lambda: dashboard.says("Marked shop-wing as seen"), "it was asked")
+    dashboard.until(lambda: dashboard.says("to mark @shop-wing as seen"), "it was asked")
     until(lambda: state(hub, "shop-wing") == "idle", "and has done so")
 
     wing.type(row, "sot-tui status done at last")

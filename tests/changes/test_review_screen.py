@@ -33,7 +33,7 @@ async def reviewing(comm_home, repo, size=(120, 40)):
 async def test_comments_when_sent_then_one_message_quotes_the_code_and_its_reading_is_shown(comm_home, repo):
     commit(repo, cart=CHANGED)
     async with reviewing(comm_home, repo) as opened:
-        await sees(opened, "16 lines without a change", "'[b]␛[2J'")
+        await sees(opened, "16 unchanged lines", "'[b]␛[2J'")
         await opened.pilot.press("c", "q", "enter", "j", "V", "j", "c", "a", "alt+enter", "b", "enter")
         await opened.pilot.press("j", "c", "x", "escape", "ctrl+s")
         await sees(opened, "lines 20-21 · Delivered, not read yet", "line 22 · Draft")

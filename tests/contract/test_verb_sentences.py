@@ -449,11 +449,9 @@ def test_verbs_when_asked_for_then_every_one_is_listed_and_light_words_only(run:
     code, out, _ = run("--help")
     assert code == 0
     folder = Path(cli.__file__).with_name("verbs")
-    verbs = {path.stem.replace("_", "-") for path in folder.glob("[a-z]*.py")}
-    verbs |= {path.stem for path in folder.glob("history/[a-z]*.py")}
-    verbs |= {f"worktree-{path.stem}" for path in folder.glob("worktree/[a-z]*.py")}
-    verbs = {verb if verb in cli.VERBS else verb.removeprefix("worktree-") for verb in verbs}
-    assert verbs == set(cli.VERBS) - set(cli.ELSEWHERE)
+    files = (path.relative_to(folder).with_suffix("").parts for path in folder.rglob("[a-z]*.py"))
+    modules = {".".join(("sot_tui.verbs", *parts)) for parts in files if parts[0] != "shared"}
+    assert modules == set(map(cli.module_of, set(cli.VERBS) - set(cli.ELSEWHERE)))
     for verb in cli.VERBS:
         assert f"\n  {verb}" in out
 

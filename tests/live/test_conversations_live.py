@@ -36,7 +36,7 @@ def test_conversation_when_three_others_share_its_folder_then_the_right_one_goes
         screen.shows(ids[topic][0][-12:])
         screen.type(key)
         if answer:
-            screen.shows("is in this folder already")
+            screen.shows("is already running in this folder")
             screen.type(answer)
         until(lambda: "Conversations" not in screen.text(), screen.text)
 

@@ -68,6 +68,7 @@ def test_set_up_when_it_fails_then_it_runs_again_until_it_has_succeeded_once(pro
     made = machine.do("create_row", label="", root=str(project.work), agent="none", command=command, worktree="a")
     row, beside = InRow(machine, made["row"]), project.tree("a").parent
     row.shows("[y/N]")
+    row.becomes("blocked")
     assert "test -e ../mended" in row.text()
     assert not (beside / "runs").exists()
     row.type("y\r")

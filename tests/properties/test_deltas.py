@@ -52,7 +52,8 @@ AGENT = st.builds(
     state=st.none() | st.sampled_from(State),
     done=st.booleans(),
 )
-MAIL = st.builds(Mail, st.sampled_from(MailCount), COUNT, TEXT, TEXT, COUNT)
+REQUEST = st.builds(Request, TEXT, TEXT, TEXT, NUMBER, TEXT, TEXT, st.tuples(TEXT), st.tuples(TEXT))
+MAIL = st.builds(Mail, st.sampled_from(MailCount), COUNT, TEXT, TEXT, COUNT, questions=st.tuples(REQUEST))
 ASIDE = st.builds(Aside, TEXT, TEXT, COUNT, TEXT)
 REPORT = st.builds(Report, TEXT, TEXT, TEXT, NUMBER, parts=st.tuples(st.builds(Part, TEXT, TEXT, TEXT, NUMBER)))
 ROW = st.builds(
@@ -101,7 +102,7 @@ FLEET = st.builds(
     unwoken=mapping(UNWOKEN),
     sessions=mapping(st.builds(Session, TEXT, TEXT, report=REPORT)),
     links=mapping(st.builds(Link, TEXT, TEXT, st.booleans())),
-    requests=mapping(st.builds(Request, TEXT, TEXT, TEXT, NUMBER, TEXT, TEXT, st.tuples(TEXT), st.tuples(TEXT))),
+    requests=mapping(REQUEST),
     away=st.booleans(),
     lock_cleared=st.none() | st.builds(LockCleared, TEXT, TEXT, NUMBER),
 )

@@ -50,7 +50,7 @@ class Mailroom:
     def counted(self, handles: Collection[str], due: Collection[str], person: str = "") -> dict[str, Mail]:
         """Return the counts of those handles whose inbox or cursor is another than at the last look.
 
-        Checked are the person's and those that are `due`, have no good count yet, or have messages that wait to be opened.
+        Checked are the person's and those that are `due`, have no good count yet, or have unopened messages.
         """
         from sot_tui.fleet import open_questions  # noqa: PLC0415  (behind the first frame)
 

@@ -223,7 +223,7 @@ class DiffView(Lines):
         if row is None:
             return (bar,)
         if row.sign not in diff.CODE:
-            fold = f"▸ {show.counted(row.hides, 'line')} without a change" if row.hides else "▸ to the end of the file"
+            fold = f"▸ {show.counted(row.hides, 'unchanged line')}" if row.hides else "▸ to the end of the file"
             return bar, Piece(" " * (self.margin - 1) + (show.plain(row.text.strip()) or fold), "dim")
         ground = _GROUNDS.get(row.sign, "")
         word = f"{ground}-word"

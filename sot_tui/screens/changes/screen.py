@@ -204,7 +204,7 @@ class ChangesScreen(Place[None]):
             names[1] = "All"
         tabs = (show.words(name, "b u" if at == self._view else "$faint") for at, name in enumerate(names))
         self.piece("changes-views", show.Buttons).offer([(tab, f"view('{at}')") for at, tab in enumerate(tabs, 1)], 3)
-        about = (facts.where.branch, *facts.notes, *summary.standing(facts), f"read {summary.ago(facts.at, now)}")
+        about = (facts.where.branch, *facts.notes, *summary.standing(facts), f"updated {summary.ago(facts.at, now)}")
         self.put("changes-facts", show.words(" · ".join(filter(None, about)) if old else "", "$faint"))
         if old and not files:
             note = f"Nothing has changed since {base}" if base else "Everything is committed"

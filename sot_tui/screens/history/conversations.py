@@ -24,7 +24,7 @@ _SHOW_SECS = 0.04
 class ConversationsScreen(Browser):
     """One line for each conversation."""
 
-    NAME, HEADING, HINT = "conversations", "Conversations", 'Type words that were said, or "a phrase"'
+    NAME, HEADING, HINT = "conversations", "Conversations", 'Search for words, or "a phrase"'
     AUTO_FOCUS = "#search-words"
 
     async def fill(self, archive: Archive) -> None:

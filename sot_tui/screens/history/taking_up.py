@@ -59,7 +59,7 @@ async def _started(place: Place[None], asked: CreateRow, past: Past, *, may_move
         desk.refuse(done.sentence)
         return ""
     await desk.listed(done.row)
-    desk.tell(f"{'Forked' if past.fork else 'Took up'} the conversation in {wording.path(done.worktree or wish.root)}")
+    desk.tell(f"{'Forked' if past.fork else 'Resumed'} the conversation in {wording.path(done.worktree or wish.root)}")
     return rules.row_key(done.row)
 
 
@@ -106,6 +106,6 @@ async def _ask_for_room(place: Place[None], row: RowSeen, *, can_branch: bool) -
         ("Worktree", "Continues in a new worktree, without the changes that are not committed."),
         ("Replace", f"Ends {name} and its shell, and continues in its place. No conversation is deleted."),
     )[not can_branch :]
-    question = f"{name} is in this folder already"
+    question = f"{name} is already running in this folder"
     said: int = await place.ask("confirm", question, ways, *(verb for verb, _ in ways), ends_nothing=can_branch)
     return said and said + (not can_branch)

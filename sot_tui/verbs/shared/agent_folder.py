@@ -14,15 +14,20 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Agent, Fleet
 
 
-def named(fleet: Fleet, word: str) -> Agent:
-    """Return the agent with this handle, listed name, row id or session id; raises Refused."""
+def named(fleet: Fleet, word: str, *, first: bool = False) -> Agent:
+    """Return the agent with this handle, listed name, row id or session id (`first`: of several); raises Refused."""
     name = typed.handle(word, [*fleet.agents, *map(rules.called, rules.lines(fleet))])
     if name in fleet.agents:
         return fleet.agents[name]
+    found = {}
     for one in rules.lines(fleet) if name else ():
         session = rules.session_of(fleet, one)
         if name in {one.label, one.workspace_id, session and session.id}:
-            return one
+            found[one.workspace_id or (session.id if session else one.handle)] = one
+    if not first and len({one.root for one in found.values()}) > 1:
+        raise Refused(f"several agents are called {name}; give one of their ids: {', '.join(found)}")
+    if found:
+        return next(iter(found.values()))
     from difflib import get_close_matches  # noqa: PLC0415  (only a slip of the keys needs it)
 
     close = "".join(f", perhaps @{near} is meant" for near in get_close_matches(name, fleet.agents, n=1))

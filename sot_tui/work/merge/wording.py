@@ -59,7 +59,7 @@ def lines(plan: Plan, wish: Wish) -> list[tuple[str, str]]:
     if removes(plan, wish):
         found += [("Ends", ", ".join(one.name for one in plan.rows)), ("Removes", both)]
     else:
-        found += [("Keeps", both), ("Because", plan.stays if wish.clean and wish.method != PULL_REQUEST else "")]
+        found += [("Keeps", both), ("Reason", plan.stays if wish.clean and wish.method != PULL_REQUEST else "")]
     if plan.was_squashed or (wish.method == SQUASH and plan.subjects):
         found.append(("Saves", f"Its commits, under {MERGED}/{source.branch}"))
     return [(label, text) for label, text in found if text]
@@ -72,7 +72,7 @@ def _merge_lines(plan: Plan, wish: Wish) -> list[tuple[str, str]]:
     without = f" (runs without {_counted(plan.behind, 'newer commit')} of {plan.target})" if plan.behind else ""
     found = [
         ("Check", check and check + without),  # first, so that nothing can push it out of sight
-        ("Brings", f"{_counted(len(plan.subjects), 'commit')}, {size}"),
+        ("Adds", f"{_counted(len(plan.subjects), 'commit')}, {size}"),
         ("", some(plan.subjects, 3, "; ")),
         ("Conflicts", "None" if plan.result.tree else some(plan.result.conflicts) or "In renamed folders"),
     ]

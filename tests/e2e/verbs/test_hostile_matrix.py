@@ -122,7 +122,7 @@ def test_verbs_when_their_words_are_wrong_then_one_sentence_and_the_code(full: B
     for ran in run_all(full, words):
         check(ran)
         # What an agent's hook runs ends well whatever it is given, but for an option that is none.
-        assert ran.code in {1, 2} or (ran.verb, ran.code) == ("notify", 0), ran
+        assert ran.code in {1, 2} or (ran.verb in {"notify", "find"} and not ran.code), ran  # any words can be sought
         # The companion of the notifier answers even that as one JSON line.
         assert ran.out == b"" or ran.verb in {"despawn", "explain", "session-metadata"}, ran
     assert full.comm.joinpath("registry.json").read_bytes() == before

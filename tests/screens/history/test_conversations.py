@@ -55,7 +55,7 @@ async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_ha
 
         await look_for(opened, "ox")
         await opened.pilot.press("F")
-        await sees(opened, "is in this folder already")
+        await sees(opened, "is already running in this folder")
         await opened.pilot.press("enter")
         await opened.until(lambda: starts()[1:] and opened.app.screen is opened.nav)
         assert "Api-wt-fork-" in starts()[1]
@@ -72,7 +72,7 @@ async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_ha
         await opened.click_key("take up")
         await sees(opened, "Its worktree was removed")
         await opened.pilot.press("enter")
-        await sees(opened, "is in this folder already")
+        await sees(opened, "is already running in this folder")
         await opened.pilot.press("right", "enter")
         await opened.until(lambda: starts()[2:] and opened.app.screen is opened.nav)
         assert starts()[2].startswith(f"{machine.project} [{account}] --permission-mode auto --resume two ")

@@ -252,13 +252,13 @@ def test_every_command_when_it_is_new_then_is_said_to_write_or_to_look() -> None
              ReadLetter, ResumeLine, Search}  # fmt: skip
     writes = {AnswerDialog, Broadcast, ClearDone, CreateRow, DropDraft, EndRow, KeepDraft, LayOut, Leave, Listed,
               MarkOpened, Recover, RestWrites, ResumeRow, Send, SetAside, TakeUp, AnswerNeed, SetAway,
-              OpenShell}  # fmt: skip
+              OpenShell, client.ChangeAccount, client.ContinueLimited}  # fmt: skip
     assert made == looks | writes
     assert not looks & writes
     letter = Letter(1, Kind.DIRECTED, "", "", "", "", "", read=False)
     words: dict[type, tuple[object, ...]] = {
         AnswerDialog: ("r", "1", ()), Broadcast: ("x",), CreateRow: ("", "/"), EndRow: ("r", True),
-        OpenShell: ("r",),
+        OpenShell: ("r",), client.ChangeAccount: ("r", "work"),
         KeepDraft: (KeptDraft("s", "a", "x"),), LayOut: (), Listed: (1,), MarkOpened: (letter,),
         RestWrites: (True,), Send: ("a", "x"), TakeUp: (Sheet(),),
     }  # fmt: skip

@@ -75,7 +75,7 @@ def test_write_when_the_disk_fails_then_it_is_said_and_what_stood_stands(home: H
 
 def test_counted_when_an_inbox_has_become_shorter_then_a_line_it_has_no_more_waits_for_nobody() -> None:
     mail = Mail(MailCount.COUNTED, total=7)
-    assert unopened_mail.counted(mail, (ONE, TWO))[-2:] == (2, ONE.at)
-    assert unopened_mail.counted(mail._replace(total=6), (ONE, TWO))[-2:] == (1, ONE.at)
-    assert unopened_mail.counted(mail._replace(total=0), (ONE, TWO))[-2:] == (0, "")
-    assert unopened_mail.counted(mail._replace(total=0, trust=MailCount.BUSY), (ONE, TWO))[-2:] == (2, ONE.at)
+    assert unopened_mail.counted(mail, (ONE, TWO))[5:7] == (2, ONE.at)
+    assert unopened_mail.counted(mail._replace(total=6), (ONE, TWO))[5:7] == (1, ONE.at)
+    assert unopened_mail.counted(mail._replace(total=0), (ONE, TWO))[5:7] == (0, "")
+    assert unopened_mail.counted(mail._replace(total=0, trust=MailCount.BUSY), (ONE, TWO))[5:7] == (2, ONE.at)
