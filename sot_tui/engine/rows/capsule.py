@@ -17,7 +17,7 @@ import sys
 from contextlib import suppress
 from typing import NamedTuple
 
-from sot_tui.engine.rows import lean_imports
+from sot_tui.base import lean_imports
 
 if __name__ == "__main__":
     lean_imports.load()

@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.rows.lean_imports import asked_apart
+from sot_tui.base.lean_imports import asked_apart
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

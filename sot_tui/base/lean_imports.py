@@ -12,7 +12,8 @@ from contextlib import suppress
 from functools import partial
 from importlib import import_module
 from types import ModuleType
-from typing import TYPE_CHECKING
+
+from sot_tui.base.light import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Callable
