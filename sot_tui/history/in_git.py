@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import re
 from contextlib import suppress
+from functools import partial
 
 from sot_tui.base.errors import SotError, Unreadable
 from sot_tui.base.light import NamedTuple
@@ -81,7 +82,7 @@ class Branch:
         ahead = set(_ask(top, "rev-list", ref, *squashed, "--not", base, "--").split())
         own = {one.origin for one in self._made_here}
         self._commits = [one for one in self._commits if one.id in ahead or one.origin in own]
-        tips = trial.squashed(top, base, ref)  # squashed, and not cleaned up yet
+        tips = trial.squashed(partial(git.text, top), base, ref)  # squashed, and not cleaned up yet
         self._unmerged = set(_ask(top, "rev-list", ref, "--not", base, *squashed, *tips, "--").split())
         return NOT_MERGED if self._unmerged else MERGED if merges or tips else ""
 

@@ -15,6 +15,7 @@ from sot_tui.base.errors import Refused, Unreadable, told_by
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.work import checkout, git, grafting
 from sot_tui.work.bounded import Look
+from sot_tui.work.merge import trial
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -144,6 +145,9 @@ def _with_base(look: Look, facts: Facts) -> Facts:
     if not facts.fork:
         return facts._replace(fork=where.head, notes=(*notes, "no common history"))
     behind, ahead = look.line("rev-list", "--left-right", "--count", f"{ref}...{where.head}", "--").split()
+    if int(ahead) and int(behind) and (earlier := trial.squashed(look.line, ref, where.head)):
+        ahead = look.line("rev-list", "--count", where.head, "--not", ref, *earlier, "--")
+        facts = facts._replace(fork=look.line("merge-base", where.head, ref, *earlier), notes=(*notes, "squashed"))
     return facts._replace(ahead=int(ahead), behind=int(behind))
 
 

@@ -58,6 +58,7 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     turn("cart", "echo 'RATE = 2' >price.py")
     turn("docs", "echo draft >guide; git add guide; git commit -qm draft; git reset -q HEAD~; echo final >guide")
     turn("tax", "echo 'RATE = 3' >price.py")
+    terminal.press("G")  # the one that asked about the set-up stays on top until the cursor leaves it
     terminal.shows("3 quiet")
 
     # The changes, a comment, and a second round that shows only what is new.
@@ -65,7 +66,7 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     terminal.press("f")
     terminal.shows("RATE = 2")
     terminal.press("j", "c")
-    terminal.shows("keep the comment")
+    terminal.shows("add comment")
     terminal.send("Please test this\r")
     terminal.shows("^s send")
     terminal.press("C-s")

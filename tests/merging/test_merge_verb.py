@@ -1,5 +1,6 @@
 """`sot-tui merge` and the start of a worktree, in real repositories."""
 
+import json
 import os
 import pty
 import shutil
@@ -196,3 +197,17 @@ def test_set_up_when_it_is_new_or_changed_then_a_terminal_is_asked_once(project)
     assert [new("a", b"y\n"), new("b", b"\n")] == [(True, True), (False, True)]
     project.git("config", "sot-tui.setup", "touch ran #\x1b[2K\rnpm ci")
     assert new("c", b"\n") == (True, False)
+
+
+def test_changes_when_work_was_squashed_then_only_later_work_counts(project):
+    tree = project.agent("a")
+    project.merge("a", "--squash", "--keep")
+    project.save(tree, {"later": "x\n"})
+    said = json.loads(project.run("changes", "@a", "--json")[0])
+    assert (said["ahead"], [one["path"] for one in said["files"]]) == (1, ["later"])
+
+
+def test_task_when_nobody_can_send_it_then_the_next_step_is_named(project):
+    project.agent("a", {"same": "theirs"})
+    project.save(project.work, {"same": "ours"})
+    assert "Open the dashboard, or run sot-tui join here" in project.merge("a", "--ask-agent", code=1)

@@ -16,7 +16,7 @@ from sot_tui.verbs import send
 from sot_tui.verbs.shared import agent_folder
 from sot_tui.verbs.shared.command_output import Relay
 from sot_tui.verbs.shared.console import answer, failed, misused, say, who_am_i
-from sot_tui.wire.own_engine import OwnEngine
+from sot_tui.wire.own_engine import NO_ENGINE, OwnEngine
 from sot_tui.work.merge import plan as plans, steps, wording
 
 if TYPE_CHECKING:
@@ -42,6 +42,8 @@ Usage: sot-tui merge @HANDLE [--merge | --squash | --pr] [--into BRANCH] [--mess
   --yes          do not ask first (it asks only in a terminal)
 
 The exit code is 1 if it could not be merged. Nothing is forced, and uncommitted work is never removed.
+Only worktrees that sot-tui created are cleaned up; remove others with git worktree remove.
+--ask-agent needs an open dashboard, or a shell that has joined.
 """
 _SAYS = "sot-tui merge:"
 
@@ -91,7 +93,7 @@ def _merge(home: Home, here: Context, given: options.Given, method: str) -> int:
     if done.good:
         answer(visible(done.sentence))
         return Exit.OK
-    hint = "; --ask-agent sends it to the agent as a task" if done.task and not given.has("--ask-agent") else ""
+    hint = "; --ask-agent asks the agent to deal with that" if done.task and not given.has("--ask-agent") else ""
     code = failed(f"{_SAYS} {done.sentence}{hint}")
     if done.task and not hint:
         _send(home, here, agent.handle, done.task)
@@ -109,8 +111,13 @@ def _send(home: Home, here: Context, handle: str, task: str) -> None:
     """Send as this session, if it has joined and is another one; else as the person."""
     if here.name and here.name != handle:
         send.deliver(f"@{handle}", task)
-    else:
+        return
+    try:
         answer(visible(OwnEngine(home, os.environ).do("send", to=handle, text=task)["sentence"]))
+    except Refused as refused:
+        if refused.sentence.startswith(NO_ENGINE) or "not joined" in refused.sentence:
+            raise Refused("The task has no sender. Open the dashboard, or run sot-tui join here") from refused
+        raise
 
 
 def _fleet(home: Home) -> Fleet:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
+from functools import partial
 
 from sot_tui.base.errors import Refused, SotError, told_by
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
@@ -108,7 +109,7 @@ def _made(home: Home, found: checkout.Checkout, everybody: Sequence[Occupant]) -
     settings = project.settings(repo.main.path)
     if settings.method not in {"", *METHODS}:
         raise Refused(f"The git setting sot-tui.method must be merge, squash or pr, not {settings.method}")
-    earlier = trial.squashed(top, onto, tip)
+    earlier = trial.squashed(partial(git.text, top), onto, tip)
     log = git.text(top, "rev-list", "--reverse", "--format=>%s", tip, "--not", onto, *earlier, "--")
     subjects = tuple(line[1:] for line in log.split("\n") if line.startswith(">"))
     holder, held = _holder(repo, target, tip, everybody)

@@ -7,6 +7,7 @@ before the target moves. Nothing is forced or reset, and only a pull request pus
 from __future__ import annotations
 
 import os
+from functools import partial
 
 from sot_tui.base.errors import Refused, SotError, told_by
 from sot_tui.base.light import TYPE_CHECKING, NamedTuple
@@ -142,7 +143,7 @@ def _commit(plan: Plan, wish: Wish) -> str:
 def _message(plan: Plan, wish: Wish) -> str:
     """Return the person's message, else those of all commits, oldest first."""
     top, tip = plan.source.path, plan.source.head
-    commits = (tip, "--not", plan.onto, *trial.squashed(top, plan.onto, tip), "--")
+    commits = (tip, "--not", plan.onto, *trial.squashed(partial(git.text, top), plan.onto, tip), "--")
     said = git.names(top, "log", "-z", "--no-show-signature", "--no-merges", "--reverse", "--format=%B", *commits)
     return wish.message or "\n\n* ".join(map(str.strip, said)) or plan.source.branch
 

@@ -6,8 +6,11 @@ import os
 import re
 
 from sot_tui.base.errors import Refused
-from sot_tui.base.light import NamedTuple
+from sot_tui.base.light import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 TRAILER = "Squashed-from: "
 """The last line of a squash commit names the tip that it stands for."""
@@ -26,11 +29,11 @@ class Trial(NamedTuple):
     conflicts: tuple[str, ...] = ()
 
 
-def squashed(folder: str, onto: str, tip: str) -> list[str]:
-    """Return the commits of a branch up to which the target has it already, as a squash."""
-    messages = git.text(folder, "rev-list", "--format=%B", f"--grep=^{TRAILER}", f"{tip}..{onto}", "--")
+def squashed(ask: Callable[..., str], onto: str, tip: str) -> list[str]:
+    """Return the commits of a branch up to which the target has it already, as a squash; `ask` runs git."""
+    messages = ask("rev-list", "--format=%B", f"--grep=^{TRAILER}", f"{tip}..{onto}", "--")
     named = set(re.findall(rf"(?m)^{TRAILER}([0-9a-f]+)$", messages))
-    return sorted(named and named.intersection(git.text(folder, "rev-list", f"{onto}..{tip}", "--").split()))
+    return sorted(named and named.intersection(ask("rev-list", f"{onto}..{tip}", "--").split()))
 
 
 def merge(folder: str, onto: str, tip: str, earlier: list[str]) -> Trial:

@@ -73,7 +73,7 @@ def _merge_lines(plan: Plan, wish: Wish) -> list[tuple[str, str]]:
     found = [
         ("Check", check and check + without),  # first, so that nothing can push it out of sight
         ("Adds", f"{_counted(len(plan.subjects), 'commit')}, {size}"),
-        ("", some(plan.subjects, 3, "; ")),
+        ("", some([subject.removesuffix(".") for subject in plan.subjects], 3, "; ")),
         ("Conflicts", "None" if plan.result.tree else some(plan.result.conflicts) or "In renamed folders"),
     ]
     if wish.method == PULL_REQUEST:
@@ -91,7 +91,7 @@ def task(plan: Plan) -> str:
             f"Please run `git merge {shlex.quote(plan.target)}` in your folder, resolve the conflicts so that both "
             f"changes keep working, and commit. Do not change {plan.target} itself."
         )
-    if _loose(plan):
+    if _loose(plan) and not (plan.subjects and plan.held):
         return f"Please commit your work on {plan.source.branch}, so that it can be merged into {plan.target}."
     return ""
 
