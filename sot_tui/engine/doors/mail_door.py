@@ -7,7 +7,7 @@ import re
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
-from sot_tui.comm import names, questions
+from sot_tui.comm import questions
 from sot_tui.engine.client import AnswerNeed, Outcome
 from sot_tui.engine.doors.requests import chosen
 from sot_tui.engine.fold import MailCounted
@@ -40,8 +40,8 @@ async def answer(core: Core, mailroom: Mailroom, given: AnswerNeed) -> Outcome |
 
     outcome = await core.run("send", send) if person else None
     if outcome:  # the need is gone by the time its answer is confirmed
-        handles = list(filter(names.is_file_safe, core.fleet.agents))
-        core.tell(MailCounted(await core.run("count", lambda: mailroom.counted(handles, person))))
+        handles = core.fleet.agents
+        core.tell(MailCounted(await core.run("count", lambda: mailroom.counted(handles, (), person))))
     return outcome
 
 
