@@ -19,7 +19,7 @@ VERBS = {
     "explain": "show the evidence for an agent's status",
     "changes": "show an agent's branch and changed files",
     "needs": "list the requests that are waiting for you",
-    "ask": "ask an agent, or the person, a question",
+    "ask": "ask an agent or the user a question",
     "answer": "answer a request or a question",
     "wait": "wait for an answer, or until an agent is done",
     "away": "turn away mode on or off",

@@ -64,7 +64,7 @@ class Leaving:
         self._rows = _run_on(running)
         if on_leave == "never" or (on_leave == "rows" and not running):
             if running:
-                self.sentence = f"{self._rows}, but nobody is woken for messages until you open sot-tui again"
+                self.sentence = f"{self._rows}, but new messages wake nobody until you open sot-tui again"
             return
         await self._blocking(partial(self._start, () if on_leave == "always" else ("--while-rows",)))
 

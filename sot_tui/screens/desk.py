@@ -238,7 +238,7 @@ class Desk:
         """Say why an action did nothing."""
         self.say(Outcome(good=False, sentence=reason))
 
-    def standing(self) -> Outcome | None:
+    def standing(self, *, in_list: bool) -> Outcome | None:
         """Return what the message line says now: an outcome of a moment ago, else a fault of the engine."""
         if self.said is not None and 0 <= self.now() - self.said_at < SAID_FOR_SECS:
             return self.said
@@ -247,6 +247,6 @@ class Desk:
             more = f" · {len(others)} more: e lists them" if others else ""
             step = _STEPS.get(fault.duty, "")
             return Outcome(good=False, sentence=f"{fault.duty}: {fault.sentence}{f' · {step}' if step else ''}{more}")
-        if self.offers and self.said is None and not self.has_nobody:
+        if in_list and self.offers and self.said is None and not self.has_nobody:
             return Outcome(good=True, sentence=self.offer)
         return None

@@ -63,9 +63,9 @@ def main(argv: list[str]) -> int:
     if argv == ["test"]:
         return _test(home_here())
     if argv[:1] == ["answers"]:
-        from sot_tui.verbs.questions import phone  # noqa: PLC0415  (a hook does not need it)
+        from sot_tui.verbs.shared import answers_switch  # noqa: PLC0415  (a hook does not need it)
 
-        return phone.main(argv[1:])
+        return answers_switch.main(argv[1:])
     options = options_of(argv, USAGE)
     if isinstance(options, str):
         return misused(USAGE, f"sot-tui notify: {options}")

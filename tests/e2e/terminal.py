@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import time
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
@@ -176,7 +177,8 @@ class Terminal:
         if left.what == "daemon" and SystemProcs().start_of(int(left.pid)) is not None:
             parent = subprocess.run(["ps", "-o", "ppid=", "-p", left.pid], capture_output=True, text=True, check=False)
             if parent.stdout.strip() != str(os.getpid()):  # one that a test has started is that test's
-                os.kill(int(left.pid), signal.SIGTERM)
+                with suppress(ProcessLookupError):
+                    os.kill(int(left.pid), signal.SIGTERM)
 
     def _dashboards(self) -> list[int]:
         """Return the processes in the terminal that are no shell's; none when it is gone already."""

@@ -34,7 +34,7 @@ def test_lock_when_its_holder_was_killed_then_one_key_recovers_it(
     terminal = open_dashboard()
     pid = killed_holder(home)
     terminal.until(lambda: terminal.says("Status updates wait for"), "the banner")
-    terminal.shows("a dead lock. Nothing is lost. ^r clears it")
+    terminal.shows("a dead process's lock. Nothing is lost. ^r clears it")
     terminal.press("C-r")
     terminal.until(lambda: terminal.says("Clear the dead lock on the address book?"), "the dialog")
     terminal.shows(f"pid {pid} is gone")

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from sot_tui.agents.report import Part, Report
 from sot_tui.agents.sessions.links import Link
 from sot_tui.agents.sessions.session import Session
+from sot_tui.agents.sessions.usage import Usage, Window
 from sot_tui.engine.ops import deltas, values
 from sot_tui.fleet.values import (
     Agent,
@@ -70,6 +71,9 @@ ROW = st.builds(
     screen=REPORT,
     running=st.none() | TEXT,
 )
+USAGE = st.builds(
+    Usage, TEXT, st.none() | NUMBER, NUMBER, st.tuples(st.builds(Window, COUNT, NUMBER, NUMBER, NUMBER)), NUMBER
+)
 UNWOKEN = st.builds(Unwoken, TEXT, NUMBER)
 LOCK = st.builds(
     LockState, st.sampled_from(LockPhase), TEXT, TEXT, NUMBER, st.booleans(), TEXT, TEXT, COUNT, NUMBER, NUMBER
@@ -100,7 +104,7 @@ FLEET = st.builds(
     events=COUNT,
     rows=mapping(ROW),
     unwoken=mapping(UNWOKEN),
-    sessions=mapping(st.builds(Session, TEXT, TEXT, report=REPORT)),
+    sessions=mapping(st.builds(Session, TEXT, TEXT, report=REPORT, usage=USAGE)),
     links=mapping(st.builds(Link, TEXT, TEXT, st.booleans())),
     requests=mapping(REQUEST),
     away=st.booleans(),

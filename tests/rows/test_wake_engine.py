@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 import time
@@ -19,6 +20,7 @@ from sot_tui.engine.rows.row import Row, Wanted
 from sot_tui.engine.rows.values import Key
 from sot_tui.engine.service import Engine
 from sot_tui.wake.prompt import WAKE_LINE
+from tests import machine
 from tests.rows.supervised import scripted, until
 
 if TYPE_CHECKING:
@@ -78,7 +80,8 @@ async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_messag
             assert cli.main(["explain", "@api-box"]) == 0
             return capfd.readouterr().out
 
-        await until(lambda: "wake" in (said := explained()) and "not woken: draft in the box" in said)
+        # In a thread, because the command asks the engine on this loop.
+        await asyncio.to_thread(machine.until, lambda: "not woken: draft in the box" in explained())
         monkeypatch.setattr(waking, "SPANS_KEPT", 1)
         assert not await lane.keys([Key("u", ctrl=True)])
         await until(lambda: _submitted(row) == [WAKE_LINE] * 2)

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 SERVER = "https://ntfy.sh"
 _ADDRESS = re.compile(r"https?://[^\s/]+/\S+")
-_OFFERS = {"hooks": "H to answer agents in other terminals", "pushes": "P for pushes to your phone"}
+_OFFERS = {"hooks": "H to add hooks", "pushes": "P for pushes to your phone"}
 """Together they fit one line of 50 columns."""
 
 

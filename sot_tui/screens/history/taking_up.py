@@ -37,9 +37,9 @@ async def start(place: Place[None], hit: Hit, size: tuple[int, int], *, fork: bo
         lines = (
             ("Where", explanation.where(session)),
             ("Fork", "Continues here in a copy."),
-            ("Take up", "Close it there first, or two agents will write to one conversation."),
+            ("Resume", "Close it there first, or two agents will write to one conversation."),
         )
-        said = await place.ask("confirm", "It is still open elsewhere", lines, "Fork", "Take up", ends_nothing=True)
+        said = await place.ask("confirm", "It is still open elsewhere", lines, "Fork", "Resume", ends_nothing=True)
         if not said:
             return ""
         fork = said == 1
@@ -104,7 +104,7 @@ async def _ask_for_room(place: Place[None], row: RowSeen, *, can_branch: bool) -
     name = line.name if (line := place.desk.line(rules.row_key(row.id))) else row.label
     ways = (
         ("Worktree", "Continues in a new worktree, without the changes that are not committed."),
-        ("Replace", f"Ends {name} and its shell, and continues in its place. No conversation is deleted."),
+        ("Replace", f"Ends {name} and any shell beside it, and continues in its place. No conversation is deleted."),
     )[not can_branch :]
     question = f"{name} is already running in this folder"
     said: int = await place.ask("confirm", question, ways, *(verb for verb, _ in ways), ends_nothing=can_branch)

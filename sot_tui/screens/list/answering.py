@@ -75,7 +75,10 @@ class Answering(Entering):
             return f"{line.name} is offline and cannot get an answer. Press z to snooze it, or x to remove it"
         if line.state is not State.BLOCKED:
             return f"{line.name} is not asking anything"
-        if self.pane.asked.request is None and rules.row_of(fleet, line.one) is None:
+        by_mail = (
+            rules.verdict(fleet, line.one, self.desk.now()).fact == "question" and not self.pane.asked.dialog.lines
+        )
+        if self.pane.asked.request is None and (by_mail or rules.row_of(fleet, line.one) is None):
             return wording.how_to_answer(fleet, line, self.desk.now())
         return ""
 

@@ -98,6 +98,13 @@ class Cockpit(Place[None]):
     # -- showing -----------------------------------------------------------------------------------------------------
 
     @on(FilterLine.Changed)
+    def _filter_changed(self) -> None:
+        """Show what fits; a name that was typed whole selects its line."""
+        self.time_passed()
+        lines = self.desk.glance.lines
+        if named := [key for key in self.lines.keys if key in lines and lines[key].name == self._filter.text]:
+            self.select(named[0])
+
     def time_passed(self) -> None:
         """Show what is so at this moment, by difference."""
         if self not in self.app.screen_stack or not self.pane.is_attached:

@@ -194,7 +194,7 @@ def ending(fleet: Fleet, line: Line, now: float) -> tuple[tuple[str, str], ...]:
     recording = "" if row is None else ", its recording" if mail else " and its recording"
     told = [("Now", status(fleet, line, now))]
     if row is not None and not rules.end_of(row):
-        shell = ", and its shell" * any(other.beside == row.id for other in fleet.rows.values())
+        shell = ", including its shell" * any(other.beside == row.id for other in fleet.rows.values())
         told.append(
             (
                 "End",

@@ -38,7 +38,7 @@ class MessageLine(show.Words):
 
     def tell(self) -> None:
         """Show the newest outcome, or that there is none."""
-        standing = self._desk.standing()
+        standing = self._desk.standing(in_list=getattr(self.screen, "where", None) is actions.Where.NAV)
         self.set_class(standing is not None and not standing.good, "bad")
         self.say(show.words(standing.sentence) if standing is not None else Content(" "))
 
@@ -63,7 +63,7 @@ class LockBanner(show.Words):
         if lock.wedged:
             long, short = self._waiting()
         elif cleared is not None:
-            long = show.words(f"The dead lock was cleared by {cleared.by}. Nothing was lost.")
+            long = show.words(f"The lock was cleared by {cleared.by}. Nothing was lost.")
             short = show.words(f"Lock cleared by {cleared.by}")
         else:
             return
@@ -80,7 +80,7 @@ class LockBanner(show.Words):
         fleet = self._desk.fleet
         lock, host = fleet.lock, show.plain(fleet.lock.holder.partition(" pid ")[0])
         key = show.ours("[b]^r[/] $does", does="clears it" if lock.dead and fleet.stance is Stance.HOST else "details")
-        what = "a dead lock" if lock.dead else f"a lock held on {host}" if host else "a lock"
+        what = "a dead process's lock" if lock.dead else f"a lock held on {host}" if host else "a lock"
         short = "Lock delays updates" if lock.dead or not host else f"Locked on {host}"
         end = Content(". Nothing lost. ") + key
         return (

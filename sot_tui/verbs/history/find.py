@@ -27,7 +27,7 @@ Usage: sot-tui find WORDS... [--json] [--limit N]
        sot-tui find --index
 
 Searches what was said in all conversations of Claude Code and Codex on this machine, ignoring case.
-To read, take up or fork one, press h in the dashboard.
+To read, resume or fork one, press h in the dashboard.
 """
 _AT_ONCE = 100
 """Hits that are printed one by one; further ones come in batches of as many."""

@@ -55,7 +55,7 @@ def main(argv: list[str]) -> int:
     sent = routes.send(home, here.name, here.project.repo, to, asked.body)
     tell(*sent.note.splitlines())
     if isinstance(sent, routes.Failed):
-        return failed(sent.sentence)
+        return failed(sent.sentence, advise=True)
     if given.has("--wait"):
         tell(f"asked @{to} (question {asked.id}); waiting for up to {seconds:g} s")
         return wait.Wait(home, to, asked, here.name).report(seconds, as_json=given.has("--json"))

@@ -75,9 +75,9 @@ def ask(argv: list[str], usage: str, text_after: int | None = None) -> bool:
     return False
 
 
-def failed(why: str) -> Exit:
-    """Say why it was not done; a person at a terminal also gets the next step."""
-    tell(why, *(step for words, step in _STEPS.items() if words in why and os.isatty(ERR)))
+def failed(why: str, *, advise: bool = False) -> Exit:
+    """Say why it was not done; with `advise`, or at a terminal, also the next step."""
+    tell(why, *(step for words, step in _STEPS.items() if words in why and (advise or os.isatty(ERR))))
     return Exit.FAILED
 
 

@@ -451,7 +451,7 @@ def test_notifiers_hooks_when_asked_for_or_a_topic_is_configured_then_they_stand
         14,
         [("Stop", "hook"), ("Notification", "notify"), ("SessionEnd", "notify")],
     )
-    assert b"only 11 of 14 stand in" in agents.run("doctor")[1]
+    assert b"only 11 of 14 are in" in agents.run("doctor")[1]
     code, out, _ = agents.run("hooks", "install")
     assert (code, b"push nothing" in out, settings.read_bytes()) == (0, False, eight)
     assert agents.run("hooks", "uninstall")[0] == 0

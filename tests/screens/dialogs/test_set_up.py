@@ -45,9 +45,7 @@ async def test_offer_when_nothing_is_set_up_then_is_made_once_and_moves_nothing(
     async with cockpit(who, (50, 20)) as opened:
         desk, was = opened.app.desk, opened.nav.query_one("#cockpit").region
         await set_up.offer(desk, home_here())
-        await opened.until(
-            lambda: "Press H to answer agents in other terminals, P for pushes to your phone" in opened.says(piece)
-        )
+        await opened.until(lambda: "Press H to add hooks, P for pushes to your phone" in opened.says(piece))
         assert (opened.screen_text().count("Press H"), opened.nav.query_one("#cockpit").region) == (1, was)
         desk.offers = {}
         await set_up.offer(desk, home_here())

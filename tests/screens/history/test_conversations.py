@@ -69,7 +69,7 @@ async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_ha
             assert not opened.engine.rows.find(row).ended
 
         await look_for(opened, "yak")
-        await opened.click_key("take up")
+        await opened.click_key("resume")
         await sees(opened, "Its worktree was removed")
         await opened.pilot.press("enter")
         await sees(opened, "is already running in this folder")

@@ -301,3 +301,9 @@ def test_list_when_it_folds_then_no_heading_stands_without_a_line(needs, working
     ]
     kinds = [slot.kind for slot in layout.Rows().arrange(lines, height, lines[0].key, narrow=False)]
     assert (Kind.HEADING, Kind.FOLD) not in pairwise(kinds)
+
+
+async def test_filter_when_a_whole_name_is_typed_then_that_line_is_selected():
+    async with cockpit({"docs": "o", "docs2": "* Links"}) as one:
+        await press(one, "slash", *"docs", "enter")
+        assert one.lines.selected == "docs-box"

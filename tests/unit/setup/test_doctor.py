@@ -725,7 +725,7 @@ def test_hooks_when_they_stand_so_then_this(found: Hooks, expected: tuple[Level,
 
 @pytest.mark.parametrize(("missing", "stand"), [(6, "none of 6"), (5, "only 1 of 6"), (1, "only 5 of 6")])
 def test_hooks_when_some_are_missing_then_says_how_many_stand(missing: int, stand: str) -> None:
-    assert box_checks.of_hooks(HOOKS._replace(missing=missing)).fact.startswith(f"{stand} stand in ")
+    assert box_checks.of_hooks(HOOKS._replace(missing=missing)).fact.startswith(f"{stand} are in ")
 
 
 # -- the terminal -----------------------------------------------------------------------------------------------------
