@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.actions import Action
     from sot_tui.screens.desk import Desk
-
+_NOT_NOW = "Not now: "
 _TOLD_SCORE = 0.01
 """Below that of any name that fits."""
 _NAMES = {"compose": "new message", "broadcast": "to all", "unsent": "drafts", "recover": "clear lock"}
@@ -55,9 +55,11 @@ class Everything(Provider):
     """What can be done on the screen below, and where a person can go."""
 
     async def discover(self) -> Hits:
-        """List the actions in the order of the table, then the handles in the order of the nav."""
+        """List the actions, then the agents, each in their own order; what cannot be done now comes last."""
         # The list is sorted by the text that is not shown, so that this order stands.
-        for number, (name, run, about) in enumerate(self._all(DISCOVERED)):
+        for number, (name, run, about) in enumerate(
+            sorted(self._all(DISCOVERED), key=lambda one: one[2].startswith(_NOT_NOW))
+        ):
             yield DiscoveryHit(_prompt(show.words(name), about), run, f"{number:05}")
 
     async def search(self, query: str) -> Hits:
@@ -109,7 +111,7 @@ def _name(action: Action) -> str:
 
 def _about(screen: Place[object], action: Action) -> str:
     why = screen.why_not(action.name) if action.where is screen.where else ""
-    return f"Not now: {show.plain(why)}" if why else action.help
+    return _NOT_NOW + show.plain(why) if why else action.help
 
 
 def _run(app: App[object], call: str) -> None:
