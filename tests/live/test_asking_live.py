@@ -21,6 +21,13 @@ def restart(machine):
     start(machine)
 
 
+def pushed_once(phone, needs, stops):
+    """A hook that fires while the daemon is stopped pushes by itself, without buttons."""
+    urgent = [push for push in phone.pushes() if push["priority"] == 5]
+    assert sum(bool(labels(push)) for push in urgent) == needs, urgent
+    assert len(urgent) <= needs + stops, urgent
+
+
 def dismiss(one):
     time.sleep(0.6)  # agents drop the keys of a dialog's first moment
     one.type("\x1b")
@@ -67,7 +74,7 @@ def test_permission_when_tapped_then_only_the_request_on_the_push_is_answered(ma
     one = session(agent, place)
     permissions(machine, phone, one, agent)
     until((machine.project / "eeeee").exists, phone.pushes)
-    assert sum(push["priority"] == 5 for push in phone.pushes()) == 5, phone.pushes()
+    pushed_once(phone, needs=5, stops=1)
 
 
 @both
@@ -115,7 +122,7 @@ def test_dialog_question_when_gone_changed_repeated_or_restarted_then_each_way_a
         assert one.api.heard(f'=\\"{meant}' if agent == "claude" else f'[\\"{meant}'), one.text()
         assert is_refused(name)
         old, old_push = name, push
-    assert sum(push["priority"] == 5 for push in phone.pushes()) == 4, phone.pushes()
+    pushed_once(phone, needs=4, stops=3)
 
 
 def give(machine, phone, open_dashboard, way, push):
