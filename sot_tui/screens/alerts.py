@@ -10,6 +10,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from textual.notifications import Notification
+
 from sot_tui.base.text import visible
 from sot_tui.engine.client import What
 from sot_tui.fleet import glance, state as rules
@@ -33,6 +35,20 @@ _TOASTED = frozenset({What.PUSH, What.NOTICE})
 """What a person is shown wherever they are in the dashboard: pushes, and what is said to every window."""
 BELL = "\a"
 OFF = "off"
+
+
+class Toast(Notification):
+    """Textual starts a timer with the time that is left, and one with a negative time spins for ever."""
+
+    @property
+    def time_left(self) -> float:
+        """Return the seconds for that timer."""
+        return max(0.1, super().time_left)
+
+    @property
+    def has_expired(self) -> bool:
+        """Tell whether its time is over."""
+        return super().time_left <= 0
 
 
 class Needs:

@@ -22,6 +22,7 @@ from textual.app import App
 from textual.css.query import NoMatches
 from textual.events import Event, InputEvent, Key, MouseEvent, Paste
 from textual.message import Message
+from textual.notifications import Notify
 from textual.worker import Worker, WorkerFailed, WorkerState
 
 from sot_tui.base import config as settings
@@ -300,7 +301,11 @@ class SotApp(App[None]):
         for words, good in alerts.toasts(self._pushes.new((await self._read_log.new()).lines)):
             if isinstance(self.screen, Place) and self.screen.tells_push(words, good=good):
                 continue
-            self.notify(words, severity="information" if good else "error", timeout=_TOAST_SECS, markup=False)
+            self.toast(words, good=good)
+
+    def toast(self, words: str, *, good: bool, secs: float = _TOAST_SECS) -> None:
+        """Show words in a corner for a while."""
+        self.post_message(Notify(alerts.Toast(words, severity="information" if good else "error", timeout=secs)))
 
     def _to_terminal(self, sequence: str) -> None:
         if self._driver is not None and not self.is_headless:
