@@ -41,7 +41,7 @@ def figures(folder: Path) -> Iterator[Figure]:
         with peer.dashboard() as plain:
             plain.until("folder is gone")
             _until_still(pane)
-            shares = partial(share, pane), partial(share, plain)
+            shares = partial(share, pane, 5), partial(share, plain, 5)  # a list at rest is updated every five seconds
             yield Figure("at rest with 30 worktrees, of a core", *shares, 1, "<= 2 %", rounds=2, peer="no repositories")
         card, diff = partial(_card, pane, trees[0]), partial(_diff, pane, trees[0])
         yield Figure("selection to fresh facts, 50,000 files", card, None, 1, "<= 300 ms", rounds=_ROUNDS)

@@ -117,9 +117,9 @@ def _idle_rows(folder: Path, stack: ExitStack) -> Box:
     return box
 
 
-def share(pane: Pane) -> float:
+def share(pane: Pane, secs: float = _WINDOW_SECS) -> float:
     """Return the share of a core that all threads of a program took over a while."""
-    return _shares([pane], _WINDOW_SECS)[0]
+    return _shares([pane], secs)[0]
 
 
 def _shares(panes: list[Pane], secs: float) -> list[float]:
