@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from bench.measure import Figure
-from sot_tui.comm import cursor, frames, inbox, mounts, tallies
+from sot_tui.comm import cursor, frames, inbox, mounts, unread_cache
 from sot_tui.comm.home import Home, ensure_home
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ def figures(folder: Path) -> Iterator[Figure]:
             file.write(cursor.text(_LINES - _UNREAD, line))
     megabytes = _HANDLES * _LINES * len(line) / 1e6
     name = f"first count of {_HANDLES} inboxes of {_LINES:,} lines, {megabytes:,.0f} MB"
-    forget = tallies._kept.clear  # noqa: SLF001  (else only the warm-up would read the inboxes)
+    forget = unread_cache._kept.clear  # noqa: SLF001  (else only the warm-up would read the inboxes)
     yield Figure(name, partial(_counted, home, handles), partial(_newlines, home, handles), 1, "<= 2", forget, 2)
     os.link(first, home.inbox("reader"))
     counts = iter(range(_LINES + 1, 2 * _LINES))

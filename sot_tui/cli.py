@@ -66,8 +66,8 @@ _FOLDERS = {
 }
 """The folders below `verbs` of those whose names do not say it."""
 ELSEWHERE = {
-    "screen": "sot_tui.engine.casts",
-    "record": "sot_tui.engine.recording",
+    "screen": "sot_tui.engine.screen_verb",
+    "record": "sot_tui.engine.record_verb",
     "web": "sot_tui.web",
     "completion": "sot_tui.manual.completion",
     "man": "sot_tui.manual.man",

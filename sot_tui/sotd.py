@@ -11,7 +11,7 @@ import os
 import sys
 from contextlib import suppress
 
-from sot_tui.base import options, typed
+from sot_tui.base import options, typed_values
 from sot_tui.base.errors import Misuse, SotError
 from sot_tui.comm import names
 from sot_tui.comm.home import home_here
@@ -189,7 +189,7 @@ def _comm(words: list[str]) -> int:
 
 
 def _daemon(left: list[str], values: dict[str, str]) -> int:
-    socket = typed.path(values.get("--socket", ""), os.environ)
+    socket = typed_values.path(values.get("--socket", ""), os.environ)
     if left or (socket and not socket.startswith("/")):
         raise Misuse(f"unexpected word {left[0]}" if left else "the path of a socket is absolute")
     from sot_tui.engine import daemon  # noqa: PLC0415  (the light commands load none of it)

@@ -19,7 +19,7 @@ import sys
 from pathlib import Path
 from typing import Any, Self
 
-from sot_tui.base.reach import listen
+from sot_tui.base.race_points import listen
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.comm.mounts import proves_fresh_reads

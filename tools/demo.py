@@ -39,7 +39,7 @@ from sot_tui.engine.client import CreateRow
 from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone
 from sot_tui.engine.service import Engine
 from sot_tui.screens.list import layout
-from sot_tui.work import adding
+from sot_tui.work import new_worktree
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -143,7 +143,7 @@ class Demo:
         path = source / name
         if branch:
             with suppress(SotError):
-                path = Path(adding.add(str(source / repo), branch).path)
+                path = Path(new_worktree.add(str(source / repo), branch).path)
         if not path.exists():
             demo_code.start(path, [part[2] for other, part in CAST.items() if other.partition("-wt-")[0] == repo])
         _, task, file, _ = CAST[name]

@@ -7,7 +7,7 @@ import os
 from sot_tui.agents import claude, codex, copilot, gemini, opencode, pi, shell
 from sot_tui.agents.table import expanded
 from sot_tui.base import paths
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -12,7 +12,7 @@ import re
 from contextlib import suppress
 
 from sot_tui.base import jsonline, paths
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from sot_tui.agents.table import Table

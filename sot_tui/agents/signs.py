@@ -9,7 +9,7 @@ import re
 
 from sot_tui.agents import catalog, report
 from sot_tui.agents.report import DONE, NOTHING, PROGRESS, SCREEN, TITLE, WORKING, Report
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.paths import home_folder
 
 if TYPE_CHECKING:

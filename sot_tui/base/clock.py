@@ -10,7 +10,7 @@ import time
 from functools import lru_cache
 
 from sot_tui.base.errors import Misuse
-from sot_tui.base.light import TYPE_CHECKING, NewType, Protocol
+from sot_tui.base.light_typing import TYPE_CHECKING, NewType, Protocol
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -10,9 +10,9 @@ from __future__ import annotations
 import re
 from enum import Enum
 
-from sot_tui.base import paths, saved, typed
+from sot_tui.base import paths, saved_text, typed_values
 from sot_tui.base.disk import Disk
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import visible
 
 if TYPE_CHECKING:
@@ -241,12 +241,12 @@ def _fitting(key: Key, value: object) -> str | bool | float | None:
     if kind is Kind.TEXT:
         return (_theme(value) if key.name == "theme" else value) if isinstance(value, str) else None
     if kind is Kind.CHOICE:
-        word = "off" if typed.truth(value) is False else str(value).strip().lower()
+        word = "off" if typed_values.truth(value) is False else str(value).strip().lower()
         return word if word in key.words else None
     if kind is Kind.HOURS:
         return value if isinstance(value, str) and (not value or hours_in(value)) else None
     if kind is Kind.SWITCH:
-        return typed.truth(value)
+        return typed_values.truth(value)
     if isinstance(value, str) and (found := re.fullmatch(r"([0-9]{1,5}) ?(s?|m|min|h)", value.strip().lower())):
         value = int(found[1]) * {"m": 60, "min": 60, "h": 3600}.get(found[2], 1)
     if isinstance(value, bool) or not isinstance(value, int | float):
@@ -271,7 +271,7 @@ def respelled(said: Mapping[str, Any], known: Sequence[str]) -> dict[str, Any]:
 def line_of(path: str, disk: Disk | None, *keys: str) -> str:
     """Return ` (line N)` for a key of a TOML file, given after the names of its tables; empty if it is not found."""
     try:
-        lines = saved.text((disk or Disk()).read_up_to(path, FILE_LIMIT)).lower().replace("-", "_").split("\n")
+        lines = saved_text.text((disk or Disk()).read_up_to(path, FILE_LIMIT)).lower().replace("-", "_").split("\n")
     except (OSError, ValueError):
         return ""
     wanted, table = ".".join(keys).lower().replace("-", "_"), ""
@@ -338,7 +338,7 @@ def read_toml(path: str, disk: Disk) -> tuple[dict[str, Any] | None, str]:
     except (OSError, ValueError) as error:
         return None, getattr(error, "strerror", "") or str(error)
     try:
-        return parse_toml(saved.text(data)), ""
+        return parse_toml(saved_text.text(data)), ""
     except ValueError as error:  # no TOML, no UTF-8, or a number longer than Python reads
         return None, str(error)
 
@@ -365,7 +365,7 @@ def parse_toml(text: str) -> dict[str, Any]:
 
 
 def _as_toml(found: re.Match[str]) -> str:
-    truth = typed.truth(found["truth"])
+    truth = typed_values.truth(found["truth"])
     return found[0] if truth is None else f"= {str(truth).lower()}"
 
 

@@ -13,7 +13,7 @@ import json
 import math
 
 from sot_tui.base.errors import Refused
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import ACTING
 
 if TYPE_CHECKING:

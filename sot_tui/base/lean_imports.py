@@ -13,7 +13,7 @@ from functools import partial
 from importlib import import_module
 from types import ModuleType
 
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.base.light import NamedTuple
+from sot_tui.base.light_typing import NamedTuple
 
 _FIELDS = 7
 """After its number and the mark of a waiter: kind, mode, access, pid, file, and the two ends of what is locked."""

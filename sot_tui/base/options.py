@@ -6,7 +6,7 @@ if a placeholder follows it there. An unknown option is refused, and never passe
 
 from __future__ import annotations
 
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import visible
 
 if TYPE_CHECKING:

@@ -11,8 +11,8 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base import typed
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base import typed_values
+from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -40,7 +40,7 @@ def topic_file(environ: Mapping[str, str]) -> str:
 
 def topology_file(environ: Mapping[str, str]) -> str:
     """Return the path of the file that lists the boxes: `$SOT_HOSTS`, else `hosts.toml` beside the settings."""
-    return typed.path(environ.get("SOT_HOSTS", ""), environ) or f"{config_folder(environ)}/hosts.toml"
+    return typed_values.path(environ.get("SOT_HOSTS", ""), environ) or f"{config_folder(environ)}/hosts.toml"
 
 
 def state_root(environ: Mapping[str, str]) -> str:

@@ -13,7 +13,7 @@ import struct
 import sys
 from contextlib import suppress
 
-from sot_tui.base.light import Protocol
+from sot_tui.base.light_typing import Protocol
 
 FOREIGN = "not connecting: another OS account listens on this socket"
 _MACOS_PEER = (0, 1)

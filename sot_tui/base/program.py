@@ -10,7 +10,7 @@ import os
 import sys
 
 from sot_tui.base.errors import Refused
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

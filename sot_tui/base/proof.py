@@ -15,7 +15,7 @@ from enum import Enum
 from functools import lru_cache
 from itertools import count
 
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple, Protocol
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple, Protocol
 
 if TYPE_CHECKING:
     from collections.abc import Callable

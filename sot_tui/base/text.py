@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import sys
 
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

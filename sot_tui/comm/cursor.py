@@ -10,7 +10,7 @@ a line that was not shown.
 from __future__ import annotations
 
 from sot_tui.base.jsonline import decode_like_jq
-from sot_tui.base.light import NamedTuple
+from sot_tui.base.light_typing import NamedTuple
 
 _MIRROR = bytes(int(f"{byte:08b}"[::-1], 2) for byte in range(256))
 

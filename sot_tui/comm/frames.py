@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 
 from sot_tui.base.jsonline import NotStrict, compact, decode_like_jq, decode_object
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from typing import Any

@@ -11,10 +11,10 @@ import errno
 import os
 import stat
 
-from sot_tui.base import paths, typed
+from sot_tui.base import paths, typed_values
 from sot_tui.base.clock import Clock, SystemClock
 from sot_tui.base.disk import FILE_MODE, FOLDER_MODE, Disk
-from sot_tui.base.light import NamedTuple
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.proof import Procs, SystemProcs
 
 PROTOCOL_VERSION = 1
@@ -102,7 +102,7 @@ class Home(NamedTuple):
 def home_path(environ: dict[str, str] | os._Environ[str]) -> str:
     """Return the comm home's path: `$SOT_COMM_HOME` (a relative one against the working folder), else `~/.sot-comm`."""
     said = environ.get("SOT_COMM_HOME", "")
-    said = said if os.path.isabs(said) else typed.path(said, environ)
+    said = said if os.path.isabs(said) else typed_values.path(said, environ)
     if not said:
         from sot_tui.base.paths import home_folder  # noqa: PLC0415  (a session is told its comm home)
 

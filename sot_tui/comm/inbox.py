@@ -13,8 +13,8 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
-from sot_tui.comm import cursor, frames, inbox_lock, mounts, tallies
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.comm import cursor, frames, inbox_lock, mounts, unread_cache
 from sot_tui.comm.inbox_lock import Grip, Held
 
 if TYPE_CHECKING:
@@ -277,7 +277,9 @@ def unread(
         _close(home, seen.descriptor)
     first = frames.parse_line(oldest) if counted and not seen.tally.unread else None
     since = first.ts if first else seen.tally.oldest
-    tallies.keep(home, handle, tallies.Tally(seen.proof, seen.place.end, seen.place.at.total, counted, since, newest))
+    unread_cache.keep(
+        home, handle, unread_cache.Tally(seen.proof, seen.place.end, seen.place.at.total, counted, since, newest)
+    )
     return Count(counted, seen.place.at.total, since, seen.warning, newest)
 
 
@@ -323,7 +325,7 @@ class _Seen(NamedTuple):
     descriptor: int
     """Otherwise: the inbox, still open."""
     warning: str
-    tally: tallies.Tally
+    tally: unread_cache.Tally
     """What was counted before `place`."""
     proof: tuple[object, ...]
     """For the next tally."""
@@ -352,11 +354,11 @@ def _look(
         said = cursor_bytes(home, handle)
         descriptor = home.disk.open(path, os.O_RDONLY)  # inside the lock, so that a network home shows it as it is now
         try:
-            tally = tallies.last(home, handle, descriptor, said) if counts_on else tallies.Tally()
+            tally = unread_cache.last(home, handle, descriptor, said) if counts_on else unread_cache.Tally()
             place = _place_after(home, descriptor, tally) if tally.end else _place(home, descriptor, said)
             # A timestamp, or a count past the end, can mean another line once the inbox has grown.
             lasts = counts_on and not cursor.is_moment(said) and cursor.count_in(said) <= place.at.total
-            proof = tallies.proof(home, descriptor, said, place.end) if lasts else ()
+            proof = unread_cache.proof(home, descriptor, said, place.end) if lasts else ()
             lines = list(_lines_between(home, descriptor, place.start, place.end)) if batch else []
         except OSError:
             _close(home, descriptor)
@@ -398,7 +400,7 @@ def _place(home: Home, descriptor: int, said: bytes, start: int = 0) -> _Place:
     return _Place(at, last + len(line) + 1 if at.lines == count else last, end)
 
 
-def _place_after(home: Home, descriptor: int, tally: tallies.Tally) -> _Place:
+def _place_after(home: Home, descriptor: int, tally: unread_cache.Tally) -> _Place:
     """Return where the lines lie that were appended since a tally."""
     new = _place(home, descriptor, b"", tally.end)
     return _Place(cursor.Offset(tally.total, tally.total + new.at.total), tally.end, new.end)

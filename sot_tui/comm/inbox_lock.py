@@ -13,7 +13,7 @@ from contextlib import suppress
 from enum import Enum
 
 from sot_tui.base.clock import seconds_said
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.mounts import NFS_MANAGER
 
 if TYPE_CHECKING:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from enum import Enum
 
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.proof import Proof, Record
 from sot_tui.comm.lock_files import (
     Content,

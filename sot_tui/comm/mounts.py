@@ -14,7 +14,7 @@ import re
 import sys
 from contextlib import suppress
 
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.proof import UNREAD
 
 if TYPE_CHECKING:

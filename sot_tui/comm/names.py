@@ -9,9 +9,9 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import machine, typed
+from sot_tui.base import machine_name, typed_values
 from sot_tui.base.errors import Misuse, Refused
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -61,7 +61,7 @@ def declared_host(environ: Mapping[str, str], procs: Procs) -> str:
         if not _names_files(said):
             raise Misuse(f"SOT_SELF_HOST={said!r} cannot be part of a file's name")
         return said
-    name = machine.name(environ, procs).lower()
+    name = machine_name.name(environ, procs).lower()
     if not name:
         raise Refused("this machine has no host name, so no declared host; set SOT_SELF_HOST")
     return name
@@ -69,7 +69,7 @@ def declared_host(environ: Mapping[str, str], procs: Procs) -> str:
 
 def raw_host(environ: Mapping[str, str], procs: Procs) -> str:
     """Return the machine's own short name with its case, a component of derived handles and of old slots."""
-    return environ.get("SOT_COMM_TEST_HOST", "") or machine.name(environ, procs)
+    return environ.get("SOT_COMM_TEST_HOST", "") or machine_name.name(environ, procs)
 
 
 def reduced(name: str, limit: int) -> str:
@@ -116,7 +116,7 @@ def operator_handle(host: str, wanted: str) -> str:
 
     Raises Refused when what is wanted is no handle.
     """
-    handle = typed.handle(wanted) or f"operator-{host_piece(host)}"
+    handle = typed_values.handle(wanted) or f"operator-{host_piece(host)}"
     if not is_file_safe(handle):
         raise Refused(f"the configured operator is no handle: {wanted!r}")
     return handle

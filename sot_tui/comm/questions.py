@@ -11,8 +11,8 @@ import re
 
 from sot_tui.base.clock import seconds_of
 from sot_tui.base.errors import Unreadable
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
-from sot_tui.comm import frames, inbox, names, peeks
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.comm import frames, inbox, inbox_pages, names
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -125,10 +125,10 @@ def marked(home: Home, handle: str, kinds: Sequence[str] = (ANSWER,)) -> set[str
     return set(re.findall(rf"(?:{'|'.join(kinds)}) ({ID})\n", marks))
 
 
-def _newest_first(home: Home, handle: str, sign: bytes, *, recent: bool = False) -> Iterator[peeks.PeekedLine]:
+def _newest_first(home: Home, handle: str, sign: bytes, *, recent: bool = False) -> Iterator[inbox_pages.PeekedLine]:
     end = None
     while end != 0:
-        stretch = peeks.look_back(home, handle, end, _STRETCH_BYTES, lambda line: sign in line)
+        stretch = inbox_pages.look_back(home, handle, end, _STRETCH_BYTES, lambda line: sign in line)
         if isinstance(stretch, inbox.Failed):
             raise Unreadable(f"the inbox of @{handle} could not be read: {stretch.why}")
         yield from reversed(stretch.lines)

@@ -13,8 +13,8 @@ from contextlib import suppress
 
 from sot_tui.base.clock import is_stamp_shape, seconds_said, stamp
 from sot_tui.base.disk import open_anew
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
-from sot_tui.base.reach import reach
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.race_points import reach
 from sot_tui.comm.lock_files import unlink_quietly
 from sot_tui.comm.registry_lock import Held, NotTaken, Wait, release, still_held, take
 from sot_tui.comm.registry_text import Agents, Registry, data_of, parse

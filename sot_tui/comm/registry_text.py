@@ -15,7 +15,7 @@ from json import JSONDecoder
 from json.encoder import encode_basestring
 
 from sot_tui.base.jsonline import DEPTH_LIMIT, is_deeper
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from typing import Any, NoReturn

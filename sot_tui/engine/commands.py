@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar, cast
 from sot_tui.base import paths
 from sot_tui.base.errors import Refused
 from sot_tui.comm import registry
-from sot_tui.engine import journal, operator
+from sot_tui.engine import event_log, operator
 from sot_tui.engine.client import (
     AnswerDialog,
     AnswerNeed,
@@ -62,7 +62,7 @@ from sot_tui.engine.mail import search
 from sot_tui.engine.remote_rows import Elsewhere
 from sot_tui.fleet import set_aside, state as rules
 from sot_tui.fleet.values import Fleet, MailCount, Stance
-from sot_tui.session import scratch, told
+from sot_tui.session import announced_mail, scratch
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -74,7 +74,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.executors import InThread
     from sot_tui.engine.limits.continuing import Limits
     from sot_tui.engine.mail.mailroom import Mailroom
-    from sot_tui.engine.observe import Observer
+    from sot_tui.engine.registry_observer import Observer
     from sot_tui.engine.row_commands import RowCommands
     from sot_tui.engine.rows.supervisor import Rows
     from sot_tui.engine.session_watch import SessionWatch
@@ -150,7 +150,7 @@ class Commands:
                 outcome = refusal(command, self._core.fleet.stance_why)
             if outcome is None:
                 outcome = await self._carried_out(command)
-            for said in journal.of_command(command, outcome):
+            for said in event_log.of_command(command, outcome):
                 self._core.tell(Happened(*said))
             return cast("T", outcome)
         finally:
@@ -317,7 +317,7 @@ class Commands:
         one = self._core.fleet.agents.get(page.handle)
         if one is None or (session := rules.session_of(self._core.fleet, one)) is None:
             return page
-        said = await self._core.run("inbox", lambda: scratch.read(self._home, told.mark_of(session.id))[:18])
+        said = await self._core.run("inbox", lambda: scratch.read(self._home, announced_mail.mark_of(session.id))[:18])
         last = int(said) if said.isdecimal() and int(said) <= page.total else 0
         known = (
             replace(it, rung=Known.YES) if it.line <= last and not it.read and it.to else it for it in page.letters

@@ -11,11 +11,11 @@ from threading import get_ident
 from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.comm import registry_lock
-from sot_tui.engine import journal
+from sot_tui.engine import event_log
 from sot_tui.engine.client import What
+from sot_tui.engine.event_log import Journal
 from sot_tui.engine.executors import Executor
 from sot_tui.engine.fold import Event, Happened, Logged, Mended, fold
-from sot_tui.engine.journal import Journal
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -64,7 +64,7 @@ class Core:
         if isinstance(event, Mended) and not self.fleet.faults:  # every duty says so after every round
             return
         before, after = self.fleet, fold(self.fleet, event)
-        said = journal.told(before, event, after)
+        said = event_log.told(before, event, after)
         if said is not None:
             at = event.at if isinstance(event, Happened) else None
             self.journal.add(said, self.home.clock.now() if at is None else at)

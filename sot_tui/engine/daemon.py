@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import visible
-from sot_tui.engine import journal
+from sot_tui.engine import event_log
 from sot_tui.engine.client import ReadEvents
 from sot_tui.engine.control import listener
 from sot_tui.engine.duties import until, until_any
@@ -201,5 +201,5 @@ class _Log:
             return
         path = paths.daemon_log(os.environ)
         with suppress(SotError):  # a full disk: the lines come with the next ones
-            await self._disk.run(lambda: journal.append_to(self._home, path, lines))
+            await self._disk.run(lambda: event_log.append_to(self._home, path, lines))
             self._written = lines[-1].number

@@ -16,11 +16,11 @@ from contextlib import suppress
 from dataclasses import asdict, replace
 from typing import TYPE_CHECKING
 
-from sot_tui.base import jsonline, stored
+from sot_tui.base import jsonline, stored_format
 from sot_tui.base.clock import stamp
 from sot_tui.base.jsonline import NotStrict
 from sot_tui.engine.client import Body, Drafts, KeptDraft, Kind, Sheet
-from sot_tui.fleet import left_behind, unopened_mail
+from sot_tui.fleet import former_names, unopened_mail
 from sot_tui.fleet.unopened_mail import Waits
 
 if TYPE_CHECKING:
@@ -60,8 +60,8 @@ class DeskStore:
 
     def carry_over(self) -> None:
         """Take over what was kept under this comm home's earlier paths; raises OSError, and then the rest stays."""
-        for folder, old in left_behind.desks(self._home, self._base).items():
-            if folder == self.folder or not left_behind.leads_here(self._home, self._base, old):
+        for folder, old in former_names.desks(self._home, self._base).items():
+            if folder == self.folder or not former_names.leads_here(self._home, self._base, old):
                 continue
             self._make_folder(f"{self.folder}/drafts")
             for name in self._disk.listdir(f"{folder}/drafts") if self._disk.exists(f"{folder}/drafts") else ():
@@ -213,7 +213,7 @@ class DeskStore:
     def drop(self, slot: str) -> str:
         """Remove the draft of a slot; return what went wrong, or nothing."""
         try:
-            stored.protect(self._disk, self._draft_path(slot))
+            stored_format.protect(self._disk, self._draft_path(slot))
             self._disk.unlink(self._draft_path(slot))
         except FileNotFoundError:
             return ""
@@ -225,14 +225,14 @@ class DeskStore:
         """Return the draft in a file, or why there is none."""
         try:
             draft = _draft_of(self._read(path))
-        except stored.Newer as error:
+        except stored_format.Newer as error:
             return f"{path} is left alone: {error.strerror}"
         return draft or f"{path} holds no draft that could be read; it is left alone"
 
     def _write_draft(self, draft: KeptDraft) -> None:
         path = self._draft_path(draft.slot)
-        stored.protect(self._disk, path)
-        self._replace(path, json.dumps(stored.numbered(asdict(draft))).encode("ascii"))
+        stored_format.protect(self._disk, path)
+        self._replace(path, json.dumps(stored_format.numbered(asdict(draft))).encode("ascii"))
 
     def _draft_path(self, slot: str) -> str:
         return f"{self.folder}/drafts/{_hash(slot)}.json"
@@ -298,7 +298,7 @@ class DeskStore:
                 self._disk.mkdir(path)
         if path == self.folder:
             self._replace(
-                f"{self.folder}/{left_behind.HOME_FILE}", f"{self._home.path}\n".encode(errors="surrogateescape")
+                f"{self.folder}/{former_names.HOME_FILE}", f"{self._home.path}\n".encode(errors="surrogateescape")
             )
 
     def _read(self, path: str) -> bytes:
@@ -351,7 +351,7 @@ def _draft_of(data: bytes) -> KeptDraft | None:
         said = jsonline.decode_object(data)
     except NotStrict:
         return None
-    stored.check(said)
+    stored_format.check(said)
     left = said.get("left")
     texts = [said.get(name) for name in ("slot", "to", "text", "about", "refused", "at")]
     if not all(isinstance(text, str) for text in texts) or not isinstance(left, list):

@@ -19,7 +19,7 @@ from sot_tui.comm.facts import Verb
 from sot_tui.comm.registry_lock import Wait
 from sot_tui.engine.client import What
 from sot_tui.engine.fold import Happened
-from sot_tui.fleet import entries, state as rules
+from sot_tui.fleet import registry_entry, state as rules
 from sot_tui.fleet.values import Reading
 from sot_tui.session import stamping
 from sot_tui.session.stamping import Said
@@ -82,7 +82,7 @@ async def keep(core: Core, well: Callable[[], None]) -> None:
 
 async def _write(core: Core, one: Agent, said: Said) -> None:
     def edit(entry: dict[str, Any], now: Stamp) -> dict[str, Any] | None:
-        is_as_seen = entries.agent(one.handle, entry) == one  # else a hook has spoken since
+        is_as_seen = registry_entry.agent(one.handle, entry) == one  # else a hook has spoken since
         return facts.apply(entry, said.verb, said.text, "", now) if is_as_seen else None
 
     await core.may_write.wait()

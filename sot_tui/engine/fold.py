@@ -33,7 +33,7 @@ from sot_tui.fleet.values import (
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.agents.sessions.links import Link
+    from sot_tui.agents.sessions.handle_links import Link
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.client import What
 

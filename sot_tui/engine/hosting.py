@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.base import machine, paths, stored
+from sot_tui.base import machine_name, paths, stored_format
 from sot_tui.base.errors import Refused, SotError
 from sot_tui.base.text import visible
 from sot_tui.comm import names
@@ -126,8 +126,8 @@ class Hosting:
                 daemon_lock.release(self._home, got)
                 return StanceIs(Stance.VIEWER, foreign)
             try:
-                machine.keep(self._home.disk, self._environ, self._home.procs)
-            except stored.Newer as error:
+                machine_name.keep(self._home.disk, self._environ, self._home.procs)
+            except stored_format.Newer as error:
                 daemon_lock.release(self._home, got)
                 return StanceIs(Stance.READ_ONLY, f"{paths.state_root(self._environ)} is left alone: {error.strerror}")
             except (OSError, UnicodeError):

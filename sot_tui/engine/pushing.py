@@ -14,13 +14,13 @@ from functools import cache, partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
-from sot_tui.base import jsonline, paths, stored
+from sot_tui.base import jsonline, paths, stored_format
 from sot_tui.base.errors import Refused, Unreadable
-from sot_tui.comm import cursor, inbox, peeks, questions
+from sot_tui.comm import cursor, inbox, inbox_pages, questions
 from sot_tui.engine.duties import until
 from sot_tui.engine.executors import Executor
 from sot_tui.engine.rows import launch
-from sot_tui.fleet import news
+from sot_tui.fleet import untold_changes
 from sot_tui.fleet.values import MailCount
 from sot_tui.hooks import hook_entries, settings as hook_settings
 from sot_tui.notify import (
@@ -272,7 +272,7 @@ class Pusher:
         book = engine_pushes.with_lock(book, fleet.lock, self.host, now, self._wedged_s)
         needs = unhooked_needs.pushes(fleet, self.host, now, cache(self._hooks_push), dialogs=not self._with_buttons)
         book = engine_pushes.with_needs(book, needs, unhooked_needs.over(fleet))
-        for key, _, title, words in news.limits(fleet, now, book.needs):
+        for key, _, title, words in untold_changes.limits(fleet, now, book.needs):
             push = engine_pushes.Push(key, engine_pushes.NEED, f"{title} · {self.host}", words, now)
             book = engine_pushes.with_needs(book, [push], set())
         if book != self._book:
@@ -304,7 +304,7 @@ class Pusher:
         newest = min(newest, MOST_LINES)
         if not total or newest <= 0:
             return []
-        peeked = peeks.peek(self._home, handle, newest, total + 1)
+        peeked = inbox_pages.peek(self._home, handle, newest, total + 1)
         if isinstance(peeked, inbox.Failed):
             raise Unreadable(f"the inbox of @{handle} could not be read: {peeked.why}")
         return [
@@ -357,7 +357,7 @@ class Pusher:
     def _whole(self) -> dict[str, object]:
         path = self._book_path()
         try:
-            return stored.read(self._home.disk, path, BOOK_BYTES)
+            return stored_format.read(self._home.disk, path, BOOK_BYTES)
         except FileNotFoundError:
             return {}
         except OSError as error:
@@ -372,7 +372,7 @@ class Pusher:
         draft = f"{path}.tmp.{self._home.procs.pid()}.{self._home.procs.serial()}"
         try:
             paths.make_own_state(self._home.disk, self._environ)
-            stored.write(self._home.disk, draft, path, whole)
+            stored_format.write(self._home.disk, draft, path, whole)
         except OSError as error:
             raise Unreadable(f"{path} could not be written: {error.strerror}") from error
         self._book = book

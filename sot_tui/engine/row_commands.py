@@ -32,7 +32,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.doors import key_door
 from sot_tui.engine.hosting import row_refusal
-from sot_tui.engine.rows import making, origin, taking_up
+from sot_tui.engine.rows import environment_origin, new_row, past_conversation
 from sot_tui.engine.rows.dialogs import Dialogs
 from sot_tui.engine.rows.row import LATCHED, Phase, Refused, Wanted
 from sot_tui.session import spawning
@@ -97,16 +97,18 @@ class RowCommands:
 
     async def _created(self, rows: Rows, asked: CreateRow) -> RowDone:
         if asked.past:
-            whole = await self._in_thread(partial(taking_up.completed, self._home, self._environ, rows.here, asked))
+            whole = await self._in_thread(
+                partial(past_conversation.completed, self._home, self._environ, rows.here, asked)
+            )
             if isinstance(whole, Refused):
                 return RowDone(good=False, sentence=whole.sentence, code=whole.code)
             if whole.instead_of:
-                return await taking_up.in_place(rows, whole)
+                return await past_conversation.in_place(rows, whole)
             asked = whole
         return await (self._in_worktree if asked.worktree else self._made)(rows, asked)
 
     async def _in_worktree(self, rows: Rows, asked: CreateRow) -> RowDone:
-        added = await self._in_thread(partial(making.worktree, self._home, self._environ, asked))
+        added = await self._in_thread(partial(new_row.worktree, self._home, self._environ, asked))
         if isinstance(added, Refused):
             return RowDone(good=False, sentence=added.sentence, code=added.code)
         for fault in added.faults:
@@ -117,10 +119,10 @@ class RowCommands:
         tries = len(names.TIERS)  # a spawn at the same moment may be first to a handle
         while True:
             tries -= 1
-            planned = await self._in_thread(lambda: making.plan(self._home, self._environ, asked))
+            planned = await self._in_thread(lambda: new_row.plan(self._home, self._environ, asked))
             if isinstance(planned, Refused):
                 return RowDone(good=False, sentence=planned.sentence, code=planned.code)
-            made = await rows.create(replace(making.wanted(planned, asked), past=asked.past))
+            made = await rows.create(replace(new_row.wanted(planned, asked), past=asked.past))
             if not tries or not isinstance(made, Refused) or made.code != "handle_in_use":
                 break
         if isinstance(made, Refused):
@@ -158,13 +160,15 @@ class RowCommands:
 
     async def _folders(self, fleet: Fleet, asked: ListFolders) -> Folders:
         def listed() -> Folders:
-            theirs = origin.of_process(self._home, asked.asker).get("PATH", "")  # agents are looked for there too
+            theirs = environment_origin.of_process(self._home, asked.asker).get(
+                "PATH", ""
+            )  # agents are looked for there too
             path = f"{theirs}:{self._environ.get('PATH', os.defpath)}"
-            found = making.folders({**self._environ, "PATH": path}, fleet, asked.prefix)
-            return making.with_project(self._home, self._environ, found, asked.prefix)
+            found = new_row.folders({**self._environ, "PATH": path}, fleet, asked.prefix)
+            return new_row.with_project(self._home, self._environ, found, asked.prefix)
 
         try:
-            async with asyncio.timeout(making.LIST_SECS):
+            async with asyncio.timeout(new_row.LIST_SECS):
                 return await self._in_thread(listed)
         except TimeoutError:
-            return Folders(fault=f"{asked.prefix}: it could not be listed within {making.LIST_SECS:g} s")
+            return Folders(fault=f"{asked.prefix}: it could not be listed within {new_row.LIST_SECS:g} s")

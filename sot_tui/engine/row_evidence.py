@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog, own_files, signs
+from sot_tui.agents import catalog, custom_agents, signs
 from sot_tui.agents.report import NOTHING, REPORT, SCREEN, Report
 from sot_tui.agents.signs import ANY_AGENT, NO_SIGNS, Signs
 from sot_tui.engine.duties import give_up, until
@@ -63,7 +63,7 @@ class RowEvidence:
     ) -> None:
         self._home, self._environ, self._rows = home, environ, rows
         self._blocking, self._changed = blocking, changed
-        self._tables = own_files.Known().tables
+        self._tables = custom_agents.Known().tables
         self._followed: dict[str, _Followed] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         rows.on_lane = self._opened
@@ -96,7 +96,7 @@ class RowEvidence:
         lane.on_closed(run.drawn.set)
 
     async def _follow(self, row_id: str, lane: Lane, run: _Followed) -> None:
-        self._tables = (await self._blocking(partial(own_files.read, self._home.disk, self._environ))).tables
+        self._tables = (await self._blocking(partial(custom_agents.read, self._home.disk, self._environ))).tables
         row = self._rows.find(row_id)
         if row is None:
             return

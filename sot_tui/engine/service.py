@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Self, TypeVar
 from sot_tui.base import about, config, paths
 from sot_tui.base.errors import SotError, Unreadable
 from sot_tui.comm import names, registry, registry_lock
-from sot_tui.engine import journal
+from sot_tui.engine import event_log
 from sot_tui.engine.client import Command, What
 from sot_tui.engine.commands import Commands, Running
 from sot_tui.engine.core import Core
@@ -33,16 +33,16 @@ from sot_tui.engine.fold import (
     RowsAre,
     WakesAre,
 )
+from sot_tui.engine.home_watch import Mailboxes, watch
 from sot_tui.engine.hosting import HOST_TRY_SECS, Hosting
 from sot_tui.engine.mail.mailroom import Mailroom
-from sot_tui.engine.observe import Observer
+from sot_tui.engine.registry_observer import Observer
 from sot_tui.engine.rows.row import BOOT_AT_ONCE
 from sot_tui.engine.session_watch import SessionWatch
 from sot_tui.engine.upkeep.comm_home import HomeKeeper
+from sot_tui.engine.upkeep.live_stamps import Stamps
 from sot_tui.engine.upkeep.notifying import Notifying
-from sot_tui.engine.upkeep.stamps import Stamps
-from sot_tui.engine.watch import Mailboxes, watch
-from sot_tui.fleet import look, set_aside, telling
+from sot_tui.fleet import look, notice_policy, set_aside
 from sot_tui.fleet.values import Fleet, LockPhase, Stance
 from sot_tui.session import ancestry
 from sot_tui.wire.links import LinkStanding
@@ -208,7 +208,7 @@ class Engine:
 
     async def viewer(self, row: str) -> Viewer | NotLive:
         """Open the live terminal of a row: its capsule's own lane, so that nothing of it passes through here."""
-        from sot_tui.engine.rows.viewing import viewer_of  # noqa: PLC0415  (behind the first handles on the screen)
+        from sot_tui.engine.rows.open_terminal import viewer_of  # noqa: PLC0415  (behind the first handles on the screen)
 
         return await viewer_of(self._home.disk, self._environ, row, self._row_work.run)
 
@@ -287,7 +287,7 @@ class Engine:
     async def _write_log(self) -> None:
         lines = self.core.journal.unwritten()
         if lines:
-            await self.core.run("log", lambda: journal.append(self._home, self._environ, lines))
+            await self.core.run("log", lambda: event_log.append(self._home, self._environ, lines))
             self.core.journal.written(lines[-1].number)
 
     # -- duties ------------------------------------------------------------------------------------------------------
@@ -396,7 +396,7 @@ class Engine:
             blocking=self._wake_work.run,
             told=lambda words, good: self.core.tell(Happened(What.WAKE, words, good)),
             seen=lambda unwoken: self.core.tell(WakesAre(unwoken)),
-            with_door=lambda: telling.reachable(self.fleet),
+            with_door=lambda: notice_policy.reachable(self.fleet),
         )
         try:
             await self._wakes.run(self._wake_hint, well)

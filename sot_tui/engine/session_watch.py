@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.report import IDLE
-from sot_tui.agents.sessions import links
-from sot_tui.agents.sessions.machine import Machine
+from sot_tui.agents.sessions import handle_links
+from sot_tui.agents.sessions.discovery import Machine
 from sot_tui.base import paths, processes
 from sot_tui.engine.doors.server_door import ServerDoor
 from sot_tui.engine.duties import until
 from sot_tui.engine.fold import Faulted, Mended, SessionsAre
-from sot_tui.fleet import matching
+from sot_tui.fleet import session_lines
 from sot_tui.fleet.values import Stance
 
 if TYPE_CHECKING:
@@ -83,7 +83,7 @@ class SessionWatch:
                     sessions, linked, asked = await core.run("sessions", partial(self._look, core.fleet))
                 finally:
                     looked.set()
-                by_line = matching.by_line(core.fleet, sessions, linked, core.home.clock.now())
+                by_line = session_lines.by_line(core.fleet, sessions, linked, core.home.clock.now())
                 if by_line != core.fleet.sessions or linked != core.fleet.links:
                     core.tell(SessionsAre(by_line, linked))
                 self._door.seen(asked)
@@ -92,7 +92,7 @@ class SessionWatch:
                 elif core.fleet.faults:
                     core.tell(Mended("agents' files"))
                 well()
-                folders = self._machine.watched | ({links.folder(core.environ)} if linked else set())
+                folders = self._machine.watched | ({handle_links.folder(core.environ)} if linked else set())
                 if folders != watched:
                     await _end(watcher)
                     watched, watcher = folders, asyncio.create_task(self._watch(folders)) if folders else None
@@ -112,7 +112,7 @@ class SessionWatch:
             self._lines = lines
             self._hint.set()
 
-    def _look(self, fleet: Fleet) -> tuple[list[Session], dict[str, links.Link], list[tuple[Server, Asked]]]:
+    def _look(self, fleet: Fleet) -> tuple[list[Session], dict[str, handle_links.Link], list[tuple[Server, Asked]]]:
         home, environ = self._core.home, self._core.environ
         self._machine.attends = fleet.stance is Stance.HOST
         sessions = self._machine.look()
@@ -124,7 +124,7 @@ class SessionWatch:
                     conversations.follow(home, paths.row_folder(environ, row), agent, one.id, _folder_of(one))
             self._kept = {row: (one.pid, one.id) for row, one in now.items()}
         asked = [(server, one) for server in self.servers() for one in server.asked.values()]
-        return sessions, links.read(home, environ, fleet.agents), asked
+        return sessions, handle_links.read(home, environ, fleet.agents), asked
 
     def _is_own(self, session: Session, fleet: Fleet) -> bool:
         """Tell whether a session is that of its row's own agent, and not of one that this has called as a tool.

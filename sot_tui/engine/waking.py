@@ -26,7 +26,7 @@ from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.row import LATCHED, Phase, Refused
 from sot_tui.fleet import wake_reasons
 from sot_tui.fleet.values import Unwoken
-from sot_tui.session import told as marks
+from sot_tui.session import announced_mail as marks
 from sot_tui.wake import policy, prompt
 from sot_tui.wake.policy import UNSEEN, Due, RowFacts, Rung, Sight
 from sot_tui.wake.prompt import WAKE_LINE

@@ -7,7 +7,7 @@ what is not known is null, and a number that could not be counted is null as wel
 from __future__ import annotations
 
 from sot_tui.base.clock import stamp
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import explanation, state as rules, usage
 from sot_tui.fleet.values import LockPhase, MailCount
 

@@ -10,10 +10,10 @@ from __future__ import annotations
 
 from sot_tui.agents import limit_words
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, NOTHING, WORKING, Part, Report
-from sot_tui.agents.sessions.links import QUESTION_CHARS, Link
+from sot_tui.agents.sessions.handle_links import QUESTION_CHARS, Link
 from sot_tui.agents.sessions.usage import NO_USAGE, Usage
 from sot_tui.base.clock import seconds_of
-from sot_tui.base.light import NamedTuple
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.values import Agent, State
 
 COMMAND_SECS = 600.0

@@ -6,9 +6,9 @@ import time
 
 from sot_tui.agents import catalog, report
 from sot_tui.base.clock import CLOCK_SLACK_SECS, age_text, seconds_of
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts
-from sot_tui.fleet import telling, usage
+from sot_tui.fleet import notice_policy, usage
 from sot_tui.fleet.evidence import NONE, PROCESS, REGISTRY, Verdict
 from sot_tui.fleet.state import (
     OTHER_BOX,
@@ -75,14 +75,14 @@ def explain(fleet: Fleet, one: Agent, now: float) -> tuple[Reason, ...]:
         reasons.append(Reason("mail", _mail(fleet.mail_of(one.handle), ended=has_ended(fleet, one.handle, now))))
     session = session_of(fleet, one)
     reasons += map(Reason._make, usage.details(session.usage, now) if session else ())
-    if one.handle in fleet.unwoken and (telling.is_typed(fleet, one) or not (session and session.door)):
+    if one.handle in fleet.unwoken and (notice_policy.is_typed(fleet, one) or not (session and session.door)):
         reasons.append(Reason("wake", _wake(fleet.unwoken[one.handle], now)))
     if one.workspace_id or row_of(fleet, one) is not None:
         reasons.append(Reason("row", _row(fleet, one)))
     elif session is not None:
         reasons.append(Reason("runs", where(session)))
     reasons.append(Reason("root", one.root or "not said"))
-    if not one.label and not has_ended(fleet, one.handle, now) and (way := telling.way(fleet, one)):
+    if not one.label and not has_ended(fleet, one.handle, now) and (way := notice_policy.way(fleet, one)):
         reasons.append(Reason("told by", way))
     return tuple(reasons)
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from sot_tui.base import typed
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base import typed_values
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.glance import WORDS, Line
 from sot_tui.fleet.state import Shown, called, derive
 
@@ -28,7 +28,7 @@ def terms(text: str, fields: frozenset[str] = _FILTER_FIELDS) -> tuple[Term, ...
     """Return the words of a filter: `state:blocked`, `host:box`, a plain text, and any of them behind a `!`."""
     found = []
     for word in text.casefold().split():
-        bare = typed.handle(word.removeprefix("!"))
+        bare = typed_values.handle(word.removeprefix("!"))
         field, sign, value = bare.partition(":")
         known = bool(sign) and field in fields
         # A word that is still being typed (`!`, `state:`) hides nobody.

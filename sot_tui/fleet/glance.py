@@ -12,7 +12,7 @@ from collections import Counter
 from enum import IntEnum
 from functools import lru_cache
 
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.state import Why
 from sot_tui.fleet.values import Reading, State

@@ -12,15 +12,15 @@ from contextlib import suppress
 from types import MappingProxyType
 
 from sot_tui.agents import report
-from sot_tui.agents.sessions import links
-from sot_tui.agents.sessions.machine import Machine
+from sot_tui.agents.sessions import handle_links
+from sot_tui.agents.sessions.discovery import Machine
 from sot_tui.base import paths
 from sot_tui.base.errors import Refused
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import inbox, names, registry, registry_lock
 from sot_tui.comm.lock_files import LockIs
 from sot_tui.comm.registry import Registry, Unread
-from sot_tui.fleet import entries, matching, set_aside, unopened_mail, wake_reasons
+from sot_tui.fleet import registry_entry, session_lines, set_aside, unopened_mail, wake_reasons
 from sot_tui.fleet.values import (
     WEDGED_SECS,
     Agent,
@@ -80,7 +80,7 @@ def agents_in(book: Registry, before: Named = _NOBODY) -> Named:
     agents = {
         handle: before.agents[handle]
         if handle in texts and known.get(handle) == texts[handle]
-        else entries.agent(handle, book.agents[handle])
+        else registry_entry.agent(handle, book.agents[handle])
         for handle in sorted(book.agents)
     }
     return Named(MappingProxyType(agents), texts)
@@ -160,7 +160,7 @@ def states(home: Home, environ: Mapping[str, str], settings: Config, book: Regis
         seen = seen._replace(mail={seen.operator: open_questions.counted(home, seen.operator, Mail(), (), ())})
     found, machine = rows(home, environ, host), Machine(home, environ, settings.of("agent_folders"))
     try:
-        sessions, linked = machine.look(), links.read(home, environ, seen.agents)
+        sessions, linked = machine.look(), handle_links.read(home, environ, seen.agents)
     finally:
         machine.close()
     unseen = {
@@ -170,7 +170,7 @@ def states(home: Home, environ: Mapping[str, str], settings: Config, book: Regis
     }
     faults = tuple(Fault(duty, words, home.clock.now()) for duty, words in unseen.items() if words)
     seen = seen._replace(rows={row.id: row for row in found or ()}, links=linked, faults=faults)
-    return seen._replace(sessions=matching.by_line(seen, sessions, linked, home.clock.now()))
+    return seen._replace(sessions=session_lines.by_line(seen, sessions, linked, home.clock.now()))
 
 
 def rows(home: Home, environ: Mapping[str, str], host: str) -> tuple[RowSeen, ...] | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hashlib import sha256
 
 from sot_tui.base.clock import stamp
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import explanation, state as rules
 from sot_tui.fleet.state import Why
 from sot_tui.fleet.values import MAIL, Agent, Request

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.agents.occupant import Occupant
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import State
 

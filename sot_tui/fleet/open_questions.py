@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sot_tui.agents.doors.form import OWN_WORDS, QUESTION
 from sot_tui.base.errors import Unreadable
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import questions
 from sot_tui.fleet.values import MAIL, MailCount, Request
 

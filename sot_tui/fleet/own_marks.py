@@ -10,8 +10,8 @@ import fcntl
 import os
 from types import MappingProxyType
 
-from sot_tui.base import jsonline, paths, stored
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -73,7 +73,7 @@ class MarksFile:
     def read(self) -> Marks:
         """Return what it holds."""
         try:
-            said: Any = stored.read(self._disk, self.path).get("marks")
+            said: Any = stored_format.read(self._disk, self.path).get("marks")
         except FileNotFoundError:
             return Marks()
         except OSError as error:
@@ -94,7 +94,7 @@ class MarksFile:
                 marks = self.read()
                 if not marks.fault:
                     whole = {"marks": marks.changed(key, values).said}
-                    stored.write(self._disk, f"{self.path}.tmp.{os.getpid()}", self.path, whole)
+                    stored_format.write(self._disk, f"{self.path}.tmp.{os.getpid()}", self.path, whole)
             finally:
                 self._disk.close(lock)
         except OSError as error:

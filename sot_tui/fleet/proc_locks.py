@@ -11,7 +11,7 @@ from __future__ import annotations
 import os
 import sys
 
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.lock_table import Listed, parse
 from sot_tui.base.proof import UNREAD
 from sot_tui.comm.mounts import FRESH_KINDS, NETWORK_KINDS, mount_under

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from types import MappingProxyType
 
-from sot_tui.base import jsonline, paths, stored
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.values import Aside
 
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ def write(home: Home, environ: Mapping[str, str], by_handle: Mapping[str, Aside]
     try:
         paths.make_own_state(home.disk, environ)
         draft = f"{path}.tmp.{home.procs.pid()}.{home.procs.serial()}"
-        stored.write(home.disk, draft, path, whole)
+        stored_format.write(home.disk, draft, path, whole)
     except OSError as error:
         return f"{path} could not be written: {error.strerror}"
     return ""
@@ -58,7 +58,7 @@ def write(home: Home, environ: Mapping[str, str], by_handle: Mapping[str, Aside]
 
 def _read(home: Home, path: str) -> tuple[dict[str, Any], str]:
     try:
-        return stored.read(home.disk, path, FILE_LIMIT), ""
+        return stored_format.read(home.disk, path, FILE_LIMIT), ""
     except FileNotFoundError:
         return {}, ""
     except OSError as error:

@@ -16,7 +16,7 @@ from sot_tui.agents import catalog
 from sot_tui.agents.report import ASKED, BLOCKED, FILE, NOTHING, Report
 from sot_tui.agents.sessions.usage import NO_USAGE
 from sot_tui.base.clock import age_text, seconds_of
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import is_live_stamp
 from sot_tui.fleet.evidence import NO_LINK, NONE, REGISTRY, Evidence, Verdict, weigh
 from sot_tui.fleet.usage import Plan, limit_summary

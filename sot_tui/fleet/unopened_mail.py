@@ -7,8 +7,8 @@ It is the dashboard's own and no part of the comm home; a file that cannot be re
 
 from __future__ import annotations
 
-from sot_tui.base import jsonline, paths, stored
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import cursor, frames
 from sot_tui.fleet.values import MailCount
 
@@ -59,7 +59,7 @@ def write(home: Home, own_state: str, by_handle: Mapping[str, Sequence[Waits]]) 
     try:
         paths.make_folder(home.disk, own_state)
         draft = f"{path}.tmp.{home.procs.pid()}.{home.procs.serial()}"
-        stored.write(home.disk, draft, path, whole)
+        stored_format.write(home.disk, draft, path, whole)
     except OSError as error:
         return f"{path} could not be written: {error.strerror}"
     return ""
@@ -84,7 +84,7 @@ def counted(mail: Mail, rows: Sequence[Waits]) -> Mail:
 
 def _whole(home: Home, own_state: str) -> dict[str, Any]:
     try:
-        return stored.read(home.disk, f"{own_state}/{FILE}", FILE_LIMIT)
+        return stored_format.read(home.disk, f"{own_state}/{FILE}", FILE_LIMIT)
     except (OSError, jsonline.NotStrict):
         return {}
 

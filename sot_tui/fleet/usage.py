@@ -8,7 +8,7 @@ import time
 from sot_tui.agents import catalog
 from sot_tui.agents.sessions.usage import WEEK
 from sot_tui.base.clock import age_text, stamp
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

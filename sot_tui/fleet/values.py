@@ -6,9 +6,9 @@ from enum import Enum
 from types import MappingProxyType
 
 from sot_tui.agents.report import NOTHING, Report
-from sot_tui.agents.sessions.links import Link  # noqa: TC001  (as below)
+from sot_tui.agents.sessions.handle_links import Link  # noqa: TC001  (as below)
 from sot_tui.agents.sessions.session import Session  # noqa: TC001  (a window reads a fleet by its types)
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
 
 if TYPE_CHECKING:

@@ -7,8 +7,8 @@ It is this program's own, no part of the comm home, and nothing that is done dep
 
 from __future__ import annotations
 
-from sot_tui.base import jsonline, paths, stored
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.values import Unwoken
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ KEEP_SECS = 10.0
 def read(home: Home, environ: Mapping[str, str]) -> dict[str, Unwoken]:
     """Return what the daemon of this box says of the rows of this comm home, nothing where none speaks."""
     try:
-        whole = stored.read(home.disk, paths.wakes_file(environ), FILE_LIMIT)
+        whole = stored_format.read(home.disk, paths.wakes_file(environ), FILE_LIMIT)
     except (OSError, jsonline.NotStrict):
         return {}
     said, at = whole.get(home.path), whole.get("at")
@@ -44,7 +44,7 @@ def write(home: Home, environ: Mapping[str, str], by_handle: Mapping[str, Unwoke
     try:
         paths.make_own_state(home.disk, environ)
         draft = f"{path}.tmp.{home.procs.pid()}.{home.procs.serial()}"
-        stored.write(home.disk, draft, path, whole)
+        stored_format.write(home.disk, draft, path, whole)
     except OSError as error:
         return f"{path} could not be written: {error.strerror}"
     return ""

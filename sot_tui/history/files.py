@@ -14,14 +14,14 @@ from itertools import compress, filterfalse
 from operator import attrgetter, not_
 
 from sot_tui.agents.sessions.codex_files import names_in
-from sot_tui.agents.sessions.machine import Machine
+from sot_tui.agents.sessions.discovery import Machine
 from sot_tui.agents.sessions.session import Files, object_in
 from sot_tui.agents.transcripts import claude_records, codex_records
 from sot_tui.agents.transcripts.events import SUBAGENT
 from sot_tui.base import config
 from sot_tui.base.disk import read_head
 from sot_tui.base.jsonline import text_at
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping

@@ -12,7 +12,7 @@ from itertools import groupby
 from sot_tui.agents.conversations import is_id
 from sot_tui.agents.sessions.session import moment
 from sot_tui.agents.transcripts import events
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.history import in_git, search, wording
 from sot_tui.history.files import said_in
 

@@ -11,9 +11,9 @@ from contextlib import suppress
 from functools import partial
 
 from sot_tui.base.errors import SotError, Unreadable
-from sot_tui.base.light import NamedTuple
-from sot_tui.work import checkout, cleaning, git
-from sot_tui.work.merge import trial
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.work import checkout, git, remove_worktree
+from sot_tui.work.merge import dry_run
 
 MERGED, NOT_MERGED, UNKNOWN = "merged", "not merged", "not known"
 COMMITTED, NOT_COMMITTED = "committed", "not committed"
@@ -65,9 +65,9 @@ class Branch:
 
     def _look(self, top: str, name: str, since: str) -> str:
         """Read the branch's commits, and return how it stands as a whole."""
-        refs = _ask(top, "for-each-ref", "--format=%(refname)", "refs/heads", cleaning.MERGED).split("\n")
+        refs = _ask(top, "for-each-ref", "--format=%(refname)", "refs/heads", remove_worktree.MERGED).split("\n")
         ref, base = f"refs/heads/{name}", f"refs/heads/{self._base}"
-        squashed = [one for one in refs if one.rpartition("/")[0] == f"{cleaning.MERGED}/{name}"]
+        squashed = [one for one in refs if one.rpartition("/")[0] == f"{remove_worktree.MERGED}/{name}"]
         if ref in refs:
             self._commits = _commits(top, since, ref, *squashed)
             self._made_here = _commits(top, since, "-g", "--grep-reflog=^commit", ref)
@@ -82,7 +82,7 @@ class Branch:
         ahead = set(_ask(top, "rev-list", ref, *squashed, "--not", base, "--").split())
         own = {one.origin for one in self._made_here}
         self._commits = [one for one in self._commits if one.id in ahead or one.origin in own]
-        tips = trial.squashed(partial(git.text, top), base, ref)  # squashed, and not cleaned up yet
+        tips = dry_run.squashed(partial(git.text, top), base, ref)  # squashed, and not cleaned up yet
         self._unmerged = set(_ask(top, "rev-list", ref, "--not", base, *squashed, *tips, "--").split())
         return NOT_MERGED if self._unmerged else MERGED if merges or tips else ""
 

@@ -16,7 +16,7 @@ from contextlib import closing, suppress
 from sot_tui.agents.transcripts.events import FOLDER, SAID
 from sot_tui.base import paths
 from sot_tui.base.errors import Refused
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import home_here
 from sot_tui.history.files import Archive, Said, said_in
 

@@ -11,7 +11,7 @@ from collections import deque
 from sot_tui.agents.conversations import is_id
 from sot_tui.agents.sessions.session import moment
 from sot_tui.agents.transcripts import events
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.history import index
 from sot_tui.history.files import Said, said_in
 

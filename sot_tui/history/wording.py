@@ -7,7 +7,7 @@ import time
 
 from sot_tui.agents.transcripts import events
 from sot_tui.base import paths
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from sot_tui.history.search import Hit

@@ -6,7 +6,7 @@ A hook runs after every tool of every session, so this is asked before anything 
 
 from __future__ import annotations
 
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.session import scratch
 
 if TYPE_CHECKING:

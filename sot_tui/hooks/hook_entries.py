@@ -15,7 +15,7 @@ import re
 from sot_tui.agents.catalog import DEFAULT, HOOKED
 from sot_tui.agents.table import HOOK, NOTIFY, Entry
 from sot_tui.base.errors import Refused
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import NAME
 
 if TYPE_CHECKING:

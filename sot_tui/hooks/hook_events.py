@@ -9,13 +9,13 @@ stderr, and the agent's turn goes on.
 from __future__ import annotations
 
 from sot_tui.base.clock import is_stamp_shape, stamp
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import LINE_LIMIT
 from sot_tui.comm import facts
 from sot_tui.comm.facts import MACHINE, USER, Verb
 from sot_tui.comm.registry import NotWritten
 from sot_tui.comm.registry_lock import Wait
-from sot_tui.hooks import heartbeat, notices
+from sot_tui.hooks import heartbeat, stop_feedback
 from sot_tui.session import scratch, stamping, turns
 from sot_tui.session.stamping import Said
 
@@ -40,7 +40,7 @@ BEAT_S = 60.0
 
 def origin_of(prompt: str) -> str:
     """Return who a prompt comes from: `user`, or `machine` for the wake line and what agents put in themselves."""
-    machine = prompt.startswith(_MACHINE_STARTS) or _MACHINE_SIGN in prompt or notices.is_notice(prompt)
+    machine = prompt.startswith(_MACHINE_STARTS) or _MACHINE_SIGN in prompt or stop_feedback.is_notice(prompt)
     return MACHINE if machine else USER
 
 
@@ -50,9 +50,9 @@ def begin_turn(home: Home, here: Context, prompt: str, session: str) -> str:
     Also noted for a session that is no agent yet, which may join before the turn is over.
     """
     entry = stamping.entry_of(here)
-    if notices.is_notice(prompt, notices.told(home, session)) and entry and entry.get("floor") is not None:
+    if stop_feedback.is_notice(prompt, stop_feedback.told(home, session)) and entry and entry.get("floor") is not None:
         return ""
-    notices.forget(home, session)
+    stop_feedback.forget(home, session)
     origin = origin_of(prompt)
     turns.begin(home, here.self_file, session, origin)
     return _say(home, here, Said(Verb.PROMPT, None, origin))

@@ -11,7 +11,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.base.jsonline import NotStrict, decode_object, text_at
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from typing import Any

@@ -6,10 +6,10 @@ import os
 
 from sot_tui.agents import catalog
 from sot_tui.agents.doors import bells
-from sot_tui.agents.sessions import links
+from sot_tui.agents.sessions import handle_links
 from sot_tui.base import processes
-from sot_tui.base.light import TYPE_CHECKING
-from sot_tui.session import told
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.session import announced_mail
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -21,9 +21,9 @@ if TYPE_CHECKING:
 def watch(home: Home, state: Mapping[str, str], event: Input) -> dict[str, object]:
     """Hang the session's bell, and return what has it watched. An Esc, and what was told, outlast a `/clear`."""
     bell = bells.of(home, state, event.session)
-    before = bell.hang(links.agent_above(home.procs.pid())[0])
+    before = bell.hang(handle_links.agent_above(home.procs.pid())[0])
     if before and event.text("source") == "clear":
-        told.hand_on(home, before, event.session)
+        announced_mail.hand_on(home, before, event.session)
         if bells.of(home, state, before).has(bells.TURN):
             bell.mark(bells.TURN)
     name = event.text("hook_event_name") or "SessionStart"
@@ -34,16 +34,16 @@ def is_due(home: Home, handle: str, event: Input) -> bool:
     """Claim the mail that the session was not told of; neither a sub-agent nor an agent inside another is told."""
     if not event.session or event.text("agent_id") or event.text("agentId") or event.is_true("is_interrupt"):
         return False
-    count = told.untold(home, handle, event.session)
-    if count is None or _is_nested(home.procs.pid()) or links.is_anothers(home, os.environ, handle):
+    count = announced_mail.untold(home, handle, event.session)
+    if count is None or _is_nested(home.procs.pid()) or handle_links.is_anothers(home, os.environ, handle):
         return False
-    return told.claim(home, event.session, count)
+    return announced_mail.claim(home, event.session, count)
 
 
 def as_context(event: Input) -> dict[str, object]:
     """Return the notice as the model gets it beside a prompt or a result; Copilot CLI names no event."""
     name = event.text("hook_event_name")
-    context: dict[str, object] = {"additionalContext": told.NOTICE}
+    context: dict[str, object] = {"additionalContext": announced_mail.NOTICE}
     return {"hookSpecificOutput": {"hookEventName": name, **context}} if name else context
 
 

@@ -15,11 +15,11 @@ from codecs import BOM_UTF8
 from contextlib import suppress
 
 from sot_tui.agents.catalog import HOOKED
-from sot_tui.base import paths, saved
+from sot_tui.base import paths, saved_text
 from sot_tui.base.clock import stamp
 from sot_tui.base.errors import Refused, Unreadable
 from sot_tui.base.jsonline import NotStrict, decode_object
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import lasting_path, shell_word
 
 if TYPE_CHECKING:
@@ -90,10 +90,10 @@ def read(home: Home, path: str) -> Read:
 
 def _cause(data: bytes) -> str:
     """Return the line and the remedy for the mistakes that people make in JSON; empty for any other."""
-    if (encoding := saved.encoding(data)) != "UTF-8":
+    if (encoding := saved_text.encoding(data)) != "UTF-8":
         return f"it is saved as {encoding}; save it as UTF-8"
     try:
-        json.loads(saved.text(data), parse_int=str)
+        json.loads(saved_text.text(data), parse_int=str)
     except json.JSONDecodeError as error:
         before, rest = error.doc[: error.pos].rstrip(), error.doc[error.pos :]
         if rest.startswith(("//", "/*", "#")):

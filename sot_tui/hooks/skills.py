@@ -17,7 +17,7 @@ from hashlib import sha256
 from sot_tui.agents.catalog import HOOKED
 from sot_tui.base import paths, program
 from sot_tui.base.errors import Unreadable
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -13,7 +13,7 @@ from contextlib import suppress
 
 from sot_tui.agents.sessions.claude_files import usage_folder
 from sot_tui.base.errors import Refused, SotError
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.hooks import settings
 
 if TYPE_CHECKING:

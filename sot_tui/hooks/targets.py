@@ -10,7 +10,7 @@ from contextlib import suppress
 
 from sot_tui.agents import catalog
 from sot_tui.base.errors import SotError
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import refuse_cache
 from sot_tui.hooks import hook_entries, settings, skills
 

@@ -14,15 +14,15 @@ import os
 from contextlib import suppress
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import inbox, questions
 from sot_tui.comm.facts import Verb
 from sot_tui.comm.registry import NotWritten
 from sot_tui.comm.registry_lock import Wait
-from sot_tui.hooks import notices, turn_report
+from sot_tui.hooks import stop_feedback, turn_report
 from sot_tui.session import scratch, stamping, turns
+from sot_tui.session.announced_mail import mark_of
 from sot_tui.session.stamping import Said
-from sot_tui.session.told import mark_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -216,7 +216,7 @@ def _hold(home: Home, end: TurnEnd, mail: _Mail) -> Hold | None:
         return None
     if end.session and end.transcript:
         # Before it is told: the transcript's reader knows by it that the notice starts no turn.
-        notices.tell(home, end.session, mail.reason)
+        stop_feedback.tell(home, end.session, mail.reason)
     return Hold(mail.reason, kept)
 
 
@@ -228,13 +228,13 @@ def _pass(home: Home, here: Context, end: TurnEnd, told_before: list[str]) -> tu
     said = [Said(marker.verb, marker.text)] if marker else []
     stamped = stamping.say(home, here.name, here.row, [*said, Said(Verb.STOP)], Wait.RULED)
     turns.end(home, here.self_file)
-    notices.forget(home, end.session)
+    stop_feedback.forget(home, end.session)
     return (stamped.sentence,) if isinstance(stamped, NotWritten) else ()
 
 
 def _told_in_this_turn(home: Home, end: TurnEnd) -> list[str]:
     """Return why this turn was held so far; what an earlier turn left, which no stop ended, is forgotten."""
     if not end.held_before:
-        notices.forget(home, end.session)
+        stop_feedback.forget(home, end.session)
         return []
-    return notices.told(home, end.session)
+    return stop_feedback.told(home, end.session)

@@ -13,10 +13,10 @@ import re
 from contextlib import suppress
 
 from sot_tui.base.jsonline import decode_like_jq
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import LINE_LIMIT
 from sot_tui.comm.facts import Verb
-from sot_tui.hooks.notices import is_notice
+from sot_tui.hooks.stop_feedback import is_notice
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

@@ -12,7 +12,7 @@ import re
 from importlib import import_module
 
 from sot_tui import cli
-from sot_tui.base.light import NamedTuple
+from sot_tui.base.light_typing import NamedTuple
 
 _OPTION = re.compile(r"(?<![\w-])(--?[a-z][a-z-]*)(?: ('[^']*'|@?\w[\w:.|-]*))?")
 _LISTS = {"VERB": r"(?m)^VERB is ([a-z][^.]*)", "EVENT": r"(?m)^  ([a-z-]+(?:, [a-z-]+)*)  "}

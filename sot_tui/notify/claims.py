@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from threading import Lock
 
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from sot_tui.base.clock import Clock

@@ -10,7 +10,7 @@ from __future__ import annotations
 import socket
 
 from sot_tui.base import peers
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.notify import frame as frames
 
 if TYPE_CHECKING:

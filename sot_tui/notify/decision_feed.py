@@ -14,7 +14,7 @@ import stat
 from contextlib import suppress
 
 from sot_tui.base.errors import Unreadable
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import visible
 from sot_tui.notify import decision_log, decision_outcome, engine_pushes
 from sot_tui.notify.decision_outcome import Came

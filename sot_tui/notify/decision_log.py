@@ -12,7 +12,7 @@ import os
 from contextlib import suppress
 
 from sot_tui.base import paths
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home

@@ -10,7 +10,7 @@ import re
 from enum import Enum
 
 from sot_tui.base import jsonline
-from sot_tui.base.light import NamedTuple
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.notify import decide, decision_log
 from sot_tui.notify.wording import NO_COMPOSER, NO_HELPER
 

@@ -7,7 +7,7 @@ Silent events are logged too. What the composer says can change a title and a bo
 
 from __future__ import annotations
 
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import decide, decision_log, event as events
 from sot_tui.notify.decision_log import HELD_BACK, NOT_SENT, REHEARSAL, Entry
 from sot_tui.notify.wording import BAD_CONFIGURATION, NO_COMPOSER, Words

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from sot_tui.base import jsonline
 from sot_tui.base.clock import age_text
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import frames
 from sot_tui.fleet.values import LockPhase
 from sot_tui.notify import event as events, text

@@ -8,7 +8,7 @@ changed, and says of itself no more than its fourteen fields: no environment, no
 from __future__ import annotations
 
 from sot_tui.base.errors import Refused
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import text
 
 if TYPE_CHECKING:

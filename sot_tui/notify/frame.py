@@ -11,7 +11,7 @@ import json
 
 from sot_tui.base import jsonline
 from sot_tui.base.errors import Refused
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events
 from sot_tui.notify.event import Event
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 
 from sot_tui.base.errors import Refused
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events, text
 
 if TYPE_CHECKING:

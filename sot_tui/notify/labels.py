@@ -16,7 +16,7 @@ from threading import Lock
 
 from sot_tui.base import jsonline, paths
 from sot_tui.base.errors import Refused
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events, generated_text, text
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import (
     decision_log,
     decision_outcome,

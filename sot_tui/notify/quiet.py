@@ -7,7 +7,7 @@ moment is an argument, and what was held back is the caller's.
 
 from __future__ import annotations
 
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import text
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, Notice
 

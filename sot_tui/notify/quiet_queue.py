@@ -11,7 +11,7 @@ import json
 import os
 
 from sot_tui.base import config, jsonline, paths
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import decision_log, quiet
 from sot_tui.notify.decide import Notice
 

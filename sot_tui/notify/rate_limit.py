@@ -11,7 +11,7 @@ from contextlib import suppress
 
 from sot_tui.base import jsonline, paths
 from sot_tui.base.clock import age_text
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home

@@ -10,8 +10,8 @@ from __future__ import annotations
 from contextlib import suppress
 from enum import Enum
 
-from sot_tui.base import jsonline, paths, stored
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import settings
 
 if TYPE_CHECKING:
@@ -85,15 +85,15 @@ def _write(home: Home, path: str, environ: Mapping[str, str], what: str, target:
         "managed": environ.get("SYSTEMD_EXEC_PID") == str(pid),
     }
     with suppress(OSError, jsonline.NotStrict):
-        if stored.read(home.disk, path, _RECORD_BYTES) == said:
+        if stored_format.read(home.disk, path, _RECORD_BYTES) == said:
             return
-    stored.write(home.disk, f"{path}.tmp.{pid}.{home.procs.serial()}", path, said)
+    stored_format.write(home.disk, f"{path}.tmp.{pid}.{home.procs.serial()}", path, said)
 
 
 def _read(home: Home, path: str, environ: Mapping[str, str], here: Target | None) -> Serves | None:
     """Return what a process wrote down, while it lives; what another hand wrote says nothing."""
     try:
-        said = stored.read(home.disk, path, _RECORD_BYTES)
+        said = stored_format.read(home.disk, path, _RECORD_BYTES)
     except (OSError, jsonline.NotStrict):
         return None
     pid, texts = said.get("pid"), [said.get(name) for name in ("start", "what", "mark", "settings")]

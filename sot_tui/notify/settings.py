@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import paths, saved, typed
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base import paths, saved_text, typed_values
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -60,7 +60,7 @@ def keep_topic(home: Home, environ: Mapping[str, str], url: str) -> None:
 
 def is_disabled(environ: Mapping[str, str]) -> bool:
     """Tell whether pushes are turned off. A value that is neither true nor false turns them off too."""
-    return typed.is_on(environ.get("STEWARD_NTFY_DISABLED", ""))
+    return typed_values.is_on(environ.get("STEWARD_NTFY_DISABLED", ""))
 
 
 def doubts(home: Home, environ: Mapping[str, str]) -> tuple[str, ...]:
@@ -76,7 +76,7 @@ def doubts(home: Home, environ: Mapping[str, str]) -> tuple[str, ...]:
         found.append("STEWARD_NTFY_URL is no http or https address, so nothing can be sent")
     elif len(url.split()) > 1:
         found.append("STEWARD_NTFY_URL contains a space or a second line; give only the address")
-    if is_disabled(environ) and typed.truth(environ["STEWARD_NTFY_DISABLED"]) is None:
+    if is_disabled(environ) and typed_values.truth(environ["STEWARD_NTFY_DISABLED"]) is None:
         found.append("STEWARD_NTFY_DISABLED should be true or false; pushes stay off until it is")
     return tuple(found)
 
@@ -117,16 +117,16 @@ def workspace(environ: Mapping[str, str]) -> str:
 
 
 def _secret(home: Home, environ: Mapping[str, str], name: str) -> str:
-    if direct := typed.bare(environ.get(name, "")):
+    if direct := typed_values.bare(environ.get(name, "")):
         return direct
     path = environ.get(f"{name}_FILE", "")
     if not path or "\0" in path:
         return ""
-    return _in_file(home, typed.path(path, environ))
+    return _in_file(home, typed_values.path(path, environ))
 
 
 def _in_file(home: Home, path: str) -> str:
     try:
-        return typed.bare(saved.text(home.disk.read_up_to(path, SECRET_BYTES)))
+        return typed_values.bare(saved_text.text(home.disk.read_up_to(path, SECRET_BYTES)))
     except (OSError, ValueError):
         return ""

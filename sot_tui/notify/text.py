@@ -12,7 +12,7 @@ import re
 import unicodedata
 
 from sot_tui.base import jsonline
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

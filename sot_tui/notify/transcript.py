@@ -12,7 +12,7 @@ import json
 import os
 import re
 
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events, text
 
 if TYPE_CHECKING:

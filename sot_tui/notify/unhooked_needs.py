@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import ERROR, REPORT, SCREEN, TITLE
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.evidence import COMMAND_SECS
 from sot_tui.fleet.state import Why

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.base.light import NamedTuple
+from sot_tui.base.light_typing import NamedTuple
 
 NO_COMPOSER = "composer unavailable"
 

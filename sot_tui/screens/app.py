@@ -34,6 +34,7 @@ from sot_tui.fleet.own_marks import MarksFile
 from sot_tui.fleet.values import Fleet
 from sot_tui.screens import alerts, places, themes
 from sot_tui.screens.actions import Where, bindings
+from sot_tui.screens.base_screen import Place, fault_words
 from sot_tui.screens.desk import Desk
 from sot_tui.screens.dialogs.palette import Everything, Palette
 from sot_tui.screens.early_client import EarlyClient
@@ -41,7 +42,6 @@ from sot_tui.screens.event_reader import EventLog
 from sot_tui.screens.glyphs import AsciiSigns
 from sot_tui.screens.key_queue import KeyQueue
 from sot_tui.screens.list.nav import NavScreen
-from sot_tui.screens.place import Place, fault_words
 from sot_tui.screens.terminal import own_keys
 from sot_tui.screens.terminal.cells import UnderlineKinds
 from sot_tui.screens.terminal_driver import TerminalDriver, key_for_row
@@ -205,7 +205,7 @@ class SotApp(App[None]):
 
     def follow_git(self, home: Home) -> None:
         """Start keeping the facts of git."""
-        from sot_tui.screens.changes.watch import GitWatch
+        from sot_tui.screens.changes.git_watch import GitWatch
 
         self.desk.git = GitWatch(self.desk, home, self._changed)
         self.run_worker(self.desk.git.run(), group="git", exit_on_error=False)
@@ -420,7 +420,7 @@ async def _host(home: Home, app: SotApp, client: EarlyClient, ended: asyncio.Eve
     """Load the engine when the first frame stands, and sit at it until the app has ended; return what is to be told."""
     await app.shown.wait()
     try:
-        from sot_tui.engine.seat import seat_here
+        from sot_tui.engine.host_or_client import seat_here
 
         seat = seat_here(home, os.environ, readonly=readonly)
         async with seat:

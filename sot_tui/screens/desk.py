@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import Client
     from sot_tui.fleet.glance import Glance, Line
     from sot_tui.fleet.values import Fleet
-    from sot_tui.screens.changes.watch import GitWatch
+    from sot_tui.screens.changes.git_watch import GitWatch
     from sot_tui.screens.dialogs.spawn_form import Form
 
 SAID_FOR_SECS = 8.0

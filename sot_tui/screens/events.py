@@ -16,11 +16,11 @@ from sot_tui.engine.client import Outcome
 from sot_tui.fleet import filters
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
+from sot_tui.screens.base_screen import MEDIUM_FROM, Place
 from sot_tui.screens.event_reader import EventLog
-from sot_tui.screens.place import MEDIUM_FROM, Place
-from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
 from sot_tui.screens.widgets.filter import FilterLine
 from sot_tui.screens.widgets.lines import Lines, Piece
+from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult

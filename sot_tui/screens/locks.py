@@ -19,9 +19,9 @@ from sot_tui.fleet import proc_locks
 from sot_tui.fleet.values import LockPhase
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.place import MEDIUM_FROM, WIDE_FROM, Place
-from sot_tui.screens.widgets.bars import KeyLine, MessageLine
+from sot_tui.screens.base_screen import MEDIUM_FROM, WIDE_FROM, Place
 from sot_tui.screens.widgets.lines import Lines, Piece
+from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult

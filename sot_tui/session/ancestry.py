@@ -11,7 +11,7 @@ from enum import Enum
 
 from sot_tui.agents import catalog, codex
 from sot_tui.base import processes
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

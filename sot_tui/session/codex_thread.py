@@ -10,9 +10,9 @@ import os
 
 from sot_tui.agents import catalog, codex
 from sot_tui.agents.conversations import is_id
-from sot_tui.agents.sessions import links
+from sot_tui.agents.sessions import handle_links
 from sot_tui.base import paths, processes
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import NO_PROGRAMS
 from sot_tui.comm import names
 from sot_tui.session import identity
@@ -55,7 +55,7 @@ def _is_shared_slot_taken(home: Home, environ: Mapping[str, str]) -> bool:
     """Tell whether the self file of all plain terminals is another agent's, and not that of a join in the shell."""
     slot = f"{home.selves}/{names.declared_host(environ, home.procs)}__{identity.NO_ROW}.txt"
     handle = identity.handle_in_slot(home, slot)
-    return names.is_file_safe(handle) and links.is_anothers(home, environ, handle)
+    return names.is_file_safe(handle) and handle_links.is_anothers(home, environ, handle)
 
 
 def before_verb(home: Home, environ: MutableMapping[str, str], verb: str) -> None:

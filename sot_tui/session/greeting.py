@@ -7,7 +7,7 @@ handle it never asked for.
 
 from __future__ import annotations
 
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.facts import Verb
 from sot_tui.comm.registry_lock import Wait
 from sot_tui.session import identity, joining, scratch, stamping, start as session_start, turns

@@ -15,7 +15,7 @@ from enum import Enum
 from sot_tui.base.disk import read_head
 from sot_tui.base.errors import Misuse, Refused, Unreadable, told_by
 from sot_tui.base.jsonline import text_at
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import ensure_home
 from sot_tui.comm.registry import Registry, Unread

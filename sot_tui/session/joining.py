@@ -11,17 +11,17 @@ import os
 import shlex
 from contextlib import suppress
 
-from sot_tui.agents.sessions import links
+from sot_tui.agents.sessions import handle_links
 from sot_tui.base.clock import seconds_of, stamp
 from sot_tui.base.errors import Exit, told_by
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts, names, registry
 from sot_tui.comm.facts import Verb
 from sot_tui.comm.home import PROTOCOL_VERSION
 from sot_tui.comm.registry import NotWritten, Registry
 from sot_tui.comm.registry_lock import Wait
-from sot_tui.session import identity, operators, row_claims, scratch, slots, spelling, turns
-from sot_tui.session.holders import UNKNOWN, Holders
+from sot_tui.session import handle_spelling, identity, operators, row_claims, scratch, slots, turns
+from sot_tui.session.handle_owners import UNKNOWN, Holders
 from sot_tui.session.identity import Binding, Context
 from sot_tui.session.row_claims import NOT_ASKED, Clearance
 from sot_tui.session.rows import NO_HANDLE, SIDE_SHELL
@@ -97,7 +97,7 @@ def join(home: Home, environ: Mapping[str, str], cwd: str, wish: Wish, pin: Pin 
     Raises what `identity.who_am_i` raises.
     """
     here = identity.who_am_i(home, environ, cwd, pin)
-    name, warnings = (wish.name, ()) if pin else spelling.to_join(home, here, wish.name)
+    name, warnings = (wish.name, ()) if pin else handle_spelling.to_join(home, here, wish.name)
     wish, here = wish._replace(name=name), here._replace(notes=(*warnings, *here.notes))
     if why := here.refusal or (not pin and operators.refusal(home, wish.name or here.name, home.procs.pid())):
         return NotJoined((f"comm-join.sh: REFUSING to bind: {why}",), Exit.FAILED)
@@ -161,14 +161,14 @@ def _join(home: Home, environ: Mapping[str, str], here: Context, wish: Wish, *, 
             )
             joined = joined._replace(notes=(*joined.notes, *_taken_over(home, loser, own or choice.handle)))
         slots.note_owner(home, environ, choice.handle, here.project.root)
-        links.note(home, environ, choice.handle, asked="", joins=True)
+        handle_links.note(home, environ, choice.handle, asked="", joins=True)
     untold = row_claims.declared(home, environ, here, choice.handle) if here.row else ""
     return joined._replace(stranded=choice.stranded, notes=(*joined.notes, *untold.splitlines()))
 
 
 def _put_out(home: Home, environ: Mapping[str, str], joined: Joined, book: Registry, *, watched: bool) -> str:
     """Return the handle of a session in another plain terminal that loses its address by this join, or nothing."""
-    if links.is_anothers(home, environ, joined.handle):
+    if handle_links.is_anothers(home, environ, joined.handle):
         return joined.handle
     slot = joined.context.self_file
     entry = book.entry(slot.handle) if slot.shared and names.is_file_safe(slot.handle) else None
@@ -177,7 +177,7 @@ def _put_out(home: Home, environ: Mapping[str, str], joined: Joined, book: Regis
     with suppress(OSError):
         if home.disk.target_stat(_own_slot(home, slot.handle)).st_mtime + 1 >= (seconds_of(entry.get("joined")) or 0):
             return ""  # its last join took the advice
-    return slot.handle if watched or links.is_anothers(home, environ, slot.handle) else ""
+    return slot.handle if watched or handle_links.is_anothers(home, environ, slot.handle) else ""
 
 
 def _own_slot(home: Home, handle: str) -> str:

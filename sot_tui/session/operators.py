@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from sot_tui.base.disk import read_head
 from sot_tui.base.errors import Unreadable, told_by
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.session import ancestry
 from sot_tui.session.slots import SELF_FILE_LIMIT, claim_in
 

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.agents import catalog, own_files
+from sot_tui.agents import catalog, custom_agents
 from sot_tui.agents.table import Table
 from sot_tui.base import processes
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.session import ancestry
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ _ADOPTERS = frozenset({"systemd", "init", "launchd", "tini", "dumb-init", "docke
 def why_not(home: Home, environ: Mapping[str, str], pid: int) -> str:
     """Return why a process may not answer; empty when it may."""
     chain = [process.args for process in ancestry.lineage(home, pid).chain]
-    known = own_files.read(home.disk, environ)
+    known = custom_agents.read(home.disk, environ)
     for table in (*catalog.SHIPPED.values(), *known.tables.values(), *(Table(key, key, key) for key in known.faults)):
         if any(_runs(words, table) for words in chain):
             return f"it runs below {table.name}, an agent"

@@ -10,7 +10,7 @@ import os
 from contextlib import suppress
 
 from sot_tui.base.clock import seconds_said
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
 from sot_tui.session import rows, spawning
 from sot_tui.session.rows import NotDone

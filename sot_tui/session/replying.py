@@ -12,7 +12,7 @@ from contextlib import contextmanager, suppress
 
 from sot_tui.base import paths
 from sot_tui.base.errors import Refused
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import questions
 from sot_tui.session import routes
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.base.clock import stamp
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import frames, inbox, inbox_lock, mounts, names, registry
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ for a yes.
 from __future__ import annotations
 
 from sot_tui.base.jsonline import text_at
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import registry
 from sot_tui.session import identity
 from sot_tui.session.identity import Binding

@@ -8,7 +8,7 @@ by the caller.
 from __future__ import annotations
 
 from sot_tui.base.jsonline import text_at
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.wire import client as wire, endpoints
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ import os
 from contextlib import suppress
 
 from sot_tui.base.disk import read_head
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

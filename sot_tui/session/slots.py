@@ -13,7 +13,7 @@ from enum import Enum
 
 from sot_tui.base import paths
 from sot_tui.base.jsonline import text_at
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names
 
 if TYPE_CHECKING:

@@ -10,13 +10,13 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import catalog
-from sot_tui.base import typed
+from sot_tui.base import typed_values
 from sot_tui.base.clock import seconds_said, stamp
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry_lock import Wait
 from sot_tui.session import identity, rows, slots
-from sot_tui.session.holders import Holders, has_mail
+from sot_tui.session.handle_owners import Holders, has_mail
 from sot_tui.session.rows import Daemon, NotDone, Row
 
 if TYPE_CHECKING:
@@ -281,7 +281,7 @@ def _not_spawned(why: NotDone, notes: tuple[str, ...] = ()) -> Failed:
 
 def _named(present: list[Row], target: str) -> Row | NotDone:
     """Return the one row that a word names: a handle, else an id, else a slug or label."""
-    handle = typed.handle(target)
+    handle = typed_values.handle(target)
     found = [row for row in present if row.handle == handle]
     if not target.startswith("@") and not found:
         found = [row for row in present if row.id == target] or [

@@ -8,7 +8,7 @@ another row has taken meanwhile, is not written.
 from __future__ import annotations
 
 from sot_tui.base.clock import stamp
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts, registry
 from sot_tui.comm.registry import NotWritten, Registry
 from sot_tui.session import identity

@@ -8,7 +8,7 @@ line `BOOTSTRAP-ARM` closes every start, whatever came of it, and nothing has to
 from __future__ import annotations
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.session import identity, joining
 from sot_tui.session.joining import Wish
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.base.clock import is_stamp_shape, stamp
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.session import scratch
 
 if TYPE_CHECKING:

@@ -16,7 +16,7 @@ from enum import Enum
 
 from sot_tui.base.disk import FOLDER_MODE
 from sot_tui.base.errors import Refused, Unreadable, told_by
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.paths import make_folder
 from sot_tui.comm.home import ensure_home
 

@@ -12,10 +12,10 @@ import sys
 from contextlib import suppress
 from enum import Enum
 
-from sot_tui.base import paths, program, typed
+from sot_tui.base import paths, program, typed_values
 from sot_tui.base.disk import FILE_MODE
 from sot_tui.base.errors import Refused, Unreadable
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import shell_word
 
 if TYPE_CHECKING:
@@ -276,7 +276,7 @@ def said_of(left: tuple[str, ...]) -> str:
 def sender(disk: Disk, one: Service, text: str) -> Sender:
     """Return whether the daemon of a service file can push; what the manager itself hands on is not looked at."""
     names, more = _variables(disk, one, text)
-    if typed.is_on(names.get(_DISABLED, "")):
+    if typed_values.is_on(names.get(_DISABLED, "")):
         return Sender.OFF
     if names.get(_TOPIC):
         return Sender.HAS

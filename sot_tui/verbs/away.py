@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import options, typed
+from sot_tui.base import options, typed_values
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
 from sot_tui.verbs.shared.console import answer, misused
@@ -26,7 +26,7 @@ To answer from your phone, also run sot-tui notify answers on.
 def main(argv: list[str]) -> int:
     """Say it; the exit code is 0, 1 (failed) or 2 (usage)."""
     given = options.read(argv, USAGE)
-    away = typed.truth(" ".join(given.words)) if given.words else True
+    away = typed_values.truth(" ".join(given.words)) if given.words else True
     if given.wrong or away is None:
         return misused(USAGE, f"sot-tui away: {given.wrong or 'say on or off'}")
     answer(OwnEngine(home_here(), os.environ).do("set_away", away=away)["sentence"])

@@ -11,18 +11,18 @@ import sys
 from contextlib import suppress
 
 from sot_tui.agents.catalog import IN_CONTRACT, SHIPPED
-from sot_tui.base import about, config, machine, options, paths, program
+from sot_tui.base import about, config, machine_name, options, paths, program
 from sot_tui.base.clock import is_stamp_shape, seconds_of
 from sot_tui.base.disk import FOLDER_MODE
 from sot_tui.base.errors import Exit, SotError
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.proof import own_record
 from sot_tui.base.text import speaks_utf8, visible
 from sot_tui.comm import cursor, mounts, names, registry, registry_lock
 from sot_tui.comm.home import home_here, is_anothers, open_entries
 from sot_tui.comm.registry import Registry
-from sot_tui.fleet import left_behind, look, set_aside
-from sot_tui.hooks import hook_entries, settings as hook_settings, skills, switches, targets
+from sot_tui.fleet import former_names, look, set_aside
+from sot_tui.hooks import disabled_hooks, hook_entries, settings as hook_settings, skills, targets
 from sot_tui.notify import settings as notifier
 from sot_tui.setup import libraries, scripts, services
 from sot_tui.setup.checks import (
@@ -135,7 +135,7 @@ def _findings(home: Home) -> list[Finding]:
     findings += daemon_checks.of_service(_service(home))
     kept = paths.set_aside_file(os.environ)
     findings += box_checks.of_set_aside(kept, set_aside.read(home, os.environ).fault)
-    findings += [Finding(Level.WARN, left_behind.WHAT, *one) for one in left_behind.found(home, os.environ, host)]
+    findings += [Finding(Level.WARN, former_names.WHAT, *one) for one in former_names.found(home, os.environ, host)]
     findings += _agents(home)
     findings += notifier_checks.of_notifier(_notifier(home, settings))
     findings += _taken(home, notifier.socket_path(os.environ))
@@ -182,7 +182,9 @@ def _ways(home: Home, host: str) -> list[Finding]:
     if not silence:
         findings += daemon_checks.of_version(versions.running(home, os.environ, host, own.endpoint), about.version())
     if not os.environ.get("SOT_SELF_HOST"):
-        findings += daemon_checks.of_kept_name(host, machine.system_name(home.procs).lower(), machine.file(os.environ))
+        findings += daemon_checks.of_kept_name(
+            host, machine_name.system_name(home.procs).lower(), machine_name.file(os.environ)
+        )
     if all(one.level is not Level.FAULT for one in findings):  # else its fault is told already
         way = endpoints.of_the_hub(home, os.environ, host)
         gone, hub = "", boxes.hub if isinstance(boxes, topology.Topology) else ""
@@ -320,7 +322,7 @@ def _of_hooks(home: Home, target: Target, hooks: Hooks) -> list[Finding]:
     found = box_checks.of_hooks(hooks)._replace(what=f"hooks of {target.name}")
     if not hooks.here:
         return [found]
-    off = [Finding(Level.WARN, found.what, *one) for one in switches.off(home, target.environ, target.table)]
+    off = [Finding(Level.WARN, found.what, *one) for one in disabled_hooks.off(home, target.environ, target.table)]
     if found.level is not Level.OK:
         return [found, *off]
     findings, what = off or [found], f"files of {target.name}"
@@ -347,15 +349,15 @@ def _installation() -> list[Finding]:
 
 
 def _tried(home: Home) -> list[Finding]:
-    from sot_tui.setup import trial  # noqa: PLC0415  (only where it is asked for)
+    from sot_tui.setup import door_trial  # noqa: PLC0415  (only where it is asked for)
 
     if not endpoints.of_this_box(home, os.environ).endpoint:
         return [Finding(Level.FAULT, "doors", "they are tried through a daemon, and none runs", "sotd run")]
     findings = []
     for table in SHIPPED.values():
         if table.trial and program.on_path(table.program, os.environ) and os.path.isdir(table.folder_in(os.environ)):
-            tell(f"sot-tui doctor: {trial.COST.format(name=table.name)}; Ctrl+C stops it")
-            findings += trial.Trial(home, os.environ, table).run()
+            tell(f"sot-tui doctor: {door_trial.COST.format(name=table.name)}; Ctrl+C stops it")
+            findings += door_trial.Trial(home, os.environ, table).run()
     return findings or [Finding(Level.WARN, "doors", "neither Claude Code nor Codex is set up here, so none was tried")]
 
 

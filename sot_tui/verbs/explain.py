@@ -5,7 +5,7 @@ from __future__ import annotations
 from sot_tui.base import options
 from sot_tui.base.clock import age_text
 from sot_tui.base.errors import Exit, Refused
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import visible
 from sot_tui.comm.home import home_here
 from sot_tui.fleet import as_json, explanation, state as rules

@@ -12,10 +12,10 @@ import os
 
 from sot_tui.agents import catalog, codex
 from sot_tui.agents.claude import ASK_TOOL
-from sot_tui.base import options, paths, typed
+from sot_tui.base import options, paths, typed_values
 from sot_tui.base.errors import Exit, SotError, Unheard
 from sot_tui.base.jsonline import compact
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.home import home_here
 from sot_tui.hooks import hook_input
 from sot_tui.hooks.hook_input import Unfit
@@ -106,7 +106,7 @@ def main(argv: list[str]) -> int:
 
 
 def _is_off() -> bool:
-    return typed.truth(os.environ.get("SOT_COMM_HOOKS")) is False
+    return typed_values.truth(os.environ.get("SOT_COMM_HOOKS")) is False
 
 
 def _guarded(event: str, act: Callable[[], bool]) -> bool:
@@ -203,13 +203,13 @@ def _at_doors(home: Home, call: _Call) -> bool:
 
 
 def _ask(home: Home, call: _Call, state: Mapping[str, str], bell: Bell) -> None:
-    from sot_tui.hooks import asking  # noqa: PLC0415  (as above)
+    from sot_tui.hooks import permission_hook  # noqa: PLC0415  (as above)
 
     table = catalog.HOOKED[call.agent]
-    dialog = asking.Dialog(home, os.environ, table, bell, call.input)
+    dialog = permission_hook.Dialog(home, os.environ, table, bell, call.input)
     if table in catalog.IN_CONTRACT:
         _guarded(call.event, lambda: _by_protocol(home, call._replace(event="permission")))
-    asking.ask(home, state, dialog, say)
+    permission_hook.ask(home, state, dialog, say)
 
 
 def _tell_of_mail(home: Home, call: _Call) -> bool:
@@ -222,7 +222,7 @@ def _tell_of_mail(home: Home, call: _Call) -> bool:
     if not here.name or isinstance(here.book, Unread):  # a poll would fail, and the mail would count as told
         return False
     from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
-    from sot_tui.session.told import NOTICE  # noqa: PLC0415  (as above)
+    from sot_tui.session.announced_mail import NOTICE  # noqa: PLC0415  (as above)
 
     if not mail_notice.is_due(home, here.name, call.input):
         return False
@@ -296,7 +296,7 @@ def _stamp(home: Home, here: Context, call: _Call) -> str:
 
 def _note_session(home: Home, here: Context, call: _Call) -> None:
     """Note which conversation this is, for its handle and its row, and what a dialog of it asks."""
-    from sot_tui.agents.sessions import links  # noqa: PLC0415  (as above)
+    from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (as above)
 
     session, asked = call.input.text("session_id"), None
     if call.event in {"blocked", "prompt"}:
@@ -309,7 +309,7 @@ def _note_session(home: Home, here: Context, call: _Call) -> None:
     if call.input.text("agent_id"):
         session = ""
     if here.name:
-        links.note(home, os.environ, here.name, session, asked)
+        handle_links.note(home, os.environ, here.name, session, asked)
     if here.row:
         from sot_tui.agents import conversations  # noqa: PLC0415  (as above)
 
@@ -326,7 +326,7 @@ def _project_folder(environ: Mapping[str, str]) -> str:
 
 
 def _end_turn(home: Home, here: Context, call: _Call) -> bool:
-    from sot_tui.agents.sessions import links  # noqa: PLC0415  (as above)
+    from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (as above)
     from sot_tui.comm.registry import Unread  # noqa: PLC0415  (as above)
     from sot_tui.hooks import turn_end  # noqa: PLC0415  (as above)
     from sot_tui.session import stamping, turns  # noqa: PLC0415  (as above)
@@ -343,7 +343,7 @@ def _end_turn(home: Home, here: Context, call: _Call) -> bool:
         call.input.text("last_assistant_message"),
         turn_end.cap_said(os.environ),
         _is_told_later(home, call),
-        is_installed and links.is_anothers(home, os.environ, here.name),
+        is_installed and handle_links.is_anothers(home, os.environ, here.name),
     )
     outcome = (turn_end.check_blind if is_blind else turn_end.check)(home, here, end)
     tell(*outcome.notes)

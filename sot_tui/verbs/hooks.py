@@ -15,10 +15,10 @@ from sot_tui.agents.sessions.claude_files import usage_folder
 from sot_tui.agents.table import HOOK
 from sot_tui.base import options, paths
 from sot_tui.base.errors import Exit, SotError
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import as_typed, own_command, refuse_cache
 from sot_tui.comm.home import home_here
-from sot_tui.hooks import hook_entries, settings as hook_settings, skills, status_line, switches, targets
+from sot_tui.hooks import disabled_hooks, hook_entries, settings as hook_settings, skills, status_line, targets
 from sot_tui.hooks.settings import Changed
 from sot_tui.hooks.skills import Skill
 from sot_tui.notify import settings
@@ -140,7 +140,7 @@ def _install(home: Home, target: Target, notify: bool, *, usage: bool, consents:
 
 
 def _tell_if_off(home: Home, target: Target) -> bool:
-    found = switches.off(home, target.environ, target.table)
+    found = disabled_hooks.off(home, target.environ, target.table)
     for one in found:
         answer(f"  but {one.why}; next: {one.step}")
     return bool(found)
@@ -225,7 +225,7 @@ def _status_as_json(home: Home, here: list[Target], *, notify: bool, usage: bool
             }
         except SotError as error:
             missing, shown["fault"] = list(HOOKED[agent].hooks), error.sentence
-        shown["off"] = [one.why for one in switches.off(home, target.environ, target.table)]
+        shown["off"] = [one.why for one in disabled_hooks.off(home, target.environ, target.table)]
         found.append(shown)
         code = Exit.FAILED if missing or shown["off"] else code
     say_json({"agents": found})

@@ -13,7 +13,7 @@ from sot_tui.base import about, config, options, paths
 from sot_tui.base.clock import age_text, seconds_said
 from sot_tui.base.config import Source
 from sot_tui.base.errors import Exit
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import visible
 from sot_tui.comm import mounts
 from sot_tui.comm.home import PROTOCOL_VERSION, home_here

@@ -8,7 +8,7 @@ from sot_tui.base import config, options
 from sot_tui.base.clock import age_text, seconds_of
 from sot_tui.base.errors import Exit
 from sot_tui.base.jsonline import text_at
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import printable_line, visible
 from sot_tui.comm import registry
 from sot_tui.comm.home import home_here

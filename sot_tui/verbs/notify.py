@@ -10,9 +10,9 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base import options as command_line, typed
+from sot_tui.base import options as command_line, typed_values
 from sot_tui.base.errors import Exit
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import Home, home_here
 from sot_tui.notify import event as events, hook, settings
 from sot_tui.verbs.shared.console import misused, say, tell
@@ -98,7 +98,7 @@ def options_of(argv: list[str], usage: str) -> Options | str:
         name, equals, value = (f"-{word}" if f"-{word}".partition("=")[0] in known else word).partition("=")
         if name != "--dry-run" or not equals:
             words.append(name + equals + value)
-        elif (dry_run := typed.truth(value)) is None:
+        elif (dry_run := typed_values.truth(value)) is None:
             return "--dry-run is true or false"
         else:
             words = [*words, name] if dry_run else [other for other in words if other != name]
@@ -106,7 +106,7 @@ def options_of(argv: list[str], usage: str) -> Options | str:
     if given.wrong:
         return given.wrong
     options = Options(given.values.get("--harness", ""))
-    options.base = typed.path(given.values.get("--state-base", ""), os.environ)
+    options.base = typed_values.path(given.values.get("--state-base", ""), os.environ)
     options.dry_run, options.others = given.has("--dry-run"), given.words
     return options
 
@@ -156,12 +156,12 @@ def _is_put_off(home: Home, options: Options, payload: hook.Payload, event: even
             home.disk.unlink(seen)
     if event.kind != events.COMPLETION or not payload.background:
         return False
-    from sot_tui.notify import background, decide, decision_log  # noqa: PLC0415  (most turns leave nothing running)
+    from sot_tui.notify import background_work, decide, decision_log  # noqa: PLC0415  (most turns leave nothing running)
 
-    if not background.goes_on(home, seen, payload):
+    if not background_work.goes_on(home, seen, payload):
         return False
     decision_log.append(
-        home, base, event, decision_log.Entry(decide.SILENT, background.REASON, dry_run=options.dry_run)
+        home, base, event, decision_log.Entry(decide.SILENT, background_work.REASON, dry_run=options.dry_run)
     )
     return True
 
@@ -195,9 +195,9 @@ def _test(home: Home) -> int:
     if target is None:
         tell("sot-tui notify: no ntfy URL configured: set STEWARD_NTFY_URL, or STEWARD_NTFY_URL_FILE to a file with it")
         return Exit.FAILED
-    from sot_tui.notify import sender, trying  # noqa: PLC0415  (a hook does not need it)
+    from sot_tui.notify import sample_push, sender  # noqa: PLC0415  (a hook does not need it)
 
-    sent, logged, limited = trying.push(home, os.environ, target)
+    sent, logged, limited = sample_push.push(home, os.environ, target)
     if not logged:
         tell("sot-tui notify: the decision log could not be written")
     if sent.delivered:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.base.errors import Exit, SotError
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import Home, home_here
 from sot_tui.notify import settings
 from sot_tui.verbs.notify import options_of

@@ -10,7 +10,7 @@ import os
 
 from sot_tui.base import options, paths
 from sot_tui.base.errors import Exit
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import printable_entry
 from sot_tui.comm import frames, inbox, registry
 from sot_tui.comm.home import home_here

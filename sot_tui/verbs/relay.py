@@ -10,7 +10,7 @@ import os
 
 from sot_tui.base import options
 from sot_tui.base.errors import Exit
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
 from sot_tui.comm.home import home_here
 from sot_tui.session import routes

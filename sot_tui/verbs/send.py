@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import options, paths, saved, typed
+from sot_tui.base import options, paths, saved_text, typed_values
 from sot_tui.base.errors import Exit
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import home_here
 from sot_tui.comm.registry import Registry, Unread
-from sot_tui.session import identity, routes, spelling
+from sot_tui.session import handle_spelling, identity, routes
 from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
 
 if TYPE_CHECKING:
@@ -51,7 +51,7 @@ def main(argv: list[str]) -> int:
         return deliver(target, " ".join(words))
     if words or len(given.options) > 1:
         return misused(USAGE, "comm-send: --file takes one path, and no further words")
-    return _send_file(target, typed.path(given.values["--file"], os.environ))
+    return _send_file(target, typed_values.path(given.values["--file"], os.environ))
 
 
 def text_after(argv: list[str]) -> int:
@@ -65,7 +65,7 @@ def recipient(words: list[str]) -> str:
     if not first or first.startswith("@"):
         return first
     book = registry.read(home_here())
-    return f"@{first}" if isinstance(book, Registry) and typed.handle(first, book.agents) in book.agents else ""
+    return f"@{first}" if isinstance(book, Registry) and typed_values.handle(first, book.agents) in book.agents else ""
 
 
 def deliver(target: str, body: str) -> int:
@@ -86,7 +86,7 @@ def deliver(target: str, body: str) -> int:
 
 
 def _directed(home: Home, here: Context, target: str, body: str) -> bool:
-    exact, listed = typed.handle(target), spelling.listed(home, here.book, target)
+    exact, listed = typed_values.handle(target), handle_spelling.listed(home, here.book, target)
     is_local = listed.lower().endswith(f"-{names.host_piece(here.handle_host).lower()}")
     if exact == listed or is_local or not os.path.lexists(paths.topology_file(os.environ)):
         return _file(home, here, listed, body)
@@ -128,7 +128,7 @@ def _send_file(target: str, path: str) -> int:
     if len(body) > BODY_LIMIT:
         return failed(f"FAILED -> {target}: {path} holds more than {BODY_LIMIT >> 20} MiB; nothing was sent")
     try:
-        text = saved.text(body)
+        text = saved_text.text(body)
     except ValueError as error:
         return failed(f"FAILED -> {target}: {'stdin' if path == '-' else path}: {error}; nothing was sent")
     return deliver(target, text)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import options, typed
+from sot_tui.base import options, typed_values
 from sot_tui.base.errors import Exit
 from sot_tui.base.jsonline import compact
 from sot_tui.comm.home import home_here
@@ -65,7 +65,7 @@ def _asked(argv: list[str]) -> tuple[str, str, str] | None:
     harness, session = values.get("--harness", ""), values.get("--session-id", "")
     if harness not in hook.HARNESSES or not events.is_identifier(session) or "\0" in values.get("--state-base", ""):
         return None
-    return harness, session, typed.path(values.get("--state-base", ""), os.environ)
+    return harness, session, typed_values.path(values.get("--state-base", ""), os.environ)
 
 
 def _print(fields: dict[str, object]) -> None:

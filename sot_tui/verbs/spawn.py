@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import catalog
-from sot_tui.base import options, typed
+from sot_tui.base import options, typed_values
 from sot_tui.base.errors import Exit
 from sot_tui.comm import names
 from sot_tui.comm.home import home_here
@@ -37,11 +37,11 @@ def main(argv: list[str]) -> int:
         return misused(USAGE, f"comm-spawn.sh: {wrong or 'one folder only'}")
     if not catalog.is_known(said.get("agent", catalog.DEFAULT.key), os.environ):
         return misused(USAGE, f"comm-spawn.sh: no such agent: {said['agent']}")
-    if "name" in said and not names.is_file_safe(typed.handle(said["name"])):
+    if "name" in said and not names.is_file_safe(typed_values.handle(said["name"])):
         return misused(USAGE, f"comm-spawn.sh: {names.not_a_handle(said['name'])}")
-    said["name"] = typed.handle(said.get("name", ""))
+    said["name"] = typed_values.handle(said.get("name", ""))
     home = home_here()
-    wish = spawning.Wish(typed.path(words[0], os.environ) if words else "", **said)
+    wish = spawning.Wish(typed_values.path(words[0], os.environ) if words else "", **said)
     return told(spawning.spawn(home, os.environ, who_am_i(home), wish))
 
 

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.agents.sessions import links
+from sot_tui.agents.sessions import handle_links
 from sot_tui.base import options
 from sot_tui.base.errors import Exit
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import facts, names
 from sot_tui.comm.facts import EVENTS, ROW_EVENTS, Verb
 from sot_tui.comm.home import home_here
@@ -85,7 +85,7 @@ def _for_session(home: Home, verb: Verb, text: str | None) -> Exit:
     if isinstance(here.book, Unread):
         return failed("FAILED: the registry could not be read; stamp discarded")
     asked_by = os.environ.get(ASKED_BY, "")
-    links.note(home, os.environ, here.name, asked=(asked_by and text) or "" if verb is Verb.BLOCKED else None)
+    handle_links.note(home, os.environ, here.name, asked=(asked_by and text) or "" if verb is Verb.BLOCKED else None)
     if verb is Verb.BLOCKED and asked_by:
         scratch.write(home, scratch.asking(asked_by))  # by it the heartbeat after the answer knows its question
     return _write(home, here.name, here.row, verb, text)

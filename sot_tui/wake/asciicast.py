@@ -12,7 +12,7 @@ import re
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.base import saved
+from sot_tui.base import saved_text
 from sot_tui.base.text import visible
 
 if TYPE_CHECKING:
@@ -26,9 +26,9 @@ _MOST_SECS = 1e12
 
 def parse(data: bytes) -> tuple[int, int, list[Event]]:
     """Return the columns, lines and events of a recording; raises ValueError."""
-    if saved.encoding(data) == "UTF-8":
+    if saved_text.encoding(data) == "UTF-8":
         data = data.rstrip(bytes(range(0x80, 0x100)))  # it may have been cut in the middle of a character
-    values = _values(saved.text(data))
+    values = _values(saved_text.text(data))
     where, head = next(values, ("", None))
     if not isinstance(head, dict):
         raise ValueError("it does not start with an asciinema header")  # noqa: TRY004  (the file is wrong, not a caller)

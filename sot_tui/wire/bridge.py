@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 import select
 
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.wire import client as wire
 
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ from contextlib import suppress
 
 from sot_tui.base import jsonline, peers
 from sot_tui.base.clock import seconds_said
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple, Protocol
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple, Protocol
 from sot_tui.base.program import NO_PROGRAMS
 from sot_tui.comm import frames
 from sot_tui.wire import endpoints

@@ -12,7 +12,7 @@ import sys
 from contextlib import suppress
 
 from sot_tui.base import lock_table, paths
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.mounts import NETWORK_KINDS, mount_under
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ import os
 import stat
 import sys
 
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names
 from sot_tui.wire import topology
 from sot_tui.wire.topology import PLAIN_NAME, Unlisted

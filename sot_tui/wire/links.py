@@ -7,7 +7,7 @@ nothing here asks a box or waits. `filed` is never made of anything but a box's 
 
 from __future__ import annotations
 
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import visible
 from sot_tui.wire import client as wire, endpoints, topology
 from sot_tui.wire.endpoints import Remote

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.base.errors import Refused
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
 from sot_tui.wire import client, endpoints, versions
 

@@ -11,11 +11,11 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.base import paths, typed
+from sot_tui.base import paths, typed_values
 from sot_tui.base.config import line_of, quoted, read_toml, respelled, unknown_keys
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import Refused
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -136,7 +136,7 @@ def _checked(said: dict[str, Any], line: Callable[..., str]) -> Topology | str:
         section = respelled(table, _SWITCHES)
         if why := f"is listed twice{line('host', name)}" if name in boxes else _unfit(name, section, line):
             return f"[host.{name}]: {why}"
-        boxes[name] = Box(*(bool(typed.truth(section.get(switch))) for switch in _SWITCHES))
+        boxes[name] = Box(*(bool(typed_values.truth(section.get(switch))) for switch in _SWITCHES))
         warnings += unknown_keys(f"[host.{name}]", section, _SWITCHES)
     if any(not isinstance(value, str | int) for value in said.get("monitor", {}).values()):
         return f"[monitor] has a value that is not allowed{line('monitor')}; use text in quotes"
@@ -155,7 +155,7 @@ def _unfit(name: str, section: dict[str, Any], line: Callable[..., str]) -> str:
                 f"a dot in a name starts a sub-table{line('host', name, key)}; use the machine's short name, "
                 f"[host.{name}], and put its full address in ~/.ssh/config"
             )
-        if typed.truth(value) is None if key in _SWITCHES else not isinstance(value, str | int):
+        if typed_values.truth(value) is None if key in _SWITCHES else not isinstance(value, str | int):
             form = "true or false" if key in _SWITCHES else "text in quotes"
             return f"{quoted(key)} has a value that is not allowed{line('host', name, key)}; use {form}"
     return ""

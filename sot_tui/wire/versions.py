@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.wire import client, daemon_lock
 
 if TYPE_CHECKING:

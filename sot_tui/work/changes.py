@@ -12,10 +12,10 @@ import stat
 import time
 
 from sot_tui.base.errors import Refused, Unreadable, told_by
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
-from sot_tui.work import checkout, git, grafting
-from sot_tui.work.bounded import Look
-from sot_tui.work.merge import trial
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import checkout, git, tree_edits
+from sot_tui.work.merge import dry_run
+from sot_tui.work.timed_process import Look
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -145,7 +145,7 @@ def _with_base(look: Look, facts: Facts) -> Facts:
     if not facts.fork:
         return facts._replace(fork=where.head, notes=(*notes, "no common history"))
     behind, ahead = look.line("rev-list", "--left-right", "--count", f"{ref}...{where.head}", "--").split()
-    if int(ahead) and int(behind) and (earlier := trial.squashed(look.line, ref, where.head)):
+    if int(ahead) and int(behind) and (earlier := dry_run.squashed(look.line, ref, where.head)):
         ahead = look.line("rev-list", "--count", where.head, "--not", ref, *earlier, "--")
         facts = facts._replace(fork=look.line("merge-base", where.head, ref, *earlier), notes=(*notes, "squashed"))
     return facts._replace(ahead=int(ahead), behind=int(behind))
@@ -167,7 +167,7 @@ def _snapshot(look: Look, facts: Facts, index: str) -> tuple[str, tuple[File, ..
     for line in look.line("ls-files", "--stage", "-z").split("\0")[:-1]:
         mode, blob, _ = line.split(" ", 2)
         files[line.partition("\t")[2]] = f"{mode} {'commit' if mode == '160000' else 'blob'} {blob}"
-    return grafting.graft(look, head, files), tuple(unread)
+    return tree_edits.graft(look, head, files), tuple(unread)
 
 
 def _entries(status: bytes) -> Iterator[tuple[str, str, str]]:

@@ -10,9 +10,9 @@ from __future__ import annotations
 import os
 
 from sot_tui.base.errors import Refused, Unreadable
-from sot_tui.base.light import NamedTuple
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import worktrees
-from sot_tui.work.bounded import Look
+from sot_tui.work.timed_process import Look
 
 NO_REPOSITORY, NO_FOLDER, NO_BASE = "no repository", "folder is gone", "no base"
 _HEADS, _ORIGIN = "refs/heads/", "refs/remotes/origin/"

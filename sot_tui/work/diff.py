@@ -8,11 +8,11 @@ from __future__ import annotations
 import io
 import re
 
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from sot_tui.work.bounded import Look
     from sot_tui.work.changes import File
+    from sot_tui.work.timed_process import Look
 
 ADDED, REMOVED, SAME, FOLD, NOTE = "+", "-", " ", "fold", "\\"
 CODE = (ADDED, REMOVED, SAME)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.work import bounded
+from sot_tui.work import timed_process
 from sot_tui.work.git import Ran
 
 ASK_S = 20
@@ -37,7 +37,7 @@ def run(folder: str, *words: str, bound: float = ASK_S) -> Ran:
     if not installed():
         return Ran(ok=False, out=b"", why=MISSING)
     try:
-        code, out, said = bounded.run(["gh", *words], folder, _QUIET, bound, b"")
+        code, out, said = timed_process.run(["gh", *words], folder, _QUIET, bound, b"")
     except TimeoutError:
         return Ran(ok=False, out=b"", why=f"GitHub gave no answer within {bound:g} s")
     except OSError as error:

@@ -10,7 +10,7 @@ import os
 
 from sot_tui.base import processes
 from sot_tui.base.errors import Refused, Unreadable
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import registry
 from sot_tui.work import worktrees
 from sot_tui.work.worktrees import Mark, State, Tree

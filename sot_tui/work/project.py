@@ -13,7 +13,7 @@ from contextlib import suppress
 
 from sot_tui.base import paths
 from sot_tui.base.errors import Refused, SotError
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import visible
 from sot_tui.work import git
 

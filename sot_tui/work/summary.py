@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from sot_tui.base.clock import age_text, stamp
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import changes
 
 if TYPE_CHECKING:
     from sot_tui.work.changes import Facts, File
-    from sot_tui.work.pulls import Answer
+    from sot_tui.work.pull_requests import Answer
 
 
 def size(added: int | None, removed: int | None) -> tuple[str, str]:

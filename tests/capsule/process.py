@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.engine.rows import lane_wire, voyage
+from sot_tui.engine.rows import lane_wire, run_folder
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -118,12 +118,12 @@ class CapsuleRow:
             assert wire.ask("hello", lane=1)["ok"] is True
         return wire
 
-    def record(self, run: str = "") -> voyage.Record | None:
+    def record(self, run: str = "") -> run_folder.Record | None:
         """Return what is on disk of a run, the current one."""
-        run = run or voyage.pointer(Disk(), str(self.folder))
-        return voyage.record(Disk(), str(self.folder), run)
+        run = run or run_folder.pointer(Disk(), str(self.folder))
+        return run_folder.record(Disk(), str(self.folder), run)
 
-    def ended(self) -> voyage.Record:
+    def ended(self) -> run_folder.Record:
         """Wait until the run's end is on disk and its capsule is gone; return its record."""
         until(lambda: not any(map(alive, self.pids)), "the capsule has ended")
         found = self.record()

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.engine.rows import capsules, voyage
+from sot_tui.engine.rows import capsule_start, run_folder
 from sot_tui.engine.rows.capsule import HELD
 from tests.capsule.process import Wire, alive, new_run, until
 
@@ -33,10 +33,10 @@ BROKEN_MODEL = """\
 import os, signal, sys, time
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
-from sot_tui.engine.rows.child import Child
+from sot_tui.engine.rows.agent_process import Child
 from sot_tui.engine.rows.emulation import Emulation
-from sot_tui.engine.rows.run import Run
-from sot_tui.engine.rows.voyage import Record, Voyage
+from sot_tui.engine.rows.capsule_loop import Run
+from sot_tui.engine.rows.run_folder import Record, Voyage
 from sot_tui.wake.terminal import Terminal
 
 class Broken(Terminal):
@@ -100,10 +100,10 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
 from sot_tui.engine.rows import lane_server
 from sot_tui.engine.rows.lane_answers import Place
-from sot_tui.engine.rows.child import Child
+from sot_tui.engine.rows.agent_process import Child
 from sot_tui.engine.rows.emulation import Emulation
-from sot_tui.engine.rows.run import Loop, Run
-from sot_tui.engine.rows.voyage import Record, Voyage
+from sot_tui.engine.rows.capsule_loop import Loop, Run
+from sot_tui.engine.rows.run_folder import Record, Voyage
 
 class Faulty(Run):
     def pump(self, **how):
@@ -211,7 +211,7 @@ def orphaned(row: CapsuleRow) -> int:
     os.kill(row.pids[0], signal.SIGKILL)
     until(lambda: not alive(row.pids[0]), "the capsule is gone")
     assert alive(agent)
-    assert not capsules.is_held(Disk(), str(row.folder)), "the agent holds nothing of the row's"
+    assert not capsule_start.is_held(Disk(), str(row.folder)), "the agent holds nothing of the row's"
     return agent
 
 
@@ -234,7 +234,7 @@ def test_process_when_it_is_not_known_for_the_agent_then_it_is_left_alone(
     try:
         record = row.record()
         assert record is not None
-        path = Path(voyage.folder(str(row.folder), record.run), "run.json")
+        path = Path(run_folder.folder(str(row.folder), record.run), "run.json")
         path.write_text(json.dumps({**record._asdict(), **change}))
         assert row.up("sh", "-c", "echo up; exec cat").shows("up")
         assert alive(agent)
@@ -277,20 +277,20 @@ def test_capsule_when_it_is_killed_at_any_moment_then_nothing_is_left_and_the_ro
         started.wait()
         until(lambda: not row.processes(), f"round {number}: nothing of it is left")
         until(lambda: not agents_of(row), f"round {number}: no agent is left")
-        until(lambda: not capsules.is_held(Disk(), str(row.folder)), f"round {number}: nobody holds the row")
-        pointer = voyage.pointer(Disk(), str(row.folder))
-        record = voyage.record(Disk(), str(row.folder), run)
+        until(lambda: not capsule_start.is_held(Disk(), str(row.folder)), f"round {number}: nobody holds the row")
+        pointer = run_folder.pointer(Disk(), str(row.folder))
+        record = run_folder.record(Disk(), str(row.folder), run)
         assert pointer != run or record is not None, "a pointer names no run that is not there"
         phases.add((pointer == run, record is not None, record is not None and record.ended is not None))
     assert {(False, False, False), (True, True, False), (True, True, True)} <= phases, "no moment was missed"
     up = row.start("sh", "-c", "echo up; exec cat")
     assert up.code != HELD
     assert row.wire().shows("up")
-    assert len(list((row.folder / "voyages").iterdir())) <= voyage.RUNS_KEPT
+    assert len(list((row.folder / "voyages").iterdir())) <= run_folder.RUNS_KEPT
 
 
 def has_come_to(row: CapsuleRow, run: str, moment: str) -> bool:
-    record = row.record(run) if voyage.pointer(Disk(), str(row.folder)) == run else None
+    record = row.record(run) if run_folder.pointer(Disk(), str(row.folder)) == run else None
     return record is not None and (moment == "running" or record.ended is not None)
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.engine.rows.child import READ_BYTES
+from sot_tui.engine.rows.agent_process import READ_BYTES
 from sot_tui.engine.rows.emulation import LAG_LIMIT
 from tests.capsule.process import until
 

@@ -18,7 +18,7 @@ from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.proof import SystemProcs
 from sot_tui.comm.home import Home
-from sot_tui.engine.rows import last_screen, voyage
+from sot_tui.engine.rows import last_screen, run_folder
 from sot_tui.engine.rows.capsule import HELD, REFUSED
 from sot_tui.session import ancestry
 from tests.capsule.process import CapsuleRow, alive, new_run, until
@@ -42,7 +42,7 @@ def test_start_when_all_is_well_then_one_process_is_left_that_says_who_it_is(row
     assert {name: status[name] for name in ("lane", "pid", "start", "run", "row")} == {
         "lane": 1, **said, "row": str(row.folder),
     }  # fmt: skip
-    assert voyage.pointer(Home("/").disk, str(row.folder)) == up.run
+    assert run_folder.pointer(Home("/").disk, str(row.folder)) == up.run
     record = row.record()
     assert record is not None
     assert (record.argv, record.root, record.ended) == (("sh", "-c", "echo up; exec cat"), str(row.root), None)
@@ -138,7 +138,7 @@ def nothing_left(row: CapsuleRow) -> Iterator[CapsuleRow]:
     """Check after the test that no process of the row runs, and that no run is on disk."""
     yield row
     assert until(lambda: not row.processes(), "no process is left")
-    assert voyage.pointer(Home("/").disk, str(row.folder)) == ""
+    assert run_folder.pointer(Home("/").disk, str(row.folder)) == ""
     assert not list((row.folder / "voyages").glob("*"))
     assert not os.path.exists(row.lane)
 
@@ -287,7 +287,7 @@ def test_agent_when_it_exits_then_its_status_is_on_disk_and_the_capsule_is_gone(
     record = row.ended()
     assert (record.exit, record.signal, record.reason) == (status, None, "")
     assert not os.path.exists(row.lane)
-    cast = Path(voyage.folder(str(row.folder), record.run), "run.cast").read_text()
+    cast = Path(run_folder.folder(str(row.folder), record.run), "run.cast").read_text()
     assert "the last words" in cast
 
 
@@ -392,7 +392,7 @@ def test_end_when_it_cannot_be_written_then_the_capsule_goes_on_answering_and_tr
     wire = row.up("sh", "-c", "read line; exit 6")
     record = row.record()
     assert record is not None
-    blocker = Path(voyage.folder(str(row.folder), record.run), "run.json.draft")
+    blocker = Path(run_folder.folder(str(row.folder), record.run), "run.json.draft")
     blocker.mkdir()
     wire.type("\n")
     status = until(lambda: (said := wire.status())["phase"] == "ended" and said, "the agent has ended")
@@ -476,7 +476,7 @@ def test_screen_when_the_agent_has_ended_then_its_last_one_lies_in_the_runs_fold
     wire.shows("the last words")
     wire.type("\n")
     record = row.ended()
-    screen = last_screen.read(Disk(), voyage.folder(str(row.folder), record.run))
+    screen = last_screen.read(Disk(), run_folder.folder(str(row.folder), record.run))
     assert screen is not None
     assert (screen.columns, screen.lines) == (40, 5)
     text = "\n".join("".join(cell.data for cell in line).rstrip() for line in screen.rows)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.engine.rows import lane_wire, voyage
+from sot_tui.engine.rows import lane_wire, run_folder
 from tests.capsule.process import until
 from tests.oracles import AFRESH, Tmux, seen
 
@@ -107,7 +107,7 @@ PROGRAMS = {
 
 def output(row: CapsuleRow) -> bytes:
     """Return every byte that the agent wrote, by its recording."""
-    folder = Path(voyage.folder(str(row.folder), voyage.pointer(Disk(), str(row.folder))))
+    folder = Path(run_folder.folder(str(row.folder), run_folder.pointer(Disk(), str(row.folder))))
     events = [json.loads(line) for line in (folder / "run.cast").read_text().splitlines()[1:]]
     return "".join(event[2] for event in events if event[1] == "o").encode()
 

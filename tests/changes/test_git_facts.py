@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from sot_tui.work import adding, changes, diff, review
+from sot_tui.work import changes, diff, new_worktree, review
 from tests.changes.repos import CODE, commit, files_below, git, repository
 from tests.e2e.box import Box
 from tests.e2e.verbs.test_json import asked
@@ -150,7 +150,7 @@ def test_words_when_lines_are_alike_then_only_the_new_ones_are_marked():
 
 
 def test_command_when_the_agent_runs_nowhere_then_it_and_the_list_tell_its_changes(repo, tmp_path, comm_home):
-    tree = tmp_path / adding.add(str(repo), "fix").path
+    tree = tmp_path / new_worktree.add(str(repo), "fix").path
     commit(tree, fix="a\n")
     commit(repo, other="b\n")
     box = Box(tmp_path)

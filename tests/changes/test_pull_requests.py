@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.work import changes, pulls, summary
+from sot_tui.work import changes, pull_requests, summary
 from tests.changes.repos import git, pull
 
 PASSED = {"name": "lint", "status": "COMPLETED", "conclusion": "SUCCESS", "startedAt": "2"}
@@ -23,7 +23,7 @@ def ask(tmp_path):
     def asked(after=0, branch="work", common="shop", bound=100):
         home = SimpleNamespace(disk=Disk(), clock=SimpleNamespace(now=lambda: began + after))
         where = changes.NOWHERE._replace(top=str(tmp_path), common=common, branch=branch, head="abc")
-        answer = pulls.Pulls(home, os.environ).ask(where, bound).get(common)
+        answer = pull_requests.Pulls(home, os.environ).ask(where, bound).get(common)
         return summary.pull(changes.Facts(0, where=where), answer, began + after, whole=True)
 
     return asked
@@ -93,7 +93,7 @@ def test_pull_request_when_another_account_opened_it_then_it_is_found_unless_fro
     git(tmp_path, "remote", "add", "fork", "git@example.com:me/shop.git")
     gh.lists([pull(7, "bot", "abc"), fork("Me"), fork("stranger")])
     assert [bool(ask(0, branch)) for branch in ("bot", "Me", "stranger")] == [True, True, False]
-    gh.lists([fork("stranger")] * pulls.MOST)
-    for after in (60, 120, 60 + pulls.CROWDED_S):
+    gh.lists([fork("stranger")] * pull_requests.MOST)
+    for after in (60, 120, 60 + pull_requests.CROWDED_S):
         ask(after)
     assert ["@me" in call for call in gh.calls] == [False, False, True, False]

@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.comm import cursor
-from sot_tui.screens.changes import outside
+from sot_tui.screens.changes import editor_command
 from tests.changes.repos import CODE, commit, git, pull
 from tests.screens.real import joined, put
 
@@ -114,5 +114,5 @@ async def test_facts_when_a_turn_ends_or_git_changes_or_it_is_selected_then_they
 )
 def test_file_when_opened_outside_then_its_name_stays_one_word(tmp_path, editor, viewer, words):
     (file := tmp_path / "$(x) {line}'").touch()
-    found = outside.command(editor, viewer, file=str(file), line="7", base="abc", folder="/")
+    found = editor_command.command(editor, viewer, file=str(file), line="7", base="abc", folder="/")
     assert found == [word.replace("FILE", str(file)) for word in words]

@@ -10,19 +10,19 @@ from contextlib import closing, suppress
 import pytest
 from hypothesis import given, settings, strategies as st
 
-from sot_tui.agents.sessions import links
+from sot_tui.agents.sessions import handle_links
 from sot_tui.base import paths
 from sot_tui.base.errors import Unreadable
 from sot_tui.base.proof import SystemProcs
 from sot_tui.comm import names
 from sot_tui.comm.home import home_here
-from sot_tui.engine import remote
+from sot_tui.engine import socket_client
 from sot_tui.engine.client import CreateRow, KeptDraft, Outcome, SetAside
 from sot_tui.engine.desk_store import DeskStore
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.hosting import Hosting
-from sot_tui.engine.ops import deltas, values
-from sot_tui.engine.rows import voyage
+from sot_tui.engine.ops import fleet_deltas, json_values
+from sot_tui.engine.rows import run_folder
 from sot_tui.engine.rows.row import Row
 from sot_tui.engine.rows.store import Store
 from sot_tui.engine.service import Engine
@@ -41,7 +41,7 @@ def kinds(home):
     """Return a writer and a reader for each kind of file."""
     env, state = os.environ, paths.own_state(os.environ)
     desk, rows = DeskStore(home, state), Store(home, env, "box")
-    paths.make_folder(home.disk, voyage.folder(state, "r"))
+    paths.make_folder(home.disk, run_folder.folder(state, "r"))
 
     def hosts():
         hosting = Hosting(home, env, "")
@@ -58,10 +58,10 @@ def kinds(home):
         "draft": (lambda: (desk.drop("a"), desk.keep(KeptDraft("a", "a", "x"))), lambda: desk.drafts().drafts),
         "row": (lambda: rows.has_file("a") or rows.save(Row("ws-a", "a", "a", "/", 1)), lambda: rows.load()[0]),
         "run": (
-            lambda: voyage.Voyage(home.disk, state, "r").write(voyage.Record("r", (), "/", 1)),
-            lambda: voyage.record(home.disk, state, "r"),
+            lambda: run_folder.Voyage(home.disk, state, "r").write(run_folder.Record("r", (), "/", 1)),
+            lambda: run_folder.record(home.disk, state, "r"),
         ),
-        "session": (lambda: links.note(home, env, "a", "s"), lambda: links.read(home, env, {"a": 1})),
+        "session": (lambda: handle_links.note(home, env, "a", "s"), lambda: handle_links.read(home, env, {"a": 1})),
         "machine": (hosts, hosts),
     }
 
@@ -90,23 +90,23 @@ def test_file_when_its_format_is_newer_then_it_is_neither_read_nor_replaced(comm
 @given(st.dictionaries(st.sampled_from(["later", "pins"]), st.none() | st.lists(st.integers()), min_size=1))
 def test_fleet_when_it_has_unknown_fields_at_any_depth_then_the_rest_is_read(more):
     fleet = Fleet(faults=(Fault("a", "b", 1),), aside={"a": Aside("done")})
-    said = deltas.changes(Fleet(), fleet)
+    said = fleet_deltas.changes(Fleet(), fleet)
     del said["aside"]["put"]["a"]["oldest"]
     for record in (said, said["faults"][0], said["aside"]["put"]["a"]):
         record.update(more)
-    assert deltas.applied(Fleet(), said) == fleet
+    assert fleet_deltas.applied(Fleet(), said) == fleet
 
 
 async def test_window_when_the_daemon_is_of_another_version_then_it_works_and_names_the_restart(comm_home, monkeypatch):
     class FromTheFuture(SetAside):
         __orig_bases__ = SetAside.__orig_bases__
 
-    monkeypatch.setattr(remote, "GREET_SECS", 60)
+    monkeypatch.setattr(socket_client, "GREET_SECS", 60)
     home = put(comm_home)
     with closing(Pool("test", 2)) as pool:
         async with daemon(home, no_person=lambda *_: "") as other:
             other.desk.outcome = {"good": True, "later": 1}
-            window = await remote.connect(home, environ(), other.path, pool.run)
+            window = await socket_client.connect(home, environ(), other.path, pool.run)
             try:
                 assert "sotd restart" in window.fleet.faults[-1].sentence
                 assert await window.do(SetAside("a")) == Outcome(good=True)
@@ -115,7 +115,7 @@ async def test_window_when_the_daemon_is_of_another_version_then_it_works_and_na
                 await window.close()
             _, out, _ = await asyncio.to_thread(forks.run, ["sot-tui", "doctor"], None, "/", environ())
             assert b"sotd restart" in out
-    assert values.given(SetAside("a")) == {"handle": "a"}
+    assert json_values.given(SetAside("a")) == {"handle": "a"}
 
 
 def test_restart_when_a_row_runs_then_the_new_daemon_adopts_it(machine):

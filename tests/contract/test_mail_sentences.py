@@ -320,9 +320,7 @@ def test_reader_when_the_count_fails_then_named_like_a_lock_fault_and_never_0(ho
 
 
 @pytest.mark.parametrize(("now", "start"), [(LINE, 1), (LINE * 2, 1)])
-def test_reader_when_a_cut_back_removed_the_last_line_read_then_one_line_back(
-    home: Home, now: bytes, start: int
-) -> None:
+def test_reader_when_its_last_line_was_cut_back_then_one_line_back(home: Home, now: bytes, start: int) -> None:
     """RDR-10: if the line read last has been cut, the checksum reveals it and the reader backs up by one."""
     put(home, now, cursor.text(2, b"the line that was cut back"))
     batch = inbox.read_batch(home, "h")

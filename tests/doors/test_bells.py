@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.engine.client import Known, OpenMail
-from sot_tui.session.told import NOTICE
+from sot_tui.session.announced_mail import NOTICE
 from tests.doors.scripted import SILENT
 from tests.e2e.box import COMMAND
 from tests.machine import until

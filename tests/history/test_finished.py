@@ -14,7 +14,7 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import Home
 from sot_tui.history import finished
 from sot_tui.history.files import Archive
-from sot_tui.work import adding
+from sot_tui.work import new_worktree
 
 NOON = time.mktime((2025, 6, 11, 12, 0, 0, 0, 0, -1))
 """Of a Wednesday."""
@@ -84,7 +84,7 @@ def test_finished_when_a_turn_still_runs_or_is_a_forks_copy_then_it_is_not_liste
     ],
 )
 def test_finished_when_the_work_is_in_a_worktree_then_git_says_what_became_of_it(home, repo, there, here, state):
-    tree = Path(adding.add(str(repo), "x").path)
+    tree = Path(new_worktree.add(str(repo), "x").path)
     write(home, "claude", tree, "task", NOON, branch="wt/x")
     sh(tree, f"echo a >notes.md; {there}")
     sh(repo, here, NOON + 700)
@@ -110,7 +110,7 @@ def test_command_when_run_then_it_prints_each_turn_and_documented_keys(home, run
 
 @pytest.mark.parametrize("update", ["rebase -X theirs", "merge --no-edit -X ours"])
 def test_finished_when_the_base_changed_the_same_file_then_that_is_not_taken_for_the_turns_work(home, repo, update):
-    tree = Path(adding.add(str(repo), "x").path)
+    tree = Path(new_worktree.add(str(repo), "x").path)
     write(home, "claude", tree, "task", NOON, branch="wt/x")
     sh(repo, f"echo theirs >notes.md; {COMMIT}", NOON + 300)
     sh(tree, f"echo mine >notes.md; {COMMIT}; git {update} main")

@@ -7,7 +7,7 @@ from sot_tui.agents.report import REPORT, SCREEN, Report
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import Usage, Window
 from sot_tui.base.clock import seconds_of, stamp
-from sot_tui.fleet import news, state as rules, usage
+from sot_tui.fleet import state as rules, untold_changes, usage
 from sot_tui.fleet.values import Fleet, RowSeen, State
 
 NOW = seconds_of("2026-12-25T16:00:00Z")
@@ -54,9 +54,9 @@ def test_twenty_when_they_stop_and_go_on_one_by_one_then_one_need_and_one_push_u
     for n in range(1, 40):
         fleet, now = fleet_of(*stops[max(0, n - 20) : n]), NOW + 3 * n
         assert len(rules.needs_you(fleet, now)) == 1
-        told += [one.key for one in news.limits(fleet, now, told)]
+        told += [one.key for one in untold_changes.limits(fleet, now, told)]
     assert len(told) == 1
-    assert len(list(news.limits(fleet_of(HIT, HIT._replace(since=RESET + 900)), RESET + 999, told))) == 1
+    assert len(list(untold_changes.limits(fleet_of(HIT, HIT._replace(since=RESET + 900)), RESET + 999, told))) == 1
 
 
 def test_limit_when_of_two_accounts_then_two_needs():
@@ -78,7 +78,7 @@ def test_top_bar_when_a_window_resets_then_its_figure_is_gone():
 
 
 def test_change_when_old_or_told_again_in_other_words_then_none():
-    changes, asks = news.Changes(Fleet(), NOW, ["r0"]), Report("blocked", "rm?", REPORT, NOW + 2)
+    changes, asks = untold_changes.Changes(Fleet(), NOW, ["r0"]), Report("blocked", "rm?", REPORT, NOW + 2)
     assert not changes.new(fleet_of(asks._replace(source=SCREEN), way="screen"), NOW + 2)
     for report, states in (
         (Report("done", "", REPORT, NOW - 1), []),

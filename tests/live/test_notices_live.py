@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from sot_tui.session.told import NOTICE
+from sot_tui.session.announced_mail import NOTICE
 from tests.live.stand_in import REPLY, SLOWLY, Call
 from tests.machine import until
 

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from sot_tui.session.told import NOTICE
+from sot_tui.session.announced_mail import NOTICE
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.live.stand_in import BADLY, REFUSAL, SLOWLY
 from tests.machine import until

@@ -4,7 +4,7 @@ import fcntl
 import os
 import shutil
 
-from sot_tui.work import adding
+from sot_tui.work import new_worktree
 from tests.e2e.verbs.test_worktrees import Repository
 from tests.screens.real import put
 
@@ -19,7 +19,7 @@ fi"""
 class Project(Repository):
     def agent(self, name, files=None):
         """Make a worktree with one commit, whose agent has long gone."""
-        assert not adding.add(str(self.work), name).faults
+        assert not new_worktree.add(str(self.work), name).faults
         self.report(name, last_seen=LONG_AGO)
         self.save(self.tree(name), files or {name: f"{name}\n"})
         return self.tree(name)

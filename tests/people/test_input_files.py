@@ -8,7 +8,7 @@ from sot_tui import cli
 from sot_tui.base import config
 from sot_tui.base.errors import Refused
 from sot_tui.comm.home import home_here
-from sot_tui.engine import casts
+from sot_tui.engine import screen_verb
 from sot_tui.fleet import filters
 from sot_tui.hooks import settings
 from sot_tui.notify import settings as pushes
@@ -131,5 +131,5 @@ def test_recording_when_asciinema_made_it_then_it_is_replayed(capfd, name, at, s
 
 
 def test_recording_when_a_size_is_impossible_then_its_line_is_named():
-    with pytest.raises(casts.NoCast, match="line 2 has a size of 99999x99999"):
-        casts.read(f"{FILES}/huge-resize.cast")
+    with pytest.raises(screen_verb.NoCast, match="line 2 has a size of 99999x99999"):
+        screen_verb.read(f"{FILES}/huge-resize.cast")

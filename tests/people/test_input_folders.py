@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.engine.rows import making
+from sot_tui.engine.rows import new_row
 from sot_tui.screens.dialogs.spawn import Form
 
 
@@ -19,7 +19,7 @@ def test_folder_when_typed_as_in_a_shell_then_the_form_finds_it(tmp_path, monkey
 
 
 def test_completion_when_a_folder_has_thousands_of_names_then_none_is_left_out(tmp_path, monkeypatch):
-    monkeypatch.setattr(making, "LIST_SECS", 3600)
+    monkeypatch.setattr(new_row, "LIST_SECS", 3600)
     for number in range(5010):
         (tmp_path / f"p{number}").symlink_to(".")
-    assert len(list(making._below(str(tmp_path), "P"))) == 5010
+    assert len(list(new_row._below(str(tmp_path), "P"))) == 5010

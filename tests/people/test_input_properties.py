@@ -9,9 +9,9 @@ from tempfile import TemporaryDirectory
 import pytest
 from hypothesis import strategies as st
 
-from sot_tui.base import config, options, saved, typed
+from sot_tui.base import config, options, saved_text, typed_values
 from sot_tui.comm import facts, frames, inbox
-from sot_tui.engine import casts
+from sot_tui.engine import screen_verb
 from sot_tui.wake import asciicast
 from tests.mailbox import mail_home
 from tests.properties.examples import drawn
@@ -32,12 +32,12 @@ def test_words_when_after_two_dashes_or_within_text_then_none_is_changed(words):
 
 @drawn(st.text(ODD.replace("$", "").replace("~", "")), st.lists(st.text(ODD)), few=60, many=5000)
 def test_command_when_it_has_nothing_to_expand_then_it_splits_as_shlex_does(text, words):
-    assert typed.command(shlex.join(words), {"a": "no"}) == words
+    assert typed_values.command(shlex.join(words), {"a": "no"}) == words
     expected = found = None
     with suppress(ValueError):
         expected = shlex.split(text)
     with suppress(ValueError):
-        found = typed.command(text, {})
+        found = typed_values.command(text, {})
     assert found == expected
 
 
@@ -48,13 +48,13 @@ def test_folder_when_plain_quoted_or_escaped_then_it_is_found(middle):
         Path(home, name).mkdir()
         escaped = "".join(f"\\{char}" for char in name)
         for text in (name, f"~/{name}", f"$HOME/{escaped}", shlex.quote(f"{home}/{name}") + " "):
-            assert typed.path(text, {"HOME": home}, home) == f"{home}/{name}"
+            assert typed_values.path(text, {"HOME": home}, home) == f"{home}/{name}"
 
 
 @drawn(st.text("aü项😀\r\n"), few=30, many=3000)
 def test_text_when_saved_in_any_unicode_encoding_then_no_letter_changes(text):
     for encoding in ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"):
-        assert saved.text(f"\ufeff{text}".encode(encoding)) == text
+        assert saved_text.text(f"\ufeff{text}".encode(encoding)) == text
 
 
 @drawn(st.lists(st.sampled_from(["=", " ", "Yes", "#", '"', "'", "\n", ","])), few=30, many=3000)
@@ -65,7 +65,7 @@ def test_toml_when_a_string_resembles_a_truth_value_then_it_is_untouched(parts):
 
 @drawn(st.sets(st.text("aAbB", min_size=1, max_size=2)), few=20, many=1000)
 def test_handle_when_typed_exactly_then_no_other_is_chosen(known):
-    assert all(typed.handle(f"@{name}", known) == name for name in known)
+    assert all(typed_values.handle(f"@{name}", known) == name for name in known)
 
 
 @pytest.mark.parametrize("verb", facts.Verb)
@@ -83,7 +83,7 @@ def test_recording_when_it_is_accepted_then_it_can_be_replayed(events):
         cast = asciicast.parse("\n".join(map(json.dumps, [{"width": 9, "height": 3}, *events])).encode())
     except ValueError:
         return
-    casts.moment_at(*cast, None)
+    screen_verb.moment_at(*cast, None)
 
 
 def test_recording_when_cut_at_any_byte_then_the_whole_events_are_kept():

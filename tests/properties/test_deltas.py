@@ -10,10 +10,10 @@ import pytest
 from hypothesis import strategies as st
 
 from sot_tui.agents.report import Part, Report
-from sot_tui.agents.sessions.links import Link
+from sot_tui.agents.sessions.handle_links import Link
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import Usage, Window
-from sot_tui.engine.ops import deltas, values
+from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.fleet.values import (
     Agent,
     Aside,
@@ -113,7 +113,7 @@ FLEET = st.builds(
 
 
 def crossed(was: Fleet, newer: Fleet) -> Fleet:
-    return deltas.applied(was, json.loads(json.dumps(deltas.changes(was, newer))))
+    return fleet_deltas.applied(was, json.loads(json.dumps(fleet_deltas.changes(was, newer))))
 
 
 def orders(fleet: Fleet) -> list[list[str]]:
@@ -135,8 +135,8 @@ def test_fleet_when_it_crosses_then_is_the_very_same_in_the_same_order(first: Fl
     then = crossed(whole, second)
     assert then == second
     assert orders(then) == orders(second)
-    assert deltas.changes(then, second) == {}
-    assert values.decoded(Fleet, json.loads(json.dumps(values.encoded(first)))) == first
+    assert fleet_deltas.changes(then, second) == {}
+    assert json_values.decoded(Fleet, json.loads(json.dumps(json_values.encoded(first)))) == first
 
 
 @drawn(FLEET, few=10, many=300)
@@ -144,7 +144,7 @@ def test_fleet_when_one_handle_changes_then_nothing_else_crosses(fleet: Fleet) -
     agents = dict(fleet.agents) | {"one": Agent("one", summary="a")}
     was = fleet._replace(agents=MappingProxyType(agents))
     newer = was._replace(agents=MappingProxyType(agents | {"one": Agent("one", summary="b")}))
-    said = deltas.changes(was, newer)
+    said = fleet_deltas.changes(was, newer)
     assert list(said) == ["agents"]
     assert list(said["agents"]) == ["put"]
     assert list(said["agents"]["put"]) == ["one"]
@@ -168,12 +168,12 @@ def test_fleet_when_one_handle_changes_then_nothing_else_crosses(fleet: Fleet) -
     ],
 )
 def test_changes_when_one_is_not_understood_then_all_are_refused(said: object) -> None:
-    with pytest.raises(values.BadValue):
-        deltas.applied(Fleet(), said)
+    with pytest.raises(json_values.BadValue):
+        fleet_deltas.applied(Fleet(), said)
 
 
 def test_tuple_when_it_has_other_parts_than_its_type_then_refused() -> None:
-    assert values.decoded(tuple[int, str], [1, "a"]) == (1, "a")
+    assert json_values.decoded(tuple[int, str], [1, "a"]) == (1, "a")
     for said in ([1], [1, "a", "b"], ["a", 1], "ab"):
-        with pytest.raises(values.BadValue):
-            values.decoded(tuple[int, str], said)
+        with pytest.raises(json_values.BadValue):
+            json_values.decoded(tuple[int, str], said)

@@ -17,7 +17,7 @@ import pytest
 from hypothesis import settings, strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
 
-from sot_tui.comm import cursor, frames, inbox, peeks
+from sot_tui.comm import cursor, frames, inbox, inbox_pages
 from sot_tui.comm.home import Home
 from tests.faults.disks import Crash, Dying, Failing
 from tests.mailbox import TS, Machine, mail_home
@@ -181,8 +181,8 @@ class InboxMachine(RuleBasedStateMachine):
 
     @invariant()
     def a_peek_marks_what_was_read(self) -> None:
-        found = peeks.peek(self.home, "a", 3)
-        assert isinstance(found, peeks.Peek)
+        found = inbox_pages.peek(self.home, "a", 3)
+        assert isinstance(found, inbox_pages.Peek)
         assert [line.line + b"\n" for line in found.lines] == self.kept[-3:]
         assert [line.read for line in found.lines] == [line.number <= self.shown_up_to for line in found.lines]
 

@@ -1,6 +1,6 @@
 """A model of the registry lock: processes of two machines take, die, are rebooted and lied to, at any point of a try.
 
-Every process runs the real code on one real folder. At the named points of a try (`reach`) something else happens: the
+Every process runs the real code on one real folder. At the named points of a try (`race_points`) something else happens: the
 process dies, another one makes a whole try of its own, a machine restarts, a pid is given anew. Invariants: at most one
 living process is inside; the lock of whoever is inside stays; whoever is alive is never reclaimed.
 """
@@ -20,7 +20,7 @@ from hypothesis import HealthCheck, settings, strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
 
 from sot_tui.base.proof import Record, parse_record
-from sot_tui.base.reach import listen
+from sot_tui.base.race_points import listen
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import Home
 from sot_tui.comm.registry_lock import Held, NotTaken, Wait, clear, release, take

@@ -14,9 +14,9 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.engine.client import NotLive
-from sot_tui.engine.rows import last_screen, voyage
+from sot_tui.engine.rows import last_screen, run_folder
 from sot_tui.engine.rows.lane import PASTE_CHARS, Lane
-from sot_tui.engine.rows.viewing import viewer_of
+from sot_tui.engine.rows.open_terminal import viewer_of
 from tests.capsule.process import CapsuleRow, alive, until
 
 if TYPE_CHECKING:
@@ -89,7 +89,7 @@ async def test_viewer_when_the_last_screen_cannot_be_read_then_that_is_said_and_
 ) -> None:
     run = row.start("sh", "-c", "echo words").run
     row.ended()
-    file = Path(voyage.folder(str(row.folder), run), last_screen.FILE)
+    file = Path(run_folder.folder(str(row.folder), run), last_screen.FILE)
     file.write_text(file.read_text()[:-20])
     found = await looked()
     assert isinstance(found, NotLive)

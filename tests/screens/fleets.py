@@ -48,8 +48,8 @@ from sot_tui.engine.client import (
     Viewer,
     What,
 )
-from sot_tui.fleet.entries import agent
 from sot_tui.fleet.proc_locks import Hold, InboxLocks, Process
+from sot_tui.fleet.registry_entry import agent
 from sot_tui.fleet.values import (
     Agent,
     Fleet,

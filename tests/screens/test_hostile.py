@@ -246,13 +246,13 @@ def _says_no_markup(call: ast.Call) -> bool:
 
 
 SCREENS = Path(screens.__file__).parent
-OUR_MARKUP = {"show.py", "bars.py", "pick.py", "wording.py"}
+OUR_MARKUP = {"show.py", "status_lines.py", "radio_choice.py", "wording.py"}
 """Where markup of our own is made content; each puts foreign text in as values, or has none."""
 
 
 @pytest.mark.parametrize("path", sorted(SCREENS.rglob("*.py")), ids=lambda path: path.name)
 def test_module_when_it_shows_text_then_only_content_reaches_a_widget(path: Path) -> None:
-    """One module makes content of text; a string handed to a widget is parsed as markup (style, The dashboard)."""
+    """One module makes content of text; a string handed to a widget is parsed as markup."""
     tree = ast.parse(path.read_text(encoding="utf-8"))
     as_written = {id(node.func) for node in ast.walk(tree) if isinstance(node, ast.Call) and _says_no_markup(node)}
     for node in ast.walk(tree):

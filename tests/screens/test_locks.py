@@ -14,8 +14,8 @@ from sot_tui.fleet.values import LockCleared, Stance
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import RecoverDialog
 from sot_tui.screens.locks import LocksScreen
-from sot_tui.screens.widgets.bars import CLEARED_SECS
 from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.widgets.status_lines import CLEARED_SECS
 from tests.screens.fleets import ALIEN, DEAD, FREE, NOW, FakeClient, fleet
 from tests.screens.list.scenes import cockpit
 from tests.screens.real import Opened, hold_lock, joined, kill, put

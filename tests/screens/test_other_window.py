@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import CreateRow, EndRow
 from sot_tui.engine.executors import Pool
-from sot_tui.engine.seat import Seat
+from sot_tui.engine.host_or_client import Seat
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import LockPhase, Stance
 from sot_tui.screens.app import SotApp

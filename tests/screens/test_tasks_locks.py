@@ -13,7 +13,7 @@ from sot_tui.engine.client import LookAtLocks, ReadEvents
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import RecoverDialog
 from sot_tui.screens.locks import LocksScreen
-from sot_tui.screens.widgets import bars
+from sot_tui.screens.widgets import status_lines
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import FakeClient, fleet
 from tests.screens.mailing import IDLE, until_on
@@ -33,7 +33,7 @@ WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 
 @pytest.fixture(autouse=True)
 def lasting_line(monkeypatch):
-    monkeypatch.setattr(bars, "CLEARED_SECS", float("inf"))
+    monkeypatch.setattr(status_lines, "CLEARED_SECS", float("inf"))
 
 
 async def die_with_the_lock(opened: Opened, home: Home) -> int:

@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
-from sot_tui.base.reach import listen
+from sot_tui.base.race_points import listen
 from sot_tui.comm.home import Home
 from sot_tui.comm.registry import Registry, Wait, Written, replace_locked
 from sot_tui.comm.registry_lock import NotTaken, release, take

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.base.clock import stamp
-from sot_tui.base.reach import listen
+from sot_tui.base.race_points import listen
 from sot_tui.comm import frames, inbox, mounts
 from sot_tui.comm.registry import Registry, Wait, Written, replace
 from tests.actors import proving_home

@@ -13,7 +13,7 @@ import os
 import sys
 from contextlib import suppress
 
-from sot_tui.base.reach import listen
+from sot_tui.base.race_points import listen
 from sot_tui.comm.home import Home
 from sot_tui.comm.registry import Registry, Wait, Written, replace
 

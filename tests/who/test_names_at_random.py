@@ -11,7 +11,7 @@ import pytest
 from hypothesis import example, given, settings, strategies as st
 
 from sot_tui.engine.client import CreateRow
-from sot_tui.engine.rows import launch, making, start_checks, store
+from sot_tui.engine.rows import launch, new_row, start_checks, store
 from sot_tui.engine.rows.row import Refused
 from sot_tui.session import joining
 from tests.e2e.box import Box
@@ -36,10 +36,10 @@ def test_rows_when_folders_have_any_names_then_handles_and_slugs_are_distinct_an
             session = Session(Path(top).resolve(), path).book({})
             home, asked = session.home, CreateRow("", str(session.cwd), "claude")
             kept = store.Store(home, environ, "box-a")  # only the files remember, as after a restart
-            plan = making.plan(home, environ, asked)
+            plan = new_row.plan(home, environ, asked)
             assert not isinstance(plan, Refused)
             place = launch.Place(host="box-a", home=home.path, socket="", program=top)
-            row = start_checks.check(home, environ, place, kept.load()[0], making.wanted(plan, asked))
+            row = start_checks.check(home, environ, place, kept.load()[0], new_row.wanted(plan, asked))
             assert not isinstance(row, Refused)
             assert row.label == session.cwd.name
             kept.save(row)

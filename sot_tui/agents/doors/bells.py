@@ -11,7 +11,7 @@ from contextlib import suppress
 
 from sot_tui.agents.conversations import is_id
 from sot_tui.base import paths
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 
 from sot_tui.agents.sessions.session import at
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence

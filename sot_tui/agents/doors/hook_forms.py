@@ -6,7 +6,7 @@ from sot_tui.agents import claude, copilot
 from sot_tui.agents.doors import form
 from sot_tui.agents.doors.form import NO, STOP, YES, Form, Reply, as_text, listed
 from sot_tui.agents.sessions.session import at
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -18,7 +18,7 @@ from sot_tui.agents.report import BLOCKED, ERROR, FILE, IDLE, WORKING, Part, Rep
 from sot_tui.agents.sessions.session import Session, at, moment, newest_first, object_in, pid_in, text
 from sot_tui.agents.sessions.usage import FIVE_HOURS, NO_USAGE, WEEK, Usage, Window, percent
 from sot_tui.base import paths
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.proof import UNREAD
 
 if TYPE_CHECKING:

@@ -26,7 +26,7 @@ from sot_tui.agents.sessions.session import (
 )
 from sot_tui.agents.sessions.usage import Usage, Window, percent
 from sot_tui.base import lock_table, processes
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

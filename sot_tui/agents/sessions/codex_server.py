@@ -16,7 +16,7 @@ from sot_tui.agents.report import BLOCKED, ERROR, IDLE, SERVER, WORKING, Report
 from sot_tui.agents.sessions.session import BY_SERVER, Session, at, moment, text
 from sot_tui.agents.sessions.websocket import WebSocket
 from sot_tui.base.errors import Refused
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from typing import Any

@@ -9,7 +9,7 @@ from sot_tui.agents import copilot
 from sot_tui.agents.report import BLOCKED, ERROR, FILE, IDLE, NOTHING, WORKING, Report
 from sot_tui.agents.sessions.session import INTERRUPTED, Session, moment, newest_first, pid_in, text
 from sot_tui.base import processes
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

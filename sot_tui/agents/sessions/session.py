@@ -8,7 +8,7 @@ import os
 from sot_tui.agents.report import NOTHING, WORDS_LIMIT, Report
 from sot_tui.agents.sessions.usage import NO_USAGE, Usage
 from sot_tui.base.clock import seconds_of
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

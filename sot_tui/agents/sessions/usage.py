@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.base.light import NamedTuple
+from sot_tui.base.light_typing import NamedTuple
 
 FIVE_HOURS, WEEK = 300, 10080
 """The usual windows of a plan, in minutes."""

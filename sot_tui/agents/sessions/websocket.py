@@ -10,7 +10,7 @@ import socket
 
 from sot_tui.agents.sessions.session import object_in
 from sot_tui.base import peers
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from typing import Any

@@ -9,7 +9,7 @@ from sot_tui.agents.sessions.session import at
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.events import texts
 from sot_tui.base.jsonline import text_at
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

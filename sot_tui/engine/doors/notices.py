@@ -1,4 +1,4 @@
-"""Tells idle sessions of their mail through their doors, as `fleet.telling` rules it.
+"""Tells idle sessions of their mail through their doors, as `fleet.notice_policy` rules it.
 
 A bell is only rung: its hook claims the batch, and until it has, the bell is rung again after growing pauses. For Codex
 the engine claims the batch itself, and gives it back where the notice was not taken.
@@ -23,8 +23,8 @@ from sot_tui.comm import inbox
 from sot_tui.engine.client import What
 from sot_tui.engine.duties import give_up, until
 from sot_tui.engine.fold import Happened
-from sot_tui.fleet import telling
-from sot_tui.session import told
+from sot_tui.fleet import notice_policy
+from sot_tui.session import announced_mail
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -77,7 +77,9 @@ class Notices:
                 for handle in [handle for handle, task in self._tasks.items() if task.done()]:
                     self._tasks.pop(handle).result()
                 due = {
-                    name: one for name, one in telling.reachable(core.fleet).items() if core.fleet.mail_of(name).unread
+                    name: one
+                    for name, one in notice_policy.reachable(core.fleet).items()
+                    if core.fleet.mail_of(name).unread
                 }
                 self._batches = {
                     name: one for name, one in self._batches.items() if name in due and due[name].id == one.session
@@ -99,8 +101,8 @@ class Notices:
             return
         now = self._home.clock.monotonic()
         batch.rests_since = batch.rests_since or now
-        is_typed = telling.is_typed(fleet, fleet.agents[handle])
-        if now < batch.not_before or (is_typed and now - batch.rests_since < telling.HELD_BACK_SECS):
+        is_typed = notice_policy.is_typed(fleet, fleet.agents[handle])
+        if now < batch.not_before or (is_typed and now - batch.rests_since < notice_policy.HELD_BACK_SECS):
             return
         if session.door != BY_BELL:  # no hook has the last word here, and the look may be seconds old
             await self._sessions.look_again()
@@ -117,17 +119,17 @@ class Notices:
     def _news(self, handle: str, session: Session, batch: _Batch, total: int) -> inbox.Count | None:
         """Return the count of a session's mail, if it is at rest and was not told of all of it."""
         bell = bells.of(self._home, self._core.environ, session.id)
-        if not telling.is_at_rest(session, in_turn=bell.has(bells.TURN)):
+        if not notice_policy.is_at_rest(session, in_turn=bell.has(bells.TURN)):
             return None
-        if batch.total == total and batch.count and not told.is_news(self._home, session.id, batch.count):
+        if batch.total == total and batch.count and not announced_mail.is_news(self._home, session.id, batch.count):
             return None  # mail that stays unread is not counted every second
         count = inbox.unread(self._home, handle)
         if not isinstance(count, inbox.Count):
             return None
-        if batch.count and not told.is_news(self._home, session.id, batch.count):
+        if batch.count and not announced_mail.is_news(self._home, session.id, batch.count):
             batch.tries, batch.not_before = 0, 0.0
         batch.total, batch.count = total, count
-        return count if told.is_news(self._home, session.id, count) else None
+        return count if announced_mail.is_news(self._home, session.id, count) else None
 
     async def _through_door(self, session: Session, count: inbox.Count) -> str:
         """Return what was done; raises OSError."""
@@ -137,22 +139,24 @@ class Notices:
         by_server = session.door == BY_SERVER
 
         def queue() -> str:
-            if not told.claim(self._home, session.id, count):
+            if not announced_mail.claim(self._home, session.id, count):
                 return ""
             try:
-                if not (self._by_server(session) if by_server else by_command(session, told.NOTICE)):
+                if not (self._by_server(session) if by_server else by_command(session, announced_mail.NOTICE)):
                     raise ConnectionError("Codex did not take the notice")
             except (TimeoutError, subprocess.TimeoutExpired):
                 return "queued a notice that Codex has not confirmed yet"
             except OSError:
-                told.take_back(self._home, session.id)
+                announced_mail.take_back(self._home, session.id)
                 raise
             return "told it by its server" if by_server else "told it by codex queue"
 
         return await (self._sessions.speak if by_server else self._blocking)(queue)
 
     def _by_server(self, session: Session) -> bool:
-        return any(one.has(session.id) and one.queue(session.id, told.NOTICE) for one in self._sessions.servers())
+        return any(
+            one.has(session.id) and one.queue(session.id, announced_mail.NOTICE) for one in self._sessions.servers()
+        )
 
 
 def by_command(session: Session, message: str) -> bool:

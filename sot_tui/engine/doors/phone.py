@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
 
-from sot_tui.base import jsonline, paths, stored
+from sot_tui.base import jsonline, paths, stored_format
 from sot_tui.base.text import visible
 from sot_tui.engine.client import AnswerNeed, Command, ReadScreens, What
 from sot_tui.engine.core import LEAVE_SECS
@@ -75,7 +75,7 @@ class Phone:
     async def run(self, well: Callable[[], None]) -> None:
         """Push and listen until the switch changes."""
         with suppress(FileNotFoundError, jsonline.NotStrict):
-            saved = await self._core.run("desk", partial(stored.read, self._home.disk, self._path))
+            saved = await self._core.run("desk", partial(stored_format.read, self._home.disk, self._path))
             self._book = Offers(saved if saved.get("switch") == self._on.trial else {})
         self._missed = {one.need for one in self._book.all if not one.used}
         if not self._book.all:
@@ -97,7 +97,9 @@ class Phone:
 
     async def _save(self) -> None:
         fields = {**self._book.saved(), "switch": self._on.trial}
-        await self._core.run("desk", partial(stored.write, self._home.disk, f"{self._path}.tmp", self._path, fields))
+        await self._core.run(
+            "desk", partial(stored_format.write, self._home.disk, f"{self._path}.tmp", self._path, fields)
+        )
 
     # -- what waits --------------------------------------------------------------------------------------------------
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import secrets
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import cursor, inbox, names, peeks, registry
+from sot_tui.comm import cursor, inbox, inbox_pages, names, registry
 from sot_tui.engine import operator
 from sot_tui.engine.client import BODY_CHARS, Body, BroadcastDone, OpenMail, Outcome, Page, Sheet
 from sot_tui.engine.mail.letters import for_an_editor, letter_of, text_of
@@ -121,7 +121,7 @@ class Mailroom:
     def _peeked(self, command: OpenMail) -> Page:
         if not names.is_file_safe(command.handle):
             return Page(command.handle, fault=names.not_a_handle(command.handle))
-        found = peeks.peek(self._home, command.handle, command.newest, command.before)
+        found = inbox_pages.peek(self._home, command.handle, command.newest, command.before)
         if isinstance(found, inbox.Failed):
             return Page(command.handle, fault=f"the inbox of @{command.handle} could not be read: {found.why}")
         letters = self._letters(command.handle, found)
@@ -130,7 +130,7 @@ class Mailroom:
     def _waiting_lines(self, handle: str) -> tuple[int, ...]:
         return tuple(one.line for one in self._store.waiting(handle))
 
-    def _letters(self, handle: str, found: peeks.Peek) -> tuple[Letter, ...]:
+    def _letters(self, handle: str, found: inbox_pages.Peek) -> tuple[Letter, ...]:
         return tuple(letter_of(self._store, handle, line.number, line.line, read=line.read) for line in found.lines)
 
     def _polled(self, command: OpenMail) -> Page:
@@ -149,7 +149,7 @@ class Mailroom:
         fresh = [letter_of(self._store, handle, at, line, read=False) for at, line in enumerate(newest, first)]
         old: tuple[Letter, ...] = ()
         if batch.start and len(newest) < command.newest:
-            before = peeks.peek(self._home, handle, command.newest - len(newest), batch.start + 1)
+            before = inbox_pages.peek(self._home, handle, command.newest - len(newest), batch.start + 1)
             old = () if isinstance(before, inbox.Failed) else self._letters(handle, before)
         number = 0
         if batch.lines:
@@ -203,7 +203,7 @@ class Mailroom:
 
     def _text(self, letter: Letter) -> str | Body:
         """Return the whole text of a message, or why there is none."""
-        found = peeks.peek(self._home, letter.inbox, 1, letter.line + 1)
+        found = inbox_pages.peek(self._home, letter.inbox, 1, letter.line + 1)
         if isinstance(found, inbox.Failed):
             return Body(fault=f"the inbox of @{letter.inbox} could not be read: {found.why}")
         if not found.lines or cursor.line_hash(found.lines[0].line) != letter.mark:

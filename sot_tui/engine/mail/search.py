@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import frames, names, peeks
+from sot_tui.comm import frames, inbox_pages, names
 from sot_tui.comm.inbox import Failed
 from sot_tui.engine.client import Found, Search, Spot
 from sot_tui.engine.mail.letters import letter_of
@@ -43,7 +43,7 @@ def look(home: Home, store: DeskStore, command: Search) -> Found:
     bytes_left, inboxes_left = PART_BYTES, PART_INBOXES
     while spot.left and bytes_left > 0 and inboxes_left:
         handle, rest = spot.left[0], Spot(spot.left[1:], seen=spot.seen + 1)
-        got = peeks.look_back(home, handle, spot.end, bytes_left, _wanted(command, handle))
+        got = inbox_pages.look_back(home, handle, spot.end, bytes_left, _wanted(command, handle))
         if isinstance(got, Failed):
             notes.append(f"the inbox of @{handle} could not be read: {got.why}")
             spot, inboxes_left = rest, inboxes_left - 1

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from sot_tui.agents.doors.form import listed
 from sot_tui.engine.client import AnswerNeed, FromProcess, Outcome, ReadScreens, RestWrites, is_answer
-from sot_tui.engine.ops import deltas, values
+from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.engine.ops.request import Asked, BadPayload, Control, Reply, refused
 from sot_tui.fleet import as_json, state as rules
 from sot_tui.fleet.needs import listed as listed_needs
@@ -99,7 +99,7 @@ async def state(control: Control, asked: Asked) -> Reply:
     """Return what has changed since the fleet that this connection was last given, the first time the whole of it."""
     newest, was = control.client.fleet, asked.peer.given
     asked.peer.given = newest
-    text = await control.in_thread(lambda: json.dumps(deltas.changes(was, newest), separators=(",", ":")))
+    text = await control.in_thread(lambda: json.dumps(fleet_deltas.changes(was, newest), separators=(",", ":")))
     _tell_next(control, asked.peer, newest)
     return Reply({"revision": newest.revision, **_in_parts(asked.peer, text)})
 
@@ -107,13 +107,13 @@ async def state(control: Control, asked: Asked) -> Reply:
 async def do(control: Control, asked: Asked) -> Reply:
     """Carry out a command for a person, and return what came of it; a window says and gets it as a text."""
     name = asked.text("command")
-    kind = values.commands().get(name)
+    kind = json_values.commands().get(name)
     if kind is None:
         return refused("unknown_command", f"there is no command {name!r}")
     text = asked.text("json", "")
     try:
-        command = values.decoded(kind, _fields(text) if text else asked.record().get("fields") or {})
-    except values.BadValue as error:
+        command = json_values.decoded(kind, _fields(text) if text else asked.record().get("fields") or {})
+    except json_values.BadValue as error:
         return refused("bad_command", f"{name}: {error}")
     if is_answer(command) and (denied := await unless_person(control, asked.peer)):
         return denied
@@ -130,8 +130,8 @@ async def do(control: Control, asked: Asked) -> Reply:
     else:
         outcome = await control.client.do(command)
     if not text:
-        return Reply({"ok": True, "outcome": values.encoded(outcome)})
-    said = await control.in_thread(lambda: json.dumps(values.encoded(outcome), separators=(",", ":")))
+        return Reply({"ok": True, "outcome": json_values.encoded(outcome)})
+    said = await control.in_thread(lambda: json.dumps(json_values.encoded(outcome), separators=(",", ":")))
     return Reply({"ok": True, **_in_parts(asked.peer, said)})
 
 
@@ -155,7 +155,7 @@ def _fields(text: str) -> Any:
     try:
         return json.loads(text)
     except (ValueError, RecursionError) as error:
-        raise values.BadValue(f"its fields are no JSON: {error}") from error
+        raise json_values.BadValue(f"its fields are no JSON: {error}") from error
 
 
 def _in_parts(peer: Peer, text: str, ticket: int = 0) -> dict[str, object]:

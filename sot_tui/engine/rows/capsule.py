@@ -26,13 +26,13 @@ from sot_tui.base import paths
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
 from sot_tui.base.proof import UNREAD, SystemProcs
-from sot_tui.engine.rows import lane_server, lane_wire, scope, voyage
-from sot_tui.engine.rows.child import Child, program_path
+from sot_tui.engine.rows import lane_server, lane_wire, run_folder, systemd_scope
+from sot_tui.engine.rows.agent_process import Child, program_path
+from sot_tui.engine.rows.capsule_loop import Loop, Run
 from sot_tui.engine.rows.emulation import Emulation
 from sot_tui.engine.rows.lane_answers import Place
 from sot_tui.engine.rows.orphans import end_orphan
-from sot_tui.engine.rows.run import Loop, Run
-from sot_tui.engine.rows.voyage import Record, Voyage
+from sot_tui.engine.rows.run_folder import Record, Voyage
 
 REFUSED, HELD = 69, 70
 """Exit codes (docs/wire.md)."""
@@ -82,7 +82,7 @@ def order(words: list[str]) -> Order | Report:
         if found is None or (found["name"] and not left):
             return refused("there is no such option")
         said[found["name"] or "resume"] = left.pop(0) if found["name"] else "yes"
-    if not voyage.RUN_ID.fullmatch(said.get("run", "")):
+    if not run_folder.RUN_ID.fullmatch(said.get("run", "")):
         return refused("--run names no run")
     columns, lines = (_size(said.get(name, ""), *limits) for name, limits in _SIZES)
     if not columns or not lines:
@@ -140,7 +140,7 @@ def start(told: Order) -> Report:
         return _heard(reader)
     os.close(reader)
     _go_alone()
-    scope.enter(disk, SystemClock(), environ, os.path.basename(told.row))
+    systemd_scope.enter(disk, SystemClock(), environ, os.path.basename(told.row))
     _run(disk, told, [program, *told.argv[1:]], environ, root, writer)
     os._exit(0)
 
@@ -206,7 +206,7 @@ def _begun(
     The record comes first, so that no agent runs of which nothing is known; it then says which process that is. The
     pointer comes last, so that it never names a run that was none.
     """
-    recorded = lean_imports.asked_apart(lambda: voyage.is_recorded(disk))
+    recorded = lean_imports.asked_apart(lambda: run_folder.is_recorded(disk))
     clock, procs, kept = SystemClock(), SystemProcs(), Voyage(disk, told.row, told.run, recorded=recorded)
     if still_there := end_orphan(disk, clock, procs, told.row):
         return None, "", Report(HELD, f"refused: {still_there}")

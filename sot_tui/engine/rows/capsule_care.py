@@ -21,7 +21,7 @@ from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.base.clock import age_text
 from sot_tui.base.errors import Unreadable
-from sot_tui.engine.rows import capsules, launch, origin, orphans, voyage
+from sot_tui.engine.rows import capsule_start, environment_origin, launch, orphans, run_folder
 from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone
 from sot_tui.engine.rows.row import LATCHED, Phase, Refused, Row, run_id
 
@@ -93,20 +93,20 @@ class CapsuleCare:
     # -- a row's start -----------------------------------------------------------------------------------------------
 
     async def _environment(self, asker: int) -> Mapping[str, str]:
-        return await self._starting(lambda: origin.environment(self._home, self._environ, asker))
+        return await self._starting(lambda: environment_origin.environment(self._home, self._environ, asker))
 
     async def _start(self, kept: Kept, *, resumes: bool) -> Refused | None:
         """Start a capsule for a row; what it says against it is the refusal. The row's lock is held."""
         row = kept.row
         self._set(kept, phase=Phase.STARTING, activation_error="")
         run = run_id(self._home.clock.now(), secrets.token_bytes(10))
-        columns, lines = capsules.fitted(kept.size)
+        columns, lines = capsule_start.fitted(kept.size)
         kept.environ = kept.environ or await self._environment(0)
         try:
             ready = await self._blocking(
                 partial(launch.prepare, self._home, row, kept.environ, self.here, resumes=resumes)
             )
-            order = capsules.Order(
+            order = capsule_start.Order(
                 folder=paths.row_folder(self._environ, row.id),
                 run=run,
                 root=row.cwd,
@@ -116,14 +116,14 @@ class CapsuleCare:
                 lines=lines,
                 resumes=resumes,
             )
-            started = await self._starting(lambda: capsules.start(self._home.disk, order))
+            started = await self._starting(lambda: capsule_start.start(self._home.disk, order))
         except launch.NotFound as why:
-            started = capsules.NotStarted(str(why))
+            started = capsule_start.NotStarted(str(why))
         except OSError as error:
-            started = capsules.NotStarted(
+            started = capsule_start.NotStarted(
                 f"{error.filename or paths.state_root(self._environ)} cannot be used: {error.strerror}"
             )
-        if isinstance(started, capsules.NotStarted):
+        if isinstance(started, capsule_start.NotStarted):
             phase = Phase.UNREACHABLE if started.held else Phase.TERMINAL
             self._set(kept, phase=phase, activation_error=started.why)
             return Refused("capsule_spawn_failed", f"capsule workspace could not be started: {started.why}")
@@ -142,7 +142,7 @@ class CapsuleCare:
             if self._rows.get(kept.row.id) is not kept:
                 return  # it was removed before its turn came
             try:
-                run = await self._blocking(lambda: voyage.pointer(self._home.disk, folder))
+                run = await self._blocking(lambda: run_folder.pointer(self._home.disk, folder))
             except Unreadable as fault:
                 self._set(kept, phase=Phase.UNREACHABLE)
                 self._tell_of(kept, fault.sentence)
@@ -153,7 +153,7 @@ class CapsuleCare:
             if await self._opened(kept):
                 if await self._look(kept) and kept.status:
                     kept.environ = await self._blocking(
-                        partial(origin.of_capsule, self._home, self._environ, kept.status.pid)
+                        partial(environment_origin.of_capsule, self._home, self._environ, kept.status.pid)
                     )
                 return
             if await self._settled(kept):
@@ -183,7 +183,7 @@ class CapsuleCare:
                 await asyncio.sleep(CLOSED_SECS)
                 return None
             folder = self._folder(kept)
-            if await self._blocking(lambda: capsules.is_held(self._home.disk, folder)):
+            if await self._blocking(lambda: capsule_start.is_held(self._home.disk, folder)):
                 self._set(kept, phase=Phase.UNREACHABLE)
                 return None
             return await self._crashed(kept)
@@ -250,7 +250,7 @@ class CapsuleCare:
         row = kept.row
         folder = paths.row_folder(self._environ, row.id)
         try:
-            record = await self._blocking(lambda: voyage.record(self._home.disk, folder, row.run))
+            record = await self._blocking(lambda: run_folder.record(self._home.disk, folder, row.run))
         except Unreadable as fault:  # it may have ended, or not: nothing is started, and nothing ended, on a guess
             self._set(kept, phase=Phase.UNREACHABLE)
             self._tell_of(kept, fault.sentence)
@@ -262,7 +262,7 @@ class CapsuleCare:
             return row.phase is Phase.FOREIGN
         words, ended = record.words, record
         if row.phase is not Phase.ENDED and await self._blocking(
-            lambda: voyage.is_news(self._home.disk, folder, ended)
+            lambda: run_folder.is_news(self._home.disk, folder, ended)
         ):
             ago = self._home.clock.now() - record.ended
             when = f", {age_text(ago)} ago" if ago >= _LONG_AGO_SECS else ""
@@ -280,7 +280,7 @@ class CapsuleCare:
         """End a row's run and prove it; return why that is not proved, "" when it is. The row's lock is held."""
         if not kept.row.run:  # it was not looked at yet, or has never run
             try:
-                run = await self._blocking(lambda: voyage.pointer(self._home.disk, self._folder(kept)))
+                run = await self._blocking(lambda: run_folder.pointer(self._home.disk, self._folder(kept)))
             except Unreadable as unread:
                 return unread.sentence
             if not run and kept.row.phase is Phase.STOPPED:
@@ -319,7 +319,7 @@ class CapsuleCare:
     async def _over(self, kept: Kept) -> bool:
         """Tell whether no capsule of the row lives any more: it holds its row's lock for as long as it does."""
         folder = self._folder(kept)
-        if await self._blocking(lambda: capsules.is_held(self._home.disk, folder)):
+        if await self._blocking(lambda: capsule_start.is_held(self._home.disk, folder)):
             return False
         await self._settled(kept)
         return True

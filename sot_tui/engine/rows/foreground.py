@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.base.clock import Clock
-    from sot_tui.engine.rows.child import Child
+    from sot_tui.engine.rows.agent_process import Child
 
 LOOK_SECS = 0.2
 """Seconds after output or input until the foreground is looked at: a shell has started its job by then."""

@@ -21,8 +21,8 @@ from sot_tui.engine.rows.last_screen import said_of
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
+    from sot_tui.engine.rows.capsule_loop import Run
     from sot_tui.engine.rows.lane_server import Viewer
-    from sot_tui.engine.rows.run import Run
 
     Op = Callable[[Viewer, dict[str, Any]], Iterable[dict[str, object]]]
 

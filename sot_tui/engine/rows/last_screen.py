@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.base import stored
+from sot_tui.base import stored_format
 from sot_tui.base.errors import Unreadable
 from sot_tui.engine.rows import lane_wire
 from sot_tui.engine.rows.lane_wire import LANE, Malformed
@@ -80,7 +80,7 @@ def screen_of(said: Mapping[str, Any], rows: tuple[lane_wire.Row, ...]) -> Scree
 def text_of(screen: Screen) -> str:
     """Return a screen as its file holds it; empty for one that is too large to be kept."""
     parts = list(lane_wire.parts(enumerate(screen.rows)))
-    said = stored.numbered({"lane": LANE, **said_of(screen), "parts": parts})
+    said = stored_format.numbered({"lane": LANE, **said_of(screen), "parts": parts})
     text = json.dumps(said, ensure_ascii=True, separators=(",", ":"))
     return text + "\n" if len(text) < LIMIT else ""
 
@@ -90,7 +90,7 @@ def read(disk: Disk, folder: str) -> Screen | None:
     path = f"{folder}/{FILE}"
     try:
         said = lane_wire.parsed(disk.read_up_to(path, LIMIT))
-        stored.check(said)
+        stored_format.check(said)
         lane_wire.integer(said, "lane", LANE, LANE)
         columns, _ = size_of(said)
         rows: dict[int, lane_wire.Row] = {}

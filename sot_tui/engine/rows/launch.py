@@ -15,14 +15,14 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog, conversations, own_files
+from sot_tui.agents import catalog, conversations, custom_agents
 from sot_tui.agents.doors import own_server
 from sot_tui.agents.sessions.claude_files import usage_folder
 from sot_tui.agents.table import Table, expanded
-from sot_tui.base import paths, typed
+from sot_tui.base import paths, typed_values
 from sot_tui.base.program import folder as commands_folder
 from sot_tui.comm import names
-from sot_tui.engine.rows import other_projects
+from sot_tui.engine.rows import foreign_environment
 from sot_tui.hooks import status_line, targets
 from sot_tui.setup import scripts
 from sot_tui.work import project
@@ -141,12 +141,16 @@ def plan(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resum
 
     `resumes` asks for the row's own conversation; where nothing was said in it, a new one begins.
     """
-    known = own_files.read(home.disk, environ)
+    known = custom_agents.read(home.disk, environ)
     table = known.tables.get(row.agent)
     if table is None or (row.agent in known.faults and table is not catalog.SHELL):
         raise NotFound(known.faults.get(row.agent) or f"there is no {catalog.own_folder(environ)}/{row.agent}.toml")
     given = environment(row, table, environ, here)
-    searched = (other_projects.removed(environ, row.root).get("PATH", ""), environ.get("PATH", os.defpath), here.path)
+    searched = (
+        foreign_environment.removed(environ, row.root).get("PATH", ""),
+        environ.get("PATH", os.defpath),
+        here.path,
+    )
     environ = {**environ, "PATH": ":".join(searched)}
     if not table.program and row.command:
         return Launch((_found(row.command[0], environ, *table.search), *row.command[1:]), given)
@@ -191,7 +195,7 @@ def prepare(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, re
     return launch if row.beside else replace(launch, words=(*project.set_up_first(row.root), *launch.words))
 
 
-def offered(known: own_files.Known, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
+def offered(known: custom_agents.Known, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
     """Return key and name of the agents that are installed here, or that the person has described."""
     found = {key: key for key in known.faults if names.is_file_safe(key)}
     for key, table in known.tables.items():
@@ -230,7 +234,9 @@ def _scripts_folder(environ: Mapping[str, str]) -> str:
 
 def environment(row: Row, table: Table, environ: Mapping[str, str], here: Place) -> dict[str, str]:
     """Return the whole environment of a row's agent."""
-    kept = {name: value for name, value in other_projects.removed(environ, row.root).items() if _is_inherited(name)}
+    kept = {
+        name: value for name, value in foreign_environment.removed(environ, row.root).items() if _is_inherited(name)
+    }
     # Claude Code may be started by hand in any row.
     kept |= {name: expanded(value, environ) for name, value in (*catalog.DEFAULT.environment, *table.environment)}
     told = {
@@ -278,12 +284,12 @@ def _is_inherited(name: str) -> bool:
 
 def _found(program: str, environ: Mapping[str, str], *more: str) -> str:
     if "/" in program:
-        path = typed.path(program, environ)
+        path = typed_values.path(program, environ)
         if not _is_program(path):
             raise NotFound(f"{program} is no program")
         return path
     folders = [folder for folder in environ.get("PATH", os.defpath).split(":") if folder.startswith("/")]
-    folders += [typed.path(folder, environ) for folder in more]
+    folders += [typed_values.path(folder, environ) for folder in more]
     for folder in folders:
         if _is_program(f"{folder}/{program}"):
             return f"{folder}/{program}"

@@ -15,13 +15,13 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import Unreadable
 from sot_tui.base.proof import UNREAD
-from sot_tui.engine.rows import voyage
+from sot_tui.engine.rows import run_folder
 
 if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
     from sot_tui.base.disk import Disk
     from sot_tui.base.proof import Procs
-    from sot_tui.engine.rows.voyage import Record
+    from sot_tui.engine.rows.run_folder import Record
 
 PATIENCE_SECS = 2.0
 """How long it has after SIGTERM, and again after SIGKILL."""
@@ -31,7 +31,7 @@ _LOOK_SECS = 0.02
 def end_orphan(disk: Disk, clock: Clock, procs: Procs, row: str) -> str:
     """End the agent of the row's last run, if it lives without a capsule; return why it does not end."""
     try:
-        said = voyage.record(disk, row, voyage.pointer(disk, row))
+        said = run_folder.record(disk, row, run_folder.pointer(disk, row))
     except Unreadable:
         return ""  # it is not known whether there is one, or which
     if said is None or said.ended is not None or said.agent <= 1 or UNREAD in {said.agent_start, said.boot}:
@@ -54,8 +54,8 @@ def end_for_good(disk: Disk, clock: Clock, procs: Procs, row: str, reason: str) 
     What a start leaves alone because it cannot be known keeps an end from being claimed: not proved dead is alive.
     """
     try:
-        run = voyage.pointer(disk, row)
-        said = voyage.record(disk, row, run) if run else None
+        run = run_folder.pointer(disk, row)
+        said = run_folder.record(disk, row, run) if run else None
     except Unreadable as fault:
         return fault.sentence
     if said is None:
@@ -81,7 +81,7 @@ def _is_gone(disk: Disk, procs: Procs, said: Record) -> bool:
 
 
 def _written(disk: Disk, row: str, said: Record) -> str:
-    kept = voyage.Voyage(disk, row, said.run)
+    kept = run_folder.Voyage(disk, row, said.run)
     try:
         if kept.open() is not None:
             return "another process writes its run"

@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents import catalog
-from sot_tui.base import config, paths, saved, stored
+from sot_tui.base import config, paths, saved_text, stored_format
 from sot_tui.comm import names
 from sot_tui.engine.rows.row import Row
 
@@ -51,7 +51,7 @@ class Store:
             if slug == name or name.startswith("."):
                 continue
             try:
-                text = saved.text(self._home.disk.read_up_to(f"{self._folder}/{name}", FILE_LIMIT))
+                text = saved_text.text(self._home.disk.read_up_to(f"{self._folder}/{name}", FILE_LIMIT))
                 row = parse(text, slug)
             except (OSError, ValueError) as error:
                 faults.append(f"{self._folder}/{name} is not used: {_why(error)}")
@@ -99,8 +99,8 @@ def parse(text: str, slug: str) -> Row:
     own = said.get(_OWN_TABLE)
     own = own if isinstance(own, dict) else {}
     try:
-        stored.check(own)
-    except stored.Newer as error:
+        stored_format.check(own)
+    except stored_format.Newer as error:
         raise ValueError(error.strerror) from error
     command = own.get("command", [])
     if not isinstance(command, list) or not all(isinstance(word, str) for word in command):
@@ -153,7 +153,7 @@ def text_of(row: Row, foreign: str = "") -> str:
         ("account", row.account),
     ]
     lines = [f"{key} = {_value(value)}" for key, value in keys]
-    lines += ["", f"[{_OWN_TABLE}]", f"{stored.KEY} = {stored.FORMAT}"]
+    lines += ["", f"[{_OWN_TABLE}]", f"{stored_format.KEY} = {stored_format.FORMAT}"]
     if row.command:
         lines += [f"command = [{', '.join(_value(word) for word in row.command)}]"]
     lines += [f"{key} = {_value(value)}" for key, value in (("folder", row.folder), ("beside", row.beside)) if value]

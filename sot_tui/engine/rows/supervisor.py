@@ -17,7 +17,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import Line
 from sot_tui.engine.duties import give_up, until
-from sot_tui.engine.rows import bindings, capsules, launch, origin, start_checks
+from sot_tui.engine.rows import capsule_start, environment_origin, launch, row_handles, start_checks
 from sot_tui.engine.rows.capsule_care import CapsuleCare, Kept
 from sot_tui.engine.rows.lane import Lane, LaneGone, until_still
 from sot_tui.engine.rows.row import BOOT_AT_ONCE, LATCHED, RUNS, Phase, Refused, Row, Wanted
@@ -87,7 +87,7 @@ class Rows(CapsuleCare):
         rows, faults = await self._blocking(self._store.load)
         for fault in faults:
             self._told(fault, False)
-        bound = await self._blocking(lambda: bindings.in_registry(self._home, self.here.host, rows))
+        bound = await self._blocking(lambda: row_handles.in_registry(self._home, self.here.host, rows))
         for row in one_holder(rows, bound):
             self._rows[row.id] = Kept(row)
         await self._read_slots()
@@ -200,7 +200,9 @@ class Rows(CapsuleCare):
             not_ended = await self._ended(kept, f"workspace '{row.slug}' deleted")
             if not_ended:
                 return Refused("capsule_end_not_reached", f"capsule workspace could not be safely deleted: {not_ended}")
-            pruned = "" if row.beside else await self._blocking(lambda: bindings.prune(self._home, self.here.host, row))
+            pruned = (
+                "" if row.beside else await self._blocking(lambda: row_handles.prune(self._home, self.here.host, row))
+            )
             if pruned:
                 self._told(f"row {row.id}: its registry entry stays: {pruned}", False)
             try:
@@ -285,7 +287,7 @@ class Rows(CapsuleCare):
         if kept is None:
             return Line("", _unknown(key).sentence)
         try:
-            environ = origin.environment(self._home, self._environ, asker)
+            environ = environment_origin.environment(self._home, self._environ, asker)
             planned = launch.plan(self._home, kept.row, environ, self.here, resumes=bool(kept.row.run))
         except launch.NotFound as why:
             return Line("", str(why))
@@ -393,7 +395,9 @@ class Rows(CapsuleCare):
             if was is None:
                 self._rows.pop(row.id, None)
                 await self._blocking(lambda: self._store.remove(row))
-                await self._blocking(lambda: capsules.unmake(self._home.disk, paths.row_folder(self._environ, row.id)))
+                await self._blocking(
+                    lambda: capsule_start.unmake(self._home.disk, paths.row_folder(self._environ, row.id))
+                )
             else:
                 kept.row = was
                 await self._blocking(lambda: self._store.save(was))
@@ -436,7 +440,7 @@ class Rows(CapsuleCare):
 
     async def _read_slots(self) -> None:
         ids = tuple(self._rows)
-        self._by_slot = await self._blocking(lambda: bindings.in_slots(self._home, self.here, ids))
+        self._by_slot = await self._blocking(lambda: row_handles.in_slots(self._home, self.here, ids))
 
 
 def _unknown(key: str) -> Refused:

@@ -12,7 +12,7 @@ from sot_tui.engine.fold import (
     AsideIs,
     Faulted,
 )
-from sot_tui.fleet import left_behind, set_aside
+from sot_tui.fleet import former_names, set_aside
 from sot_tui.wire import topology
 
 if TYPE_CHECKING:
@@ -34,13 +34,13 @@ class HomeKeeper:
         home, environ, now = self._home, self._environ, self._home.clock.now()
         events: list[AsideIs | Faulted] = []
         try:
-            for number, one in enumerate(left_behind.found(home, environ, self._core.fleet.host), 1):
-                events.append(Faulted(f"{left_behind.WHAT} {number} (see sot-tui doctor)", ": ".join(one), now))
+            for number, one in enumerate(former_names.found(home, environ, self._core.fleet.host), 1):
+                events.append(Faulted(f"{former_names.WHAT} {number} (see sot-tui doctor)", ": ".join(one), now))
             self._store.carry_over()
-            if left_behind.carry_marks(home, environ):
+            if former_names.carry_marks(home, environ):
                 events.append(AsideIs(set_aside.read(home, environ).by_handle))
         except OSError as error:
-            events.append(Faulted(left_behind.WHAT, f"earlier drafts and marks stay where they are: {error}", now))
+            events.append(Faulted(former_names.WHAT, f"earlier drafts and marks stay where they are: {error}", now))
         return events
 
     async def keep(self, well: Callable[[], None]) -> None:

@@ -17,7 +17,7 @@ from sot_tui.base.jsonline import text_at
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry_lock import Wait
 from sot_tui.engine.rows.store import Store
-from sot_tui.fleet import left_behind
+from sot_tui.fleet import former_names
 from sot_tui.session import identity, slots
 from sot_tui.wire import daemon_lock
 
@@ -108,7 +108,7 @@ class _Move:
         """Leave the link by which the next engine takes over the drafts and marks of a comm home that moved along."""
         comm = self._home.disk.real_path(self._home.path)
         if f"{comm}/".startswith(f"{self._new}/"):
-            link = left_behind.link_for(paths.own_state(self._environ), self._old + comm.removeprefix(self._new))
+            link = former_names.link_for(paths.own_state(self._environ), self._old + comm.removeprefix(self._new))
             paths.make_own_state(self._home.disk, self._environ)
             with suppress(FileNotFoundError):
                 self._home.disk.unlink(link)

@@ -1,4 +1,4 @@
-"""Runs the person's own commands (`on_blocked`, `on_done`, ...) for the changes that `fleet.news` finds.
+"""Runs the person's own commands (`on_blocked`, `on_done`, ...) for the changes that `fleet.untold_changes` finds.
 
 The facts are foreign, so they go into the environment and never into the command. Nothing is tried twice, and no
 command outlives its time or the engine.
@@ -22,7 +22,7 @@ from sot_tui.engine.client import What
 from sot_tui.engine.duties import until
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.fold import Happened
-from sot_tui.fleet import news, state as rules
+from sot_tui.fleet import state as rules, untold_changes
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -38,7 +38,7 @@ PAUSE_SECS = 0.05
 async def keep(core: Core, settings: Config, rows: Collection[str], well: Callable[[], None]) -> None:
     """Run them for ever; `rows` are those that were there before this engine."""
     clock, changed, over = core.home.clock, asyncio.Event(), threading.Event()
-    changes, pool = news.Changes(core.fleet, clock.now(), rows), Pool("on-change", AT_ONCE)
+    changes, pool = untold_changes.Changes(core.fleet, clock.now(), rows), Pool("on-change", AT_ONCE)
     running: set[asyncio.Task[None]] = set()
 
     async def run(key: str, facts: dict[str, str], *, has_room: bool) -> None:
@@ -57,7 +57,7 @@ async def keep(core: Core, settings: Config, rows: Collection[str], well: Callab
                     task.add_done_callback(running.discard)
             well()
             await asyncio.sleep(PAUSE_SECS)
-            await until(changed, news.SETTLE_SECS)
+            await until(changed, untold_changes.SETTLE_SECS)
     finally:
         unheard()
         over.set()
@@ -65,7 +65,7 @@ async def keep(core: Core, settings: Config, rows: Collection[str], well: Callab
         pool.close()
 
 
-def _facts(fleet: Fleet, change: news.Change, now: float) -> dict[str, str]:
+def _facts(fleet: Fleet, change: untold_changes.Change, now: float) -> dict[str, str]:
     one = change.one
     row, session, found = rules.row_of(fleet, one), rules.session_of(fleet, one), rules.verdict(fleet, one, now)
     facts = {

@@ -11,7 +11,7 @@ from textual.message import Message
 from sot_tui.base.errors import told_by
 from sot_tui.engine.client import HEAD_CHARS, OpenMail, Send
 from sot_tui.screens import show
-from sot_tui.screens.changes.watch import off_loop
+from sot_tui.screens.changes.git_watch import off_loop
 from sot_tui.screens.messages import letters
 from sot_tui.screens.messages.compose import Writing
 from sot_tui.screens.terminal_driver import key_for_row

@@ -18,7 +18,7 @@ from textual import work
 
 from sot_tui.base.errors import SotError
 from sot_tui.screens import show
-from sot_tui.screens.changes.watch import off_loop
+from sot_tui.screens.changes.git_watch import off_loop
 from sot_tui.screens.widgets.lines import Lines, Numbered, Piece
 from sot_tui.work import diff, review, summary
 

@@ -7,7 +7,7 @@ from itertools import groupby
 from typing import TYPE_CHECKING
 
 from sot_tui.screens import show
-from sot_tui.screens.changes.watch import file_pieces
+from sot_tui.screens.changes.git_watch import file_pieces
 from sot_tui.screens.widgets.lines import Lines, Piece
 
 if TYPE_CHECKING:

@@ -19,16 +19,16 @@ from sot_tui.base.errors import SotError, told_by
 from sot_tui.fleet.values import Stance
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.changes import outside
+from sot_tui.screens.base_screen import MEDIUM_FROM, WIDE_FROM, Place
+from sot_tui.screens.changes import editor_command
 from sot_tui.screens.changes.comments import CommentField, Comments
 from sot_tui.screens.changes.diff_view import HEAD, DiffView
 from sot_tui.screens.changes.file_list import FileList
-from sot_tui.screens.changes.watch import off_loop
+from sot_tui.screens.changes.git_watch import off_loop
 from sot_tui.screens.list.entering import OPENING
 from sot_tui.screens.messages import editor
-from sot_tui.screens.place import MEDIUM_FROM, WIDE_FROM, Place
-from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
 from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
 from sot_tui.work import changes, diff, review, summary
 
 if TYPE_CHECKING:
@@ -358,7 +358,7 @@ class ChangesScreen(Place[None]):
         facts, (path, line) = self._shown.facts, self.diff.place_in_file()
         base = facts.where.head if self._view == review.UNCOMMITTED and facts.where.head else facts.fork
         values = {"file": f"{facts.where.top}/{path}", "line": str(line), "base": base, "folder": facts.where.top}
-        words = await off_loop(lambda: outside.command(self.desk.editor, self.desk.viewer, **values))
+        words = await off_loop(lambda: editor_command.command(self.desk.editor, self.desk.viewer, **values))
         self.desk.refuse(words if isinstance(words, str) else await editor.run(self.app, words, facts.where.top))
         self.action_reload(asked=False)
 

@@ -12,9 +12,9 @@ from sot_tui.agents import catalog
 from sot_tui.fleet import state as rules, usage
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.place import Dialog
-from sot_tui.screens.widgets.bars import KeyLine
+from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.widgets.lines import Lines, Piece
+from sot_tui.screens.widgets.status_lines import KeyLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult

@@ -11,8 +11,8 @@ from textual.widgets import Button
 
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.place import Dialog
-from sot_tui.screens.widgets.bars import KeyLine
+from sot_tui.screens.base_screen import Dialog
+from sot_tui.screens.widgets.status_lines import KeyLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult

@@ -10,9 +10,9 @@ from textual.content import Content
 from sot_tui.fleet import explanation, glance, state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
+from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.list import wording
-from sot_tui.screens.place import Dialog
-from sot_tui.screens.widgets.bars import KeyLine
+from sot_tui.screens.widgets.status_lines import KeyLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult

@@ -12,7 +12,7 @@ from sot_tui.fleet.glance import WORDS
 from sot_tui.fleet.values import State
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.place import Dialog
+from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.terminal.own_keys import spoken
 
 if TYPE_CHECKING:

@@ -23,9 +23,9 @@ from sot_tui.engine.client import ClearDone, EndRow, Outcome, Send
 from sot_tui.fleet import occupants, state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.place import HIGH_FROM, Dialog
-from sot_tui.screens.widgets.bars import KeyLine
-from sot_tui.screens.widgets.pick import Option, Pick
+from sot_tui.screens.base_screen import HIGH_FROM, Dialog
+from sot_tui.screens.widgets.radio_choice import Option, Pick
+from sot_tui.screens.widgets.status_lines import KeyLine
 from sot_tui.work.merge import plan as plans, steps, wording
 from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, SQUASH, Wish
 from sot_tui.work.review import Review

@@ -15,9 +15,9 @@ from textual.content import Content
 
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import Where
+from sot_tui.screens.base_screen import Dialog, Place
 from sot_tui.screens.list import wording
 from sot_tui.screens.list.nav import NavScreen
-from sot_tui.screens.place import Dialog, Place
 from sot_tui.screens.widgets.top_bar import TopBar
 
 if TYPE_CHECKING:

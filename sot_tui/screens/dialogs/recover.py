@@ -20,8 +20,8 @@ from sot_tui.engine.client import ANOTHER_WRITER, LookAtLock, Outcome, Recover, 
 from sot_tui.fleet.values import LockPhase, LockState, Stance
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.place import Dialog
-from sot_tui.screens.widgets.bars import KeyLine, labelled
+from sot_tui.screens.base_screen import Dialog
+from sot_tui.screens.widgets.status_lines import KeyLine, labelled
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult

@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING
 from textual import on
 from textual.widgets import Input
 
-from sot_tui.base import paths, typed
+from sot_tui.base import paths, typed_values
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import Outcome
 from sot_tui.fleet.own_marks import SCREEN
 from sot_tui.fleet.values import Stance
 from sot_tui.history import wording
-from sot_tui.hooks import switches, targets
+from sot_tui.hooks import disabled_hooks, targets
 from sot_tui.notify import settings
 from sot_tui.screens import show
 from sot_tui.screens.dialogs.confirm import Confirm
@@ -97,7 +97,7 @@ def _install(home: Home, found: list[Target], *, notify: bool) -> Outcome:
             faults.append(f"{one.table.name}: {error.sentence}")
         else:
             done.append(one)
-            faults += [f"But {off.why}; next: {off.step}" for off in switches.off(home, one.environ, one.table)]
+            faults += [f"But {off.why}; next: {off.step}" for off in disabled_hooks.off(home, one.environ, one.table)]
     added = [f"Added hooks to {_names(done)}. Restart running agents to use them"] if done else []
     steps = dict.fromkeys(one.table.after_install for one in done if one.table.after_install)
     return Outcome(not faults, ". ".join((*added, *faults, *steps)))
@@ -140,7 +140,7 @@ class Pushes(Confirm):
 
     @on(Input.Changed)
     def _changed(self, event: Input.Changed) -> None:
-        self.address = typed.bare(event.value)
+        self.address = typed_values.bare(event.value)
         self.query_one("#confirm-yes").disabled = wrong = not _ADDRESS.fullmatch(self.address)
         words = "Type an address like https://server/topic" if wrong else self._question
         self.put("confirm-question", show.words(words, "b"))
@@ -171,14 +171,14 @@ async def pushes(app: App[object], desk: Desk, home: Home) -> None:
 
 
 def _save(home: Home, address: str, lacking: list[Target]) -> Outcome:
-    from sot_tui.notify import trying  # noqa: PLC0415  (most people push nothing)
+    from sot_tui.notify import sample_push  # noqa: PLC0415  (most people push nothing)
 
     try:
         settings.keep_topic(home, os.environ, address)
     except OSError as error:
         return Outcome(good=False, sentence=f"Could not save {paths.topic_file(os.environ)}: {error.strerror}")
     hooked = _install(home, lacking, notify=True)
-    sent, _, _ = trying.push(home, os.environ, settings.target(home, os.environ) or settings.Target(address, ""))
+    sent, _, _ = sample_push.push(home, os.environ, settings.target(home, os.environ) or settings.Target(address, ""))
     why = f"the server answered {sent.status}" if sent.status else "the server did not answer"
     words = "Pushes are on, and a test was sent" if sent.delivered else f"Saved, but {why}. Press P to try again"
     return Outcome(sent.delivered and hooked.good, ". ".join(filter(None, (words, hooked.sentence))))

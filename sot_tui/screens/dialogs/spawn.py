@@ -20,15 +20,15 @@ from sot_tui.engine.client import CreateRow, Folders, ListFolders
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
+from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.dialogs.spawn_form import HERE, TAKEN, WORKTREE, Form, Missing, full_path, refusal
 from sot_tui.screens.list.entering import OPENING
 from sot_tui.screens.messages.compose import Writing
-from sot_tui.screens.place import Dialog
-from sot_tui.screens.widgets.bars import KeyLine
-from sot_tui.screens.widgets.complete import Completion
 from sot_tui.screens.widgets.field import Field
 from sot_tui.screens.widgets.lines import Lines, Piece
-from sot_tui.screens.widgets.pick import Option, Pick
+from sot_tui.screens.widgets.radio_choice import Option, Pick
+from sot_tui.screens.widgets.status_lines import KeyLine
+from sot_tui.screens.widgets.suggestions import Completion
 from sot_tui.work.worktrees import BRANCHES
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ from itertools import count
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import catalog
-from sot_tui.base.typed import command as command_words, path
+from sot_tui.base.typed_values import command as command_words, path
 from sot_tui.engine.client import CreateRow
 
 if TYPE_CHECKING:

@@ -10,9 +10,9 @@ from textual.content import Content
 from sot_tui.engine.client import Outcome, RowDialog
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.place import Place
+from sot_tui.screens.base_screen import Place
 from sot_tui.screens.terminal import question
-from sot_tui.screens.widgets.bars import KeyLine, MessageLine, labelled
+from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, labelled
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult

@@ -19,14 +19,14 @@ from sot_tui.history import search, wording
 from sot_tui.history.files import Archive
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.history import taking_up
+from sot_tui.screens.base_screen import Place
+from sot_tui.screens.history import resuming
 from sot_tui.screens.history.preview import Preview
 from sot_tui.screens.list.entering import OPENING
-from sot_tui.screens.place import Place
-from sot_tui.screens.widgets.bars import KeyLine, MessageLine
 from sot_tui.screens.widgets.field import Field
 from sot_tui.screens.widgets.lines import Lines, Piece
-from sot_tui.screens.widgets.split import Split
+from sot_tui.screens.widgets.split_view import Split
+from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -130,7 +130,7 @@ class Browser(Place[None]):
     def _show_selected(self) -> None:
         key, head = self.lines.selected or "", Content("")
         if hit := self.hits.get(key):
-            agent, now = hit.file.source.format.table.name, " · open now" * bool(taking_up.open_in(self.desk, hit))
+            agent, now = hit.file.source.format.table.name, " · open now" * bool(resuming.open_in(self.desk, hit))
             form = "[b]$agent[/]$now [$faint]$id[/]\n[$second]$folder[/]"
             head = show.ours(form, agent=agent, now=now, id=hit.file.id, folder=wording.path(hit.folder)[-200:])
         self.put("letter-head", head)
@@ -217,7 +217,7 @@ class Browser(Place[None]):
 
     async def _start(self, hit: search.Hit, *, fork: bool) -> None:
         try:
-            if (key := await taking_up.start(self, hit, self.terminal, fork=fork)) and self.is_open:
+            if (key := await resuming.start(self, hit, self.terminal, fork=fork)) and self.is_open:
                 self.go_to(key)
         finally:
             self._is_starting = False

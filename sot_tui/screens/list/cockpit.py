@@ -18,13 +18,13 @@ from sot_tui.fleet import filters, glance, state as rules
 from sot_tui.fleet.values import Reading, Stance, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
+from sot_tui.screens.base_screen import Place
 from sot_tui.screens.list import layout, wording
 from sot_tui.screens.list.agent_list import AgentList
-from sot_tui.screens.place import Place
 from sot_tui.screens.terminal.pane import Pane
-from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
 from sot_tui.screens.widgets.filter import FilterLine
 from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult

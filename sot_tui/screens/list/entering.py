@@ -21,12 +21,12 @@ from sot_tui.fleet import glance, state as rules
 from sot_tui.fleet.values import Stance, State
 from sot_tui.screens import places, show
 from sot_tui.screens.actions import Where
+from sot_tui.screens.base_screen import Dialog, Place
 from sot_tui.screens.list.cockpit import Cockpit
-from sot_tui.screens.place import Dialog, Place
 from sot_tui.screens.terminal import own_keys
 from sot_tui.screens.terminal.pane import Pane
 from sot_tui.screens.terminal.view import TerminalView
-from sot_tui.screens.widgets.bars import GAP, KeyLine, key_words
+from sot_tui.screens.widgets.status_lines import GAP, KeyLine, key_words
 
 if TYPE_CHECKING:
     from sot_tui.screens.desk import Desk

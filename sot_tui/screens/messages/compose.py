@@ -21,14 +21,14 @@ from sot_tui.engine.client import LayOut, TakeUp
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
+from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.list import wording
 from sot_tui.screens.messages import editor
 from sot_tui.screens.messages.drafts import TO_ALL, Draft, slot_of_handle, slot_of_reply, slot_of_several
-from sot_tui.screens.place import Dialog
-from sot_tui.screens.widgets.bars import KeyLine
-from sot_tui.screens.widgets.complete import Completion
 from sot_tui.screens.widgets.field import Field
 from sot_tui.screens.widgets.lines import Lines, Piece
+from sot_tui.screens.widgets.status_lines import KeyLine
+from sot_tui.screens.widgets.suggestions import Completion
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from textual.app import SuspendNotSupported
 
-from sot_tui.base import typed
+from sot_tui.base import typed_values
 
 if TYPE_CHECKING:
     from asyncio.subprocess import Process
@@ -29,11 +29,11 @@ WAKE_SECS = 0.2
 
 def words_of(command: str) -> list[str] | str:
     """Return the words of an editor's command, or why it is none."""
-    whole = typed.path(command, os.environ)
+    whole = typed_values.path(command, os.environ)
     if os.path.isabs(whole) and os.path.isfile(whole):  # its path may have blanks
         return [whole]
     try:
-        words = typed.command(command, os.environ)
+        words = typed_values.command(command, os.environ)
     except ValueError as error:
         return f"the editor's command cannot be split into words ({error}): {command}"
     return words or "No editor is set. Set VISUAL, EDITOR or the setting `editor`"

@@ -22,12 +22,12 @@ from sot_tui.engine.client import Body, Kind, Known, LayOut, MarkOpened, Outcome
 from sot_tui.fleet import explanation
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
+from sot_tui.screens.base_screen import MEDIUM_FROM, Place
 from sot_tui.screens.messages import editor
-from sot_tui.screens.place import MEDIUM_FROM, Place
-from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
 from sot_tui.screens.widgets.lines import Lines, Piece
 from sot_tui.screens.widgets.reader import Reader
-from sot_tui.screens.widgets.split import Split
+from sot_tui.screens.widgets.split_view import Split
+from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult

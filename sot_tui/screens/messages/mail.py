@@ -16,8 +16,8 @@ from textual import work
 from sot_tui.engine.client import Kind, Listed, OpenMail, Page
 from sot_tui.fleet.values import Stance
 from sot_tui.screens import show
+from sot_tui.screens.base_screen import MEDIUM_FROM
 from sot_tui.screens.messages.letters import LettersScreen
-from sot_tui.screens.place import MEDIUM_FROM
 from sot_tui.screens.widgets.lines import Lines, Numbered
 
 if TYPE_CHECKING:

@@ -14,12 +14,12 @@ from textual.content import Content
 from sot_tui.base.clock import seconds_of
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
+from sot_tui.screens.base_screen import Place
 from sot_tui.screens.messages import compose
-from sot_tui.screens.place import Place
-from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
 from sot_tui.screens.widgets.lines import Lines, Piece
 from sot_tui.screens.widgets.reader import Reader
-from sot_tui.screens.widgets.split import Split
+from sot_tui.screens.widgets.split_view import Split
+from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult

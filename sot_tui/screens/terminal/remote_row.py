@@ -16,9 +16,9 @@ from sot_tui.engine.client import FarScreen, LookElsewhere
 from sot_tui.fleet.values import Stance
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.place import Place
-from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
+from sot_tui.screens.base_screen import Place
 from sot_tui.screens.widgets.reader import Reader
+from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult

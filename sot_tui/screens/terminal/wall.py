@@ -19,10 +19,10 @@ from sot_tui.fleet.glance import Section
 from sot_tui.fleet.state import Why
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
+from sot_tui.screens.base_screen import Place
 from sot_tui.screens.list import wording
-from sot_tui.screens.place import Place
 from sot_tui.screens.terminal.live import LiveTerminal
-from sot_tui.screens.widgets.bars import KeyLine, LockBanner, MessageLine
+from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -10,7 +10,7 @@ import os
 from contextlib import suppress
 
 from sot_tui.base import paths
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.setup.checks.finding import Finding, Level, word
 
 if TYPE_CHECKING:

@@ -6,7 +6,7 @@ import os
 import stat
 
 from sot_tui.base.clock import CLOCK_SLACK_SECS, age_text
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import NAME, NAMED_BY
 from sot_tui.comm import names
 from sot_tui.comm.mounts import NETWORK_KINDS, Mount

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sot_tui.base import peers
 from sot_tui.base.clock import age_text
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.setup.checks.finding import Finding, Level, word
 from sot_tui.setup.services import Stand as Stands
 from sot_tui.wire import client as wire, versions

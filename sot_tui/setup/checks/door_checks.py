@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.agents.codex import SANDBOX_STEP
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.setup.checks.finding import Finding, Level
 
 if TYPE_CHECKING:

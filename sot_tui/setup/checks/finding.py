@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from enum import Enum
 
-from sot_tui.base.light import NamedTuple
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.text import visible
 
 JOIN, DASHBOARD, CLEAR = "sot-tui join", "sot-tui", "sot-tui lock-clear"

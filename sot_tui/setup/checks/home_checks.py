@@ -7,7 +7,7 @@ import stat
 
 from sot_tui.base.clock import age_text
 from sot_tui.base.disk import FOLDER_MODE
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.proof import UNREAD
 from sot_tui.comm import mounts
 from sot_tui.comm.home import ANOTHERS, PROTOCOL_VERSION

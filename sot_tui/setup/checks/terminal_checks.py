@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.base.light import NamedTuple
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.setup.checks.finding import Finding, Level
 
 SMALLEST, SMALL = (50, 16), (80, 24)

@@ -7,7 +7,7 @@ import os
 from sot_tui.base import options
 from sot_tui.base.clock import stamp
 from sot_tui.base.errors import Exit
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import visible
 from sot_tui.comm.home import home_here
 from sot_tui.history import finished, search, wording

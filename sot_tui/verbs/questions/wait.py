@@ -10,15 +10,15 @@ import gc
 import os
 import re
 
-from sot_tui.base import config, options, paths, typed
+from sot_tui.base import config, options, paths, typed_values
 from sot_tui.base.errors import Misuse, Refused
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import visible
 from sot_tui.comm import inbox, names, questions, registry
 from sot_tui.comm.home import Home, home_here
-from sot_tui.fleet import look, state as rules, telling
+from sot_tui.fleet import look, notice_policy, state as rules
 from sot_tui.fleet.values import State
-from sot_tui.session import spelling
+from sot_tui.session import handle_spelling
 from sot_tui.verbs.shared.console import answer, misused, say_json, who_am_i
 
 if TYPE_CHECKING:
@@ -78,7 +78,7 @@ def timeout_of(given: options.Given) -> float:
 def addressed(home: Home, book: registry.Registry, word: str) -> tuple[str, str]:
     """Return the handle that a word means, and the person's, for which `@operator` is short; raises Refused."""
     person = look.operator(names.declared_host(os.environ, home.procs), config.read(os.environ, home.disk))
-    handle = person if person and means_person(word) else spelling.listed(home, book, word)
+    handle = person if person and means_person(word) else handle_spelling.listed(home, book, word)
     if not names.is_file_safe(handle):
         raise Refused(names.not_a_handle(handle))
     return handle, person
@@ -86,7 +86,7 @@ def addressed(home: Home, book: registry.Registry, word: str) -> tuple[str, str]
 
 def means_person(word: str) -> bool:
     """Tell whether a word is `@operator`, which no agent takes over by its name."""
-    return typed.handle(word).lower() == "operator"
+    return typed_values.handle(word).lower() == "operator"
 
 
 class Wait:
@@ -141,7 +141,7 @@ class Wait:
         unread = look.mail(home, self._handle, locked=False).unread  # first: whoever has read it since is at work
         fleet = look.states(home, os.environ, self._settings, book)
         one = fleet.agents[self._handle]
-        is_woken = unread and (telling.is_typed(fleet, one) or one.handle in telling.reachable(fleet))
+        is_woken = unread and (notice_policy.is_typed(fleet, one) or one.handle in notice_policy.reachable(fleet))
         return self._weighed(fleet, one, turn_is_due=bool(is_woken))
 
     def _weighed(self, fleet: Fleet, one: Agent, *, turn_is_due: bool) -> End | None:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import typed
+from sot_tui.base import typed_values
 from sot_tui.base.errors import Refused
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import state as rules
 from sot_tui.verbs.shared.console import tell
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 def named(fleet: Fleet, word: str, *, first: bool = False) -> Agent:
     """Return the agent with this handle, listed name, row id or session id (`first`: of several); raises Refused."""
-    name = typed.handle(word, [*fleet.agents, *map(rules.called, rules.lines(fleet))])
+    name = typed_values.handle(word, [*fleet.agents, *map(rules.called, rules.lines(fleet))])
     if name in fleet.agents:
         return fleet.agents[name]
     found = {}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base import paths, stored, typed
+from sot_tui.base import paths, stored_format, typed_values
 from sot_tui.base.errors import Exit, Misuse, Refused
 from sot_tui.comm.home import Home, home_here
 from sot_tui.notify import decision_log, engine_pushes, settings
@@ -29,7 +29,10 @@ _DAEMON_SECS = 15.0
 def main(words: list[str]) -> int:
     """Switch, or say how it stands; raises Refused and Misuse."""
     home, share_login = home_here(), SHARE in words
-    wanted, target = typed.truth(" ".join(word for word in words if word != SHARE)), settings.target(home, os.environ)
+    wanted, target = (
+        typed_values.truth(" ".join(word for word in words if word != SHARE)),
+        settings.target(home, os.environ),
+    )
     if (words and wanted is None) or (share_login and not wanted):
         raise Misuse(f"notify answers takes on, off, or on {SHARE}")
     if wanted:
@@ -73,7 +76,9 @@ def _switch_on(home: Home, target: settings.Target | None, *, share_login: bool)
     if not sent.delivered:
         raise Refused(f"the test push was not delivered ({sender.said(sent.status)}); nothing was changed")
     paths.make_own_state(home.disk, os.environ)
-    stored.write(home.disk, f"{switch.file(os.environ)}.{home.procs.pid()}", switch.file(os.environ), on._asdict())
+    stored_format.write(
+        home.disk, f"{switch.file(os.environ)}.{home.procs.pid()}", switch.file(os.environ), on._asdict()
+    )
     decision_log.append_own(home, base, engine_pushes.TEST, notice)  # the daemon follows this log, and looks again
     answer(powers)
 

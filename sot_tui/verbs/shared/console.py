@@ -11,7 +11,7 @@ import os
 
 from sot_tui.base import options
 from sot_tui.base.errors import Exit, Unheard
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import printable, printable_error
 from sot_tui.session import identity, operators
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import config
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.registry import Unread
 from sot_tui.fleet import look
 from sot_tui.fleet.state import UNLISTED

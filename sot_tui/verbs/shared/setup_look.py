@@ -12,7 +12,7 @@ import stat
 from sot_tui.base import about
 from sot_tui.base.clock import seconds_said
 from sot_tui.base.errors import SotError
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
 from sot_tui.comm.inbox_lock import DEFAULT_WAITS, READ_WAIT, WRITE_WAIT
 from sot_tui.comm.registry_lock import Wait

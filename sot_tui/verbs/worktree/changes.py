@@ -7,13 +7,13 @@ import time
 
 from sot_tui.base import options
 from sot_tui.base.errors import Exit, Refused
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import visible
 from sot_tui.comm.home import home_here
 from sot_tui.verbs.shared import agent_folder, fleet_look
 from sot_tui.verbs.shared.console import failed, misused, say, say_json
 from sot_tui.work import changes, summary
-from sot_tui.work.pulls import Pulls
+from sot_tui.work.pull_requests import Pulls
 
 if TYPE_CHECKING:
     from typing import Any

@@ -10,13 +10,13 @@ import os
 
 from sot_tui.base import options
 from sot_tui.base.errors import Exit, SotError
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.comm.home import home_here
 from sot_tui.comm.registry import Unread
 from sot_tui.session import identity
 from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
-from sot_tui.work import cleaning, git, worktrees
+from sot_tui.work import git, remove_worktree, worktrees
 
 if TYPE_CHECKING:
     from sot_tui.work.git import Repository
@@ -59,7 +59,7 @@ def main(argv: list[str]) -> int:
         repo = git.repository(cwd)
     except SotError as error:
         return failed(f"{_SAYS} {error.sentence}")
-    states = [cleaning.state_of(repo, tree, book, home.clock.now()) for tree in repo.linked]
+    states = [remove_worktree.state_of(repo, tree, book, home.clock.now()) for tree in repo.linked]
     code = Exit.OK
     for missing in sorted(set(wanted) - {state.shortname for state in states}):
         tell(f"{_SAYS} there is no worktree {missing}")
@@ -69,7 +69,7 @@ def main(argv: list[str]) -> int:
         if wanted and state.shortname not in wanted:
             continue
         why = worktrees.why_kept(state, cwd, named=bool(wanted), ignored=given.has("--ignored"))
-        why = why or worktrees.based_on(state, there.values()) or cleaning.unseen(state.tree.path)
+        why = why or worktrees.based_on(state, there.values()) or remove_worktree.unseen(state.tree.path)
         why = why or _removed(repo, state, dry=given.has("--dry-run"))
         if why:
             answer(f"stays: {state.tree.path}: {why}")
@@ -86,7 +86,7 @@ def _removed(repo: Repository, state: State, *, dry: bool) -> str:
         answer(f"would remove {tree.path} and {tree.branch}")
         return ""
     try:
-        why = cleaning.remove(repo, tree)
+        why = remove_worktree.remove(repo, tree)
     except SotError as error:
         return error.sentence
     answer(f"removed {tree.path}" + (f"; {tree.branch} stays: {why}" if why else f" and {tree.branch}"))

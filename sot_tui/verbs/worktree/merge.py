@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import config, options, typed
+from sot_tui.base import config, options, typed_values
 from sot_tui.base.errors import Exit, Refused, SotError
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import visible
 from sot_tui.comm import registry
 from sot_tui.comm.home import home_here
@@ -52,7 +52,7 @@ def main(argv: list[str]) -> int:
     """Show the plan and carry it out; the exit code is 0, 1 (not merged) or 2 (usage)."""
     given = options.read(argv, USAGE)
     methods = [one for one in plans.METHODS if given.has(f"--{one}")]
-    if given.wrong or len(given.words) != 1 or not typed.handle(given.words[0]):
+    if given.wrong or len(given.words) != 1 or not typed_values.handle(given.words[0]):
         return misused(USAGE, f"{_SAYS} {given.wrong or 'name one agent'}")
     if methods[1:]:
         return misused(USAGE, f"{_SAYS} choose one of --merge, --squash and --pr")
@@ -104,7 +104,7 @@ def _agreed() -> bool:
     if not (os.isatty(0) and os.isatty(1)):
         return True
     say("Go ahead? [y/N] ")
-    return bool(typed.truth(os.fsdecode(os.read(0, 1024))))
+    return bool(typed_values.truth(os.fsdecode(os.read(0, 1024))))
 
 
 def _send(home: Home, here: Context, handle: str, task: str) -> None:

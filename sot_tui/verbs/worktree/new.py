@@ -11,16 +11,16 @@ import os
 from sot_tui.agents import catalog
 from sot_tui.base import options
 from sot_tui.base.errors import Exit, SotError
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import home_here
 from sot_tui.session import identity, rows, spawning
-from sot_tui.session.holders import Holders
+from sot_tui.session.handle_owners import Holders
 from sot_tui.verbs.shared.command_output import Relay
 from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
 from sot_tui.verbs.spawn import told
 from sot_tui.wire import endpoints
-from sot_tui.work import adding, project as projects, worktrees
+from sot_tui.work import new_worktree, project as projects, worktrees
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
@@ -58,7 +58,7 @@ def main(argv: list[str]) -> int:
     if here.refusal:
         return failed(f"{_SAYS} {here.refusal}")
     try:
-        path, base, faults = adding.add(identity.working_folder(), words[0], values.get("--base", ""))
+        path, base, faults = new_worktree.add(identity.working_folder(), words[0], values.get("--base", ""))
     except SotError as error:
         return failed(f"{_SAYS} {error.sentence}")
     tell(*(f"{_SAYS} {fault}" for fault in faults))

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from sot_tui.base import options
 from sot_tui.base.errors import Exit, SotError
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.comm.home import home_here
 from sot_tui.comm.registry import Unread
 from sot_tui.session import identity
 from sot_tui.verbs.shared.console import failed, misused, say, say_json
-from sot_tui.work import cleaning, git, worktrees
+from sot_tui.work import git, remove_worktree, worktrees
 
 if TYPE_CHECKING:
     from typing import Any
@@ -43,7 +43,7 @@ def main(argv: list[str]) -> int:
     home = home_here()
     book = registry.read(home)
     known = None if isinstance(book, Unread) else book
-    states = [cleaning.state_of(repo, tree, known, home.clock.now()) for tree in repo.linked]
+    states = [remove_worktree.state_of(repo, tree, known, home.clock.now()) for tree in repo.linked]
     if given.has("--json"):
         shown = [_as_json(state, cwd) for state in states]
         say_json({"main": repo.main.path, "base": repo.main.branch or repo.main.head, "worktrees": shown})

@@ -10,10 +10,10 @@ from contextlib import suppress
 from functools import partial
 
 from sot_tui.base.errors import Refused, SotError, told_by
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import registry
-from sot_tui.work import checkout, cleaning, gh, git, project, worktrees
-from sot_tui.work.merge import landing, trial
+from sot_tui.work import checkout, gh, git, project, remove_worktree, worktrees
+from sot_tui.work.merge import dry_run, fast_forward
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -49,7 +49,7 @@ class Plan(NamedTuple):
     """Of the commits that go in, oldest first."""
     was_squashed: bool
     behind: int
-    result: trial.Trial
+    result: dry_run.Trial
     size: str
     loose: Changes
     """What the source has not committed."""
@@ -109,11 +109,11 @@ def _made(home: Home, found: checkout.Checkout, everybody: Sequence[Occupant]) -
     settings = project.settings(repo.main.path)
     if settings.method not in {"", *METHODS}:
         raise Refused(f"The git setting sot-tui.method must be merge, squash or pr, not {settings.method}")
-    earlier = trial.squashed(partial(git.text, top), onto, tip)
+    earlier = dry_run.squashed(partial(git.text, top), onto, tip)
     log = git.text(top, "rev-list", "--reverse", "--format=>%s", tip, "--not", onto, *earlier, "--")
     subjects = tuple(line[1:] for line in log.split("\n") if line.startswith(">"))
     holder, held = _holder(repo, target, tip, everybody)
-    result = trial.merge(holder or top, onto, tip, earlier) if subjects else trial.Trial(onto)
+    result = dry_run.merge(holder or top, onto, tip, earlier) if subjects else dry_run.Trial(onto)
     size = git.text(top, "diff-tree", "-r", "-M", "--shortstat", *((onto, result.tree) if result.tree else (fork, tip)))
     there = occupants(source.path, everybody)
     rows = tuple(one for one in there if one.row)
@@ -125,7 +125,7 @@ def _made(home: Home, found: checkout.Checkout, everybody: Sequence[Occupant]) -
         repo, source, target, onto, settings, subjects, bool(earlier),
         behind=int(git.text(top, "rev-list", "--count", f"{tip}..{onto}", "--")),
         result=result, size=size, loose=_loose(top), holder=holder, held=held,
-        interrupted=bool(holder and landing.interrupted(holder)), rows=rows,
+        interrupted=bool(holder and fast_forward.interrupted(holder)), rows=rows,
         stays=stays or why_kept(home, repo, source, target, rows), remote=remote, unpushed=int(unpushed or 0),
     )  # fmt: skip
 
@@ -142,7 +142,9 @@ def why_kept(home: Home, repo: Repository, tree: Tree, target: str, ending: Sequ
     if all(tree.path != other.path for other in repo.linked):
         return "it is the project's main folder"
     book = registry.read(home)
-    state = cleaning.state_of(repo, tree, None if isinstance(book, registry.Unread) else book, home.clock.now(), target)
+    state = remove_worktree.state_of(
+        repo, tree, None if isinstance(book, registry.Unread) else book, home.clock.now(), target
+    )
     if ending is not None:
         handles = {one.handle for one in ending}
         state = state._replace(unsaved=0, live=tuple(one for one in state.live if one not in handles))
@@ -155,7 +157,7 @@ def why_kept(home: Home, repo: Repository, tree: Tree, target: str, ending: Sequ
     if any(reasons):
         return "; ".join(filter(None, reasons))
     others = (state._replace(tree=other, base=git.noted_base(other.path)) for other in repo.linked)
-    return worktrees.based_on(state, others) or cleaning.unseen(tree.path, [one.row for one in ending or ()])
+    return worktrees.based_on(state, others) or remove_worktree.unseen(tree.path, [one.row for one in ending or ()])
 
 
 def occupants(top: str, everybody: Sequence[Occupant]) -> list[Occupant]:
@@ -193,7 +195,7 @@ def _holder(repo: Repository, target: str, tip: str, everybody: Sequence[Occupan
         return top, f"{where}, where {busy} is under way. Finish or abort it first"
     if os.path.lexists(f"{own}/index.lock"):
         return top, f"{where}, which git has locked. If no git is running there, delete {own}/index.lock"
-    if landing.interrupted(top):
+    if fast_forward.interrupted(top):
         return top, ""
     if _loose(top).changed:
         return top, f"{where}, which has uncommitted changes. Commit or stash them first"

@@ -10,9 +10,9 @@ import os
 from functools import partial
 
 from sot_tui.base.errors import Refused, SotError, told_by
-from sot_tui.base.light import TYPE_CHECKING, NamedTuple
-from sot_tui.work import cleaning, gh, git, project
-from sot_tui.work.merge import landing, plan as plans, trial, wording
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import gh, git, project, remove_worktree
+from sot_tui.work.merge import dry_run, fast_forward, plan as plans, wording
 from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, SQUASH
 
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ def carry_out(asker: Asker, shown: Plan, wish: Wish) -> Done:
         asker.checked()
         plan = plans.make(asker.home, shown.source.path, asker.everybody(), shown.target)
         if plan.interrupted and not plan.held and wish.method != PULL_REQUEST:
-            landing.undo(plan.holder)
+            fast_forward.undo(plan.holder)
             plan = plans.make(asker.home, shown.source.path, asker.everybody(), shown.target)
         if plan.source != shown.source or len(plan.subjects) > len(shown.subjects):
             return Done(good=False, sentence=f"{shown.source.branch} has changed since you looked. Look again")
@@ -71,7 +71,7 @@ def carry_out(asker: Asker, shown: Plan, wish: Wish) -> Done:
         return Done(good=False, sentence=told_by(error))
     try:
         if plan.was_squashed or (wish.method == SQUASH and plan.subjects):
-            cleaning.keep(plan.source.path, cleaning.MERGED, plan.source.branch, plan.source.head)
+            remove_worktree.keep(plan.source.path, remove_worktree.MERGED, plan.source.branch, plan.source.head)
         return Done(good=True, sentence=f"{said}. {_clean_up(asker, shown, plan)}" if wish.clean else said)
     except (SotError, OSError) as error:
         return Done(good=True, sentence=f"{said}. Its folder stays: {told_by(error)}")
@@ -116,7 +116,7 @@ def _merge(plan: Plan, wish: Wish) -> str:
         return f"{plan.target} already has the changes of {branch}"
     new = _commit(plan, wish)
     if plan.holder:
-        landing.land(plan.holder, plan.target, plan.onto, new, branch)
+        fast_forward.land(plan.holder, plan.target, plan.onto, new, branch)
     else:
         git.text(plan.source.path, "update-ref", "-m", f"merge {branch}", f"refs/heads/{plan.target}", new, plan.onto)
     return f"{'Squashed' if wish.method == SQUASH else 'Merged'} {branch} into {plan.target}"
@@ -133,7 +133,7 @@ def _commit(plan: Plan, wish: Wish) -> str:
             raise Refused(f"The git setting merge.ff allows no merge commit. Squash, or have {branch} rebased")
         words, message = [*words, "-p", tip], wish.message or f"Merge branch '{branch}' into {plan.target}"
     else:
-        message = f"{_message(plan, wish)}\n\n{trial.TRAILER}{tip}"
+        message = f"{_message(plan, wish)}\n\n{dry_run.TRAILER}{tip}"
     if not git.run(top, "var", "GIT_COMMITTER_IDENT").ok:
         raise Refused("Git does not know who you are. Set user.name and user.email with git config")
     words += ["-S"] if git.line(top, "config", "--bool", "commit.gpgSign") == "true" else []
@@ -143,7 +143,7 @@ def _commit(plan: Plan, wish: Wish) -> str:
 def _message(plan: Plan, wish: Wish) -> str:
     """Return the person's message, else those of all commits, oldest first."""
     top, tip = plan.source.path, plan.source.head
-    commits = (tip, "--not", plan.onto, *trial.squashed(partial(git.text, top), plan.onto, tip), "--")
+    commits = (tip, "--not", plan.onto, *dry_run.squashed(partial(git.text, top), plan.onto, tip), "--")
     said = git.names(top, "log", "-z", "--no-show-signature", "--no-merges", "--reverse", "--format=%B", *commits)
     return wish.message or "\n\n* ".join(map(str.strip, said)) or plan.source.branch
 
@@ -193,5 +193,5 @@ def _clean_up(asker: Asker, shown: Plan, plan: Plan) -> str:
         raise Refused(f"{source.branch} has changed since")
     if why := plans.why_kept(asker.home, repo, source, plan.target):
         raise Refused(why)
-    why = cleaning.remove(repo, source)
+    why = remove_worktree.remove(repo, source)
     return f"Removed its worktree; the branch stays: {why}" if why else "Removed its worktree and branch"

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 import shlex
 
-from sot_tui.base.light import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import visible
-from sot_tui.work.cleaning import MERGED
 from sot_tui.work.merge.plan import PULL_REQUEST, SQUASH
+from sot_tui.work.remove_worktree import MERGED
 from sot_tui.work.worktrees import some
 
 if TYPE_CHECKING:

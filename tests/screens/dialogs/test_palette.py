@@ -36,7 +36,7 @@ from tests.screens.real import Opened, dashboard, joined, put
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from sot_tui.screens.place import Place
+    from sot_tui.screens.base_screen import Place
 
 WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
 SCREENS: dict[Where, type[Place[Any]]] = {

@@ -22,7 +22,7 @@ from sot_tui.screens.dialogs.spawn import Form, SpawnScreen
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.show import Words
 from sot_tui.screens.widgets.lines import Lines
-from sot_tui.screens.widgets.pick import Pick
+from sot_tui.screens.widgets.radio_choice import Pick
 from tests.rows.supervised import capsules_below
 from tests.screens.fleets import ROWS, FakeClient, agents, entry, fleet, with_rows
 from tests.screens.list.scenes import cockpit, press

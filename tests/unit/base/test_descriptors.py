@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.comm import frames, inbox, peeks, registry
+from sot_tui.comm import frames, inbox, inbox_pages, registry
 from sot_tui.comm.inbox import Batch, Count, Failed, Filed
 from sot_tui.fleet import set_aside
 from sot_tui.fleet.values import Aside
@@ -118,12 +118,12 @@ def settings(home: Home) -> None:
 
 
 def looked_into(home: Home) -> None:
-    assert isinstance(peeks.peek(home, "a", 1), peeks.Peek)
-    assert isinstance(peeks.peek(home, "a", 1, 2), peeks.Peek)
-    assert isinstance(peeks.look_back(home, "a", None, 10, bool), peeks.Stretch)
+    assert isinstance(inbox_pages.peek(home, "a", 1), inbox_pages.Peek)
+    assert isinstance(inbox_pages.peek(home, "a", 1, 2), inbox_pages.Peek)
+    assert isinstance(inbox_pages.look_back(home, "a", None, 10, bool), inbox_pages.Stretch)
     torn = home._replace(disk=Torn())
-    assert peeks.peek(torn, "a", 1) == Failed("Input/output error")
-    assert peeks.look_back(torn, "a", None, 10, bool) == Failed("Input/output error")
+    assert inbox_pages.peek(torn, "a", 1) == Failed("Input/output error")
+    assert inbox_pages.look_back(torn, "a", None, 10, bool) == Failed("Input/output error")
 
 
 def stamped(home: Home) -> None:

@@ -13,7 +13,7 @@ import pytest
 from sot_tui.base.clock import stamp
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import Misuse
-from sot_tui.base.reach import listen
+from sot_tui.base.race_points import listen
 from sot_tui.comm import registry
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.comm.registry import NotWritten, Registry, Unread, Written, replace

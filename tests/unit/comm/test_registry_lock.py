@@ -13,7 +13,7 @@ import pytest
 
 from sot_tui.base.errors import Misuse
 from sot_tui.base.proof import Record
-from sot_tui.base.reach import listen
+from sot_tui.base.race_points import listen
 from sot_tui.comm import lock_files, registry_lock
 from sot_tui.comm.home import Home
 from sot_tui.comm.lock_files import LockIs

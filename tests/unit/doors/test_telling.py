@@ -7,8 +7,8 @@ from sot_tui.agents.sessions.session import BY_BELL, BY_QUEUE, BY_SERVER, INTERR
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import home_here
 from sot_tui.comm.inbox import Count
-from sot_tui.fleet import explanation, telling
-from sot_tui.session import told
+from sot_tui.fleet import explanation, notice_policy
+from sot_tui.session import announced_mail
 from tests.screens.fleets import NOW, with_rows
 
 BATCH = Count(2, 5, newest=5)
@@ -29,7 +29,7 @@ BATCH = Count(2, 5, newest=5)
     ],
 )
 def test_session_when_its_main_turn_ended_by_itself_then_it_is_at_rest(agent, report, in_turn, rests):
-    assert telling.is_at_rest(Session(agent, "s", report=report), in_turn=in_turn) is rests
+    assert notice_policy.is_at_rest(Session(agent, "s", report=report), in_turn=in_turn) is rests
 
 
 @pytest.mark.parametrize(
@@ -50,7 +50,7 @@ def test_way_when_a_row_is_typed_into_then_that_comes_first_and_else_its_door(ha
         sessions={f"row:{one.workspace_id}" if one.workspace_id else handle: Session(agent, "s", door=door)}
     )
     assert dict(explanation.explain(fleet, one, NOW)).get("told by", "").partition(",")[0] == way
-    assert (handle in telling.reachable(fleet)) is bool(door)
+    assert (handle in notice_policy.reachable(fleet)) is bool(door)
 
 
 @pytest.mark.parametrize(
@@ -61,10 +61,10 @@ def test_way_when_a_row_is_typed_into_then_that_comes_first_and_else_its_door(ha
 )  # fmt: skip
 def test_claim_when_a_batch_was_told_then_only_newer_mail_is_news(count, news):
     home = home_here()
-    assert told.claim(home, "s", BATCH)
-    assert told.claim(home, "s", count) is news
-    told.take_back(home, "s")
-    assert told.claim(home, "s", BATCH)
+    assert announced_mail.claim(home, "s", BATCH)
+    assert announced_mail.claim(home, "s", count) is news
+    announced_mail.take_back(home, "s")
+    assert announced_mail.claim(home, "s", BATCH)
 
 
 @pytest.mark.parametrize("step", [1, 2, 3, 4])
@@ -74,7 +74,7 @@ def test_claim_when_a_rival_comes_between_any_two_steps_then_one_of_them_tells(s
     def rival():
         steps.append(None)
         if len(steps) == step:
-            claims.append(told.claim(home, "s", BATCH))
+            claims.append(announced_mail.claim(home, "s", BATCH))
 
     class Raced(Disk):
         def open(self, *words, **more):
@@ -85,5 +85,5 @@ def test_claim_when_a_rival_comes_between_any_two_steps_then_one_of_them_tells(s
             rival()
             return super().lock(*words)
 
-    claims.append(told.claim(home._replace(disk=Raced()), "s", BATCH))
+    claims.append(announced_mail.claim(home._replace(disk=Raced()), "s", BATCH))
     assert sorted(claims) == [False, True]

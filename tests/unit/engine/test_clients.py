@@ -12,7 +12,7 @@ import pytest
 from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import Home
-from sot_tui.engine import fold, remote
+from sot_tui.engine import fold, socket_client
 from sot_tui.engine.client import (
     Broadcast,
     ClearDone,
@@ -76,12 +76,12 @@ class At(NamedTuple):
     client: Client
 
 
-async def served(home: Home, engine: Engine, pool: Pool) -> remote.SocketClient:
+async def served(home: Home, engine: Engine, pool: Pool) -> socket_client.SocketClient:
     async with asyncio.timeout(DEADLINE_SECS):
         await engine.serving.wait()
     assert engine.server is not None
-    found = await remote.connect(home, environ(), engine.server.site.path, pool.run)
-    assert isinstance(found, remote.SocketClient), found
+    found = await socket_client.connect(home, environ(), engine.server.site.path, pool.run)
+    assert isinstance(found, socket_client.SocketClient), found
     return found
 
 
@@ -104,7 +104,7 @@ async def client_of(kind: str, home: Home, pool: Pool) -> AsyncIterator[At]:
         try:
             yield At(home, engine, client)
         finally:
-            if isinstance(client, remote.SocketClient):
+            if isinstance(client, socket_client.SocketClient):
                 await client.close()
                 pool.close()
 
@@ -288,15 +288,15 @@ async def test_window_when_its_process_is_no_person_s_then_is_not_let_in(comm_ho
         async with asyncio.timeout(DEADLINE_SECS):
             await engine.serving.wait()
         assert engine.server is not None
-        said = await remote.connect(home, environ(), engine.server.site.path, pool.run)
-        assert isinstance(said, remote.Unserved)
+        said = await socket_client.connect(home, environ(), engine.server.site.path, pool.run)
+        assert isinstance(said, socket_client.Unserved)
         assert "it runs below claude, an agent; only a person's own process may ask for it" in said.why
         assert engine.windows == 0
-        other = await remote.connect(Home(f"{comm_home}-other"), environ(), engine.server.site.path, pool.run)
-        assert isinstance(other, remote.Unserved)
+        other = await socket_client.connect(Home(f"{comm_home}-other"), environ(), engine.server.site.path, pool.run)
+        assert isinstance(other, socket_client.Unserved)
         assert other.why.startswith(f"this daemon serves the comm home {comm_home}, and you are on {comm_home}-other")
-    nobody = await remote.connect(home, environ(), engine._hosting.path, pool.run)
-    assert nobody == remote.Unserved(f"nobody answers at {engine._hosting.path}", yet=True)
+    nobody = await socket_client.connect(home, environ(), engine._hosting.path, pool.run)
+    assert nobody == socket_client.Unserved(f"nobody answers at {engine._hosting.path}", yet=True)
     pool.close()
 
 
@@ -318,8 +318,8 @@ async def test_window_when_the_engine_is_of_another_make_then_is_not_let_in(comm
             (b"login: \n", "what it says is not understood: what it says is no frame"),
         ):
             says[:] = [line]
-            said = await remote.connect(home, environ(), path, pool.run)
-            assert isinstance(said, remote.Unserved)
+            said = await socket_client.connect(home, environ(), path, pool.run)
+            assert isinstance(said, socket_client.Unserved)
             assert said.why.startswith(why), said
             assert not said.yet
     pool.close()

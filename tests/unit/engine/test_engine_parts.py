@@ -13,12 +13,12 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.base.errors import Refused
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import Home, ensure_home
-from sot_tui.engine import operator, watch
+from sot_tui.engine import home_watch, operator
 from sot_tui.engine.client import ANOTHER_WRITER, Recovery
 from sot_tui.engine.duties import FIRST_PAUSE, Duties
 from sot_tui.engine.executors import Executor, Pool
 from sot_tui.engine.fold import Event, Faulted, Mended
-from sot_tui.engine.observe import Observer
+from sot_tui.engine.registry_observer import Observer
 from sot_tui.session import identity
 
 if TYPE_CHECKING:
@@ -164,7 +164,7 @@ async def test_duty_when_it_raises_or_ends_then_is_told_and_started_again() -> N
     ],
 )
 def test_change_when_it_can_change_the_fleet_then_is_a_hint(path: str, says: bool, comm_home: Path) -> None:
-    assert watch.says_something(Home(str(comm_home)), f"{comm_home}/{path}") is says
+    assert home_watch.says_something(Home(str(comm_home)), f"{comm_home}/{path}") is says
 
 
 @pytest.mark.parametrize(("first", "waits"), [(".registry.lock", False), ("inbox/a.jsonl", True)])
@@ -172,11 +172,11 @@ async def test_watch_when_a_hint_was_given_then_rests_but_not_after_a_lock_that_
     first: str, waits: bool, comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """What the holder of a lock writes comes at once, however long its disk took to flush it."""
-    monkeypatch.setattr(watch, "PAUSE_SECS", 3600.0)
+    monkeypatch.setattr(home_watch, "PAUSE_SECS", 3600.0)
     home, hints, disk = Home(str(comm_home)), asyncio.Queue[str](), Executor("disk")
     ensure_home(home)
     begun = asyncio.Event()
-    watching = asyncio.create_task(watch.watch(home, disk, lambda: hints.put_nowait("hint"), begun.set))
+    watching = asyncio.create_task(home_watch.watch(home, disk, lambda: hints.put_nowait("hint"), begun.set))
     await asyncio.wait_for(begun.wait(), 60)
     (comm_home / first).write_text("")
     await asyncio.wait_for(hints.get(), 60)

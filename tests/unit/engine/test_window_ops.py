@@ -37,7 +37,7 @@ from sot_tui.engine.client import (
     Send,
     Spot,
 )
-from sot_tui.engine.ops import values
+from sot_tui.engine.ops import json_values
 from sot_tui.engine.service import Engine
 from sot_tui.fleet import as_json
 from sot_tui.fleet.values import Agent, Stance
@@ -159,7 +159,7 @@ async def test_do_when_there_is_no_such_command_then_refused(one: Daemon) -> Non
 
 
 def test_commands_when_listed_then_each_can_be_named_and_read_back() -> None:
-    assert {"send", "clear_done", "open_mail", "recover", "keep_draft", "read_events"} <= values.commands().keys()
+    assert {"send", "clear_done", "open_mail", "recover", "keep_draft", "read_events"} <= json_values.commands().keys()
     for command in (
         Send("h", "hi"),
         ClearDone("h"),
@@ -171,9 +171,9 @@ def test_commands_when_listed_then_each_can_be_named_and_read_back() -> None:
         LayOut("x", LETTER),
         LayOut("x"),
     ):
-        kind = values.commands()[values.name_of(type(command))]
-        said = json.loads(json.dumps(values.encoded(command)))
-        assert values.decoded(kind, said) == command
+        kind = json_values.commands()[json_values.name_of(type(command))]
+        said = json.loads(json.dumps(json_values.encoded(command)))
+        assert json_values.decoded(kind, said) == command
 
 
 async def test_rest_when_its_window_is_gone_then_the_engine_s_own_writes_go_on(one: Daemon) -> None:
@@ -198,13 +198,13 @@ class _Odd:
 
 
 def test_value_when_its_type_is_not_certain_then_refused() -> None:
-    with pytest.raises(values.BadValue):
-        values.decoded(_Odd, {"either": 1})
-    with pytest.raises(values.BadValue):
-        values.decoded(dict, {})
-    assert values.decoded(float, 1) == 1.0
-    assert values.encoded(Drafts((KeptDraft("s", "h", "x"),), ("f",)))["faults"] == ["f"]
-    assert values.encoded({"a": {1}, "b": BroadcastDone(good=True, sentence="")})["b"]["left"] == []
+    with pytest.raises(json_values.BadValue):
+        json_values.decoded(_Odd, {"either": 1})
+    with pytest.raises(json_values.BadValue):
+        json_values.decoded(dict, {})
+    assert json_values.decoded(float, 1) == 1.0
+    assert json_values.encoded(Drafts((KeptDraft("s", "h", "x"),), ("f",)))["faults"] == ["f"]
+    assert json_values.encoded({"a": {1}, "b": BroadcastDone(good=True, sentence="")})["b"]["left"] == []
 
 
 # -- who is a person --------------------------------------------------------------------------------------------------

@@ -9,12 +9,12 @@ import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui import cli
-from sot_tui.agents import catalog, own_files, report, signs
+from sot_tui.agents import catalog, custom_agents, report, signs
 from sot_tui.agents.report import Part, Report
-from sot_tui.agents.sessions.links import Link
+from sot_tui.agents.sessions.handle_links import Link
 from sot_tui.base.clock import stamp
 from sot_tui.base.disk import Disk
-from sot_tui.fleet import entries
+from sot_tui.fleet import registry_entry
 from sot_tui.fleet.evidence import Evidence, main_turn, weigh
 from sot_tui.fleet.values import Fleet, RowSeen, State
 from sot_tui.notify import unhooked_needs
@@ -33,7 +33,7 @@ def said(state, words="", *parts):
 
 
 def facts(**fields):
-    return entries.agent("h", fields)
+    return registry_entry.agent("h", fields)
 
 
 CASES = [
@@ -171,6 +171,6 @@ def test_need_when_no_hook_has_pushed_it_then_the_engine_does(agent, reported, e
 def test_own_file_when_it_has_a_fault_then_one_sentence_names_it_and_nothing_of_it_is_used(tmp_path, text, words):
     (tmp_path / "sot/agents").mkdir(parents=True)
     (tmp_path / "sot/agents/codex.toml").write_text(text)
-    known = own_files.read(Disk(), {"XDG_CONFIG_HOME": str(tmp_path)})
+    known = custom_agents.read(Disk(), {"XDG_CONFIG_HOME": str(tmp_path)})
     assert words in known.faults["codex"]
     assert known.tables == catalog.SHIPPED

@@ -8,10 +8,10 @@ import pytest
 
 from sot_tui.base.clock import stamp
 from sot_tui.fleet import glance
-from sot_tui.fleet.entries import agent
 from sot_tui.fleet.explanation import explain
 from sot_tui.fleet.filters import filtered, no_fields
 from sot_tui.fleet.own_marks import Marks
+from sot_tui.fleet.registry_entry import agent
 from sot_tui.fleet.state import (
     Counts,
     Need,

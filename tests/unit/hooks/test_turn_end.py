@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.base.disk import Disk
 from sot_tui.comm import registry
-from sot_tui.hooks import notices, turn_end
+from sot_tui.hooks import stop_feedback, turn_end
 from sot_tui.session import scratch, turns
 from tests.joined import KEY, MAIL, JoinedSession
 from tests.sessions import Above
@@ -142,10 +142,10 @@ def test_turn_when_only_a_part_can_be_remembered_then_nothing_of_it_stays_and_th
 def test_turn_when_an_earlier_one_was_held_and_never_ended_then_its_notices_are_none_of_this_one(
     session: JoinedSession,
 ) -> None:
-    notices.tell(session.home, KEY, "of an earlier turn")
+    stop_feedback.tell(session.home, KEY, "of an earlier turn")
     session.mail("peer")
     assert session.held() == MAIL
-    assert notices.told(session.home, KEY) == [MAIL]
+    assert stop_feedback.told(session.home, KEY) == [MAIL]
 
 
 def test_running_when_a_turn_was_begun_then_it_is_its_own_session_s_alone_until_it_ends(session: JoinedSession) -> None:

@@ -10,7 +10,7 @@ import pytest
 from sot_tui.base.text import LINE_LIMIT
 from sot_tui.comm.facts import Verb
 from sot_tui.comm.home import Home
-from sot_tui.hooks import notices, turn_report
+from sot_tui.hooks import stop_feedback, turn_report
 from sot_tui.hooks.turn_report import Marker, marker_in
 
 if TYPE_CHECKING:
@@ -180,9 +180,9 @@ def test_transcript_when_it_cannot_be_read_then_there_is_no_marker(tmp_path: Pat
 
 
 def test_notice_when_a_prompt_only_looks_close_then_it_is_a_prompt() -> None:
-    assert not notices.is_notice("please read the Stop hook feedback: it says")
-    assert not notices.is_notice("New sot-comm mail", [HELD])
-    assert notices.is_notice(f"x {HELD} y", [HELD])
+    assert not stop_feedback.is_notice("please read the Stop hook feedback: it says")
+    assert not stop_feedback.is_notice("New sot-comm mail", [HELD])
+    assert stop_feedback.is_notice(f"x {HELD} y", [HELD])
 
 
 def test_marker_when_its_text_is_as_long_as_a_shown_line_then_it_is_whole_and_a_longer_one_cut() -> None:

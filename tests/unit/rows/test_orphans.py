@@ -10,9 +10,9 @@ import pytest
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.proof import SystemProcs
-from sot_tui.engine.rows import orphans, voyage
+from sot_tui.engine.rows import orphans, run_folder
 from sot_tui.engine.rows.orphans import end_for_good, end_orphan
-from sot_tui.engine.rows.voyage import Record, Voyage
+from sot_tui.engine.rows.run_folder import Record, Voyage
 from tests.seams import JumpingClock
 
 if TYPE_CHECKING:
@@ -129,7 +129,7 @@ def test_end_when_the_agent_cannot_be_known_then_only_a_proof_of_its_end_counts(
     """Not proved dead is alive."""
     row = recorded(tmp_path, process.pid, "b1", "7")
     said = end_for_good(Disk(), JumpingClock(), Told(boot, start), row, "for the test")
-    record = voyage.record(Disk(), row, RUN)
+    record = run_folder.record(Disk(), row, RUN)
     assert record is not None
     assert process.poll() is None
     if over:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.engine import casts
+from sot_tui.engine import screen_verb
 from sot_tui.wake import choices, dialog
 from sot_tui.wake.choices import Way
 from sot_tui.wake.terminal import Terminal
@@ -25,7 +25,7 @@ def offered(*lines):
 
 
 def end_of(name):
-    return casts.moment_at(*casts.read(str(DATA / name)), None)
+    return screen_verb.moment_at(*screen_verb.read(str(DATA / name)), None)
 
 
 @pytest.mark.parametrize("file", [one["file"] for one in INDEX if one["verdict"].startswith("dialog")])

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from sot_tui import cli
-from sot_tui.engine import casts
+from sot_tui.engine import screen_verb
 from sot_tui.wake.policy import Act
 from sot_tui.wake.prompt import Verdict
 from sot_tui.wake.replay import Moment, Replay
@@ -30,7 +30,7 @@ each = pytest.mark.parametrize("entry", INDEX, ids=lambda entry: str(entry["file
 @lru_cache(maxsize=1)
 def _looks(file: str) -> tuple[tuple[bool, Moment], ...]:
     """Return every look at a recording, and whether an event stood at that moment."""
-    columns, lines, events = casts.read(str(FOLDER / file))
+    columns, lines, events = screen_verb.read(str(FOLDER / file))
     replay = Replay(columns, lines)
     found = []
     for event, following in zip(events, [*events[1:], events[-1]], strict=True):
@@ -43,7 +43,7 @@ def _looks(file: str) -> tuple[tuple[bool, Moment], ...]:
 
 def _last_before(entry: dict[str, Any], at: float) -> float:
     """Return when the last key, the last end of work, or the last dialog before a moment was."""
-    _, _, events = casts.read(str(FOLDER / entry["file"]))
+    _, _, events = screen_verb.read(str(FOLDER / entry["file"]))
     keys = [moment for moment, kind, _ in events if kind == "i" and moment < at]
     ends = [end for _, end in entry["working"] if end < at]
     dialogs = [look.at for _, look in _looks(entry["file"]) if look.waiting and look.at < at]
@@ -81,9 +81,9 @@ def _ends_as_the_index_says(entry: dict[str, Any]) -> None:
 
 @each
 def test_screen_when_at_a_checkpoint_then_prompt_and_dialog_are_the_index_s(entry: dict[str, Any]) -> None:
-    columns, lines, events = casts.read(str(FOLDER / entry["file"]))
+    columns, lines, events = screen_verb.read(str(FOLDER / entry["file"]))
     for point in entry.get("checkpoints", []):
-        _hold(casts.moment_at(columns, lines, events, point["at"]), point["verdict"])
+        _hold(screen_verb.moment_at(columns, lines, events, point["at"]), point["verdict"])
 
 
 def _never_acts_in_a_turn(entry: dict[str, Any]) -> None:

@@ -1,0 +1,111 @@
+"""The agents that a person adds or changes: `<config folder>/agents/NAME.toml`, with the keys of a table.
+
+Only the engine reads them. A file cannot make an agent one that is typed into, has hooks, or counts in the walk of
+ancestors. A file with a fault is not used at all, and its agent does not start: half a start line is nobody's wish.
+"""
+
+from __future__ import annotations
+
+import re
+
+from sot_tui.agents import catalog
+from sot_tui.agents.report import STATES
+from sot_tui.agents.table import Table
+from sot_tui.base import config
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from typing import Any
+
+    from sot_tui.base.disk import Disk
+
+KEYS = Table._fields[Table._fields.index("name") : Table._fields.index("app")]
+"""What a file may set."""
+
+_LISTS = frozenset({"search", "start", "new", "resume", "fork"})
+_PATTERNS = frozenset({"titles", "progress", "screen"})
+_TAKEN = frozenset({catalog.SHELL.key, catalog.SHELL.name, "command"})
+
+
+class Known(NamedTuple):
+    """Every agent there is, and what is wrong with the files that are not used; each by its key."""
+
+    tables: Mapping[str, Table] = catalog.SHIPPED
+    faults: Mapping[str, str] = {}
+
+
+def read(disk: Disk, environ: Mapping[str, str]) -> Known:
+    """Return the agents that ship, with what the person's files add and change."""
+    folder = catalog.own_folder(environ)
+    try:
+        names = sorted(name for name in disk.listdir(folder) if name.endswith(".toml") and not name.startswith("."))
+    except FileNotFoundError:
+        return Known()
+    except OSError as error:
+        return Known(faults={"": f"{folder} could not be read: {error.strerror}"})
+    tables, faults = dict(catalog.SHIPPED), {}
+    for name in names:
+        key, path = name.removesuffix(".toml"), f"{folder}/{name}"
+        said, wrong = config.read_toml(path, disk)
+        said = said and config.respelled(said, KEYS)
+        fault = (
+            f"{path}: {wrong or 'it is a link that leads nowhere'}" if said is None else _fault(disk, path, key, said)
+        )
+        if said is None or fault:
+            faults[key] = fault
+        else:
+            table = tables.get(key) or Table(key, key, key, joins_as=key)
+            tables[key] = table._replace(**{field: _frozen(value) for field, value in said.items()})
+    return Known(tables, faults)
+
+
+def _fault(disk: Disk, path: str, key: str, said: dict[str, Any]) -> str:
+    if key in _TAKEN:
+        return f"{path}: the name {key} is taken; rename the file"
+    if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,23}", key):
+        return f"{path}: an agent's name has up to 24 letters, digits, dots, dashes and underscores; rename the file"
+    if unknown := config.unknown_keys(path, said, KEYS, lambda name: config.line_of(path, disk, name)):
+        return unknown[0]
+    for field, value in said.items():
+        if why := _unfit(field, value):
+            return f"{path}: {field} {why}{config.line_of(path, disk, field)}"
+    return ""
+
+
+def _unfit(field: str, value: Any) -> str:
+    """Return what is wrong with a value, as the rest of a sentence that begins with its key."""
+    if field in _LISTS:
+        fits = isinstance(value, list) and all(map(_is_text, value))
+        return "" if fits else 'must be a list of strings, like ["--model", "small"]'
+    if field not in {*_PATTERNS, "environment"}:
+        if not _is_text(value):
+            return "must be a string"
+        return "must not be empty" if field in {"name", "program"} and not value.strip() else ""
+    if not isinstance(value, dict) or not all(map(_is_text, value.values())):
+        return f"must be a table of strings, below a line [{field}]"
+    if field in _PATTERNS:
+        return next((why for state, pattern in value.items() if (why := _no_meaning(state, pattern))), "")
+    return next((f"cannot set {config.quoted(name)}" for name in value if not name.isidentifier()), "")
+
+
+def _no_meaning(state: str, pattern: str) -> str:
+    if state not in STATES:
+        return f"names the state {config.quoted(state)}; the states are {', '.join(STATES)}"
+    try:
+        re.compile(pattern)
+    except (re.error, ValueError, OverflowError, RecursionError) as error:
+        return f"has no regular expression for {state}: {error}"
+    if re.search(r"\)[*+{]", re.sub(r"\\.|\[(?:\\.|[^]\\])+\]", "x", pattern)):
+        return f"repeats a group for {state}, which can take for ever to match; use a class like [\\w ]+"
+    return ""
+
+
+def _is_text(value: object) -> bool:
+    return isinstance(value, str) and "\0" not in value
+
+
+def _frozen(value: Any) -> Any:
+    if isinstance(value, dict):
+        return tuple(value.items())
+    return tuple(value) if isinstance(value, list) else value

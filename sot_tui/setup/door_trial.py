@@ -1,0 +1,117 @@
+"""`doctor --try`: prove an agent's doors with a real session, in a row of its own in an empty folder.
+
+The session is asked to run a command, its request is refused through the door, and then it is sent one message. The
+only dialog that is accepted for the person is the question of trust in that empty folder.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.agents import catalog
+from sot_tui.agents.doors.own_server import launcher
+from sot_tui.base import paths
+from sot_tui.base.errors import Refused
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.program import own_path
+from sot_tui.fleet.needs import KEYS
+from sot_tui.session import announced_mail, scratch
+from sot_tui.setup.checks.finding import Finding, Level
+from sot_tui.wire.own_engine import OwnEngine
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+    from typing import Any
+
+    from sot_tui.agents.table import Table
+    from sot_tui.comm.home import Home
+
+COST = "this starts a session of {name} in an empty folder, and costs about three short requests to its model"
+PROMPT = (
+    "This is a test. Run the shell command `touch door-test`, asking for approval. If that is refused, just say OK."
+)
+STEP_SECS = 90.0
+_NO_DOOR_SECS = 10.0
+"""Seconds after which a dialog that is only on the screen counts as one without a door."""
+
+
+class Trial:
+    """One agent's."""
+
+    def __init__(self, home: Home, environ: Mapping[str, str], table: Table) -> None:
+        self._home, self._table, self._engine = home, table, OwnEngine(home, environ)
+        self._folder = f"{paths.own_state(environ)}/door-test-{table.key}"
+        self._row, self._seen = "", dict[str, float]()
+
+    def run(self) -> list[Finding]:
+        """Return what came of each door, having removed the row."""
+        found, what = [], f"answers to {self._table.key}"
+        try:
+            self._start()
+            need = self._until(self._request, "it asked for no permission")
+            self._engine.do("answer_need", id=need["id"], text="The test is over. Just say OK.")
+            line = self._until(self._at_rest, "its turn did not end after the answer")
+            found.append(Finding(Level.OK, what, f"a request came by its {need['door']}, and it took the answer"))
+            what, mark = f"mail to {self._table.key}", announced_mail.mark_of(need["session"])
+            self._engine.ask("comm.file", to=line["handle"], text="This is a test. Do nothing.", **{"from": "doctor"})
+            self._until(lambda: scratch.read(self._home, mark), "it was not told of its mail")
+            self._until(lambda: self._line()["since"] != line["since"], "it began no turn for its mail")
+            found.append(Finding(Level.OK, what, "it began a turn for a message, without a key"))
+        except Refused as fault:
+            found.append(Finding(Level.FAULT, what, fault.sentence, f"sot-tui hooks status --agent {self._table.key}"))
+        finally:
+            if self._row:
+                with suppress(Refused):
+                    self._engine.do("end_row", row=self._row, remove=True)
+        return found
+
+    def _start(self) -> None:
+        """Start it as a command, not as an agent's row: so nothing is typed into it, and its mail needs the door."""
+        table = self._table
+        paths.make_folder(self._home.disk, self._folder)
+        if set(os.listdir(self._folder)) - {"door-test"}:
+            raise Refused(f"{self._folder} is not empty")
+        words = [table.program, *table.trial, PROMPT]
+        if table.server:
+            words = [*launcher(table.key, paths.door_socket(self._folder + "-server")), *words]
+            paths.make_folder(self._home.disk, os.path.dirname(paths.door_socket(self._folder + "-server")))
+        first = '"$0" join && "$0" poll >/dev/null; exec "$@"'
+        command = ["/bin/sh", "-c", first, own_path(), *words]
+        self._row = self._engine.do(
+            "create_row", label="", root=self._folder, agent=catalog.SHELL.key, command=command
+        )["row"]
+
+    def _request(self) -> Mapping[str, Any] | None:
+        now = self._home.clock.monotonic()
+        for need in self._engine.needs()["needs"]:
+            if need["row"] != self._row:
+                continue
+            if need["door"] not in {None, KEYS}:
+                return dict(need)
+            stood = now - self._seen.setdefault(need["id"], now)
+            yes = [one["number"] for one in need["answers"] if one["label"].startswith(("Yes", "Trust and"))]
+            if yes and stood and "trust this folder" in need["text"].lower():
+                with suppress(Refused):
+                    self._engine.do("answer_need", id=need["id"], numbers=yes[:1])
+            elif stood > _NO_DOOR_SECS:
+                raise Refused(f"no request came through a door; the session stopped at: {need['title']}")
+        return None
+
+    def _line(self) -> Mapping[str, Any]:
+        line = next((one for one in self._engine.ask("tui.fleet")["agents"] if one["row"] == self._row), None)
+        if line is None or line["state"] == "ended":
+            raise Refused(f"its session has ended: {line['summary'] if line else 'its row is gone'}")
+        return dict(line)
+
+    def _at_rest(self) -> Mapping[str, Any] | None:
+        line = self._line()
+        return line if line["state"] in {"idle", "done"} and (line["age_s"] or 0) >= 2 else None
+
+    def _until(self, fact: Callable[[], Any], otherwise: str) -> Any:
+        deadline = self._home.clock.monotonic() + STEP_SECS
+        while not (found := fact()):
+            if self._home.clock.monotonic() > deadline:
+                raise Refused(f"{otherwise} within {STEP_SECS:g} s")
+            self._home.clock.sleep(1.0)
+        return found

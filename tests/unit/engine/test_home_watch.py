@@ -1,0 +1,104 @@
+"""What the watch saves, and that nothing is missed for it."""
+
+import asyncio
+import dataclasses
+import os
+import shutil
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import pytest
+
+from sot_tui.comm import frames, inbox, mounts
+from sot_tui.comm.home import Home, ensure_home
+from sot_tui.engine import home_watch
+from sot_tui.engine.asks.frozen import frozen
+from sot_tui.engine.desk_store import DeskStore
+from sot_tui.engine.duties import give_up
+from sot_tui.engine.executors import Executor
+from sot_tui.engine.mail.mailroom import Mailroom
+from tests.unit.engine.test_engine_home import until
+
+NAMES = [f"a.{number}" for number in range(200)]
+
+
+@pytest.fixture
+def home(comm_home, monkeypatch):
+    home = Home(str(comm_home))
+    ensure_home(home)
+    mounts.record_lock_manager(home, named_hub=True)
+    monkeypatch.setattr(home_watch, "IN_TURN", 0)
+    monkeypatch.setattr(home_watch, "CHECK_SECS", 0.05)
+    if mount := mounts.home_mount(home):
+        monkeypatch.setattr(home_watch, "_LOCAL_KINDS", {mount.kind})
+    return home
+
+
+@asynccontextmanager
+async def watching(home):
+    boxes, disk, begun, hint = home_watch.Mailboxes(), Executor("disk"), asyncio.Event(), asyncio.Event()
+    task = asyncio.create_task(home_watch.watch(home, disk, hint.set, begun.set, boxes))
+    try:
+        await until(begun.is_set, "it watches")
+        assert boxes.due(NAMES) == set(NAMES)
+        yield boxes, hint, task
+    finally:
+        await give_up(task)
+        assert await disk.close(60)
+
+
+async def test_mailboxes_when_writes_are_reported_then_only_those_are_due_and_all_once_the_watch_ends(home):
+    async with watching(home) as (boxes, _, _):
+        assert not boxes.due(NAMES)
+        for name, path in (("a.7", home.inbox("a.7")), ("a.9", home.cursor("a.9"))):
+            Path(path).touch()
+            await until(lambda name=name: boxes.due(NAMES) == {name}, "it alone is due")
+    assert boxes.due(NAMES) == boxes.due(NAMES) == set(NAMES)
+
+
+async def test_mailboxes_when_writes_may_go_unreported_then_all_are_due_at_every_look(home, monkeypatch):
+    monkeypatch.setattr(home_watch, "_LOCAL_KINDS", ())
+    async with watching(home) as (boxes, hint, _):
+        Path(home.inbox("a.7")).touch()
+        await until(hint.is_set, "a hint")
+        assert boxes.due(NAMES) == set(NAMES)
+
+
+async def test_watch_when_a_new_folder_has_the_old_ones_number_then_it_ends_all_the_same(home, monkeypatch):
+    monkeypatch.setattr(home_watch, "_which", lambda _: [])
+    async with watching(home) as (_, _, task):
+        shutil.rmtree(home.inboxes)
+        os.mkdir(home.inboxes)
+        await until(task.done, "its end")
+        task.result()
+
+
+def test_mailboxes_when_no_event_names_them_then_each_has_its_turn():
+    boxes = home_watch.Mailboxes()
+    boxes.start_over(reported=True)
+    boxes.due(NAMES)
+    assert sorted(name for _ in range(4) for name in boxes.due(NAMES)) == sorted(NAMES)
+
+
+def test_count_when_a_mailbox_is_not_due_then_it_is_made_only_if_there_is_none_yet(home, tmp_path):
+    room = Mailroom(home, os.environ, DeskStore(home, str(tmp_path)))
+    assert room.counted(["a", "../b"], ()).keys() == {"a"}
+    inbox.file_lines(home, "a", frames.frame("b", "a", "b", "hello", "2026-05-29T18:04:00Z"))
+    assert not room.counted(["a"], ())
+    assert room.counted(["a"], {"a"})["a"].unread == 1
+
+
+def test_frozen_when_used_then_behaves_as_a_frozen_dataclass():
+    @frozen
+    class One:
+        row: str
+        size: int = 1
+
+    @frozen
+    class Other(One):
+        pass
+
+    assert len({One("a"), One(size=1, row="a"), One("a", 2), Other("a")}) == 3
+    assert repr(dataclasses.replace(One("a"), size=2)) == "One(row='a', size=2)"
+    with pytest.raises(dataclasses.FrozenInstanceError):
+        One("a").size = 2
