@@ -13,6 +13,7 @@ from contextlib import aclosing
 from typing import TYPE_CHECKING
 
 from sot_tui.comm import mounts
+from sot_tui.engine import folder_changes
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -21,8 +22,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.executors import Executor
 
 STEP_MS = 25
-"""Milliseconds without a further change after which a hint is given. A person waits for it up to twice, and the
-watcher wakes as often while nothing happens."""
+"""Milliseconds between two looks of a watcher that cannot rest. A person waits for it up to twice."""
 DEBOUNCE_MS = 50
 """Milliseconds after which a hint is given while changes go on."""
 PAUSE_SECS = 0.05
@@ -75,26 +75,22 @@ async def watch(
     home: Home, disk: Executor, changed: Callable[[], None], well: Callable[[], None], boxes: Mailboxes | None = None
 ) -> None:
     """Call `changed` after each change, until a folder is another one or the watcher ends; then it is started anew."""
-    from watchfiles import awatch  # noqa: PLC0415  (it costs as much as the first frame, which need not wait for it)
-
     folders, boxes, begun = (home.path, home.inboxes, home.cursors), boxes or Mailboxes(), False
     were, local = await disk.run(lambda: (_which(folders), all(_is_local(home, folder) for folder in folders)))
-    batches = awatch(
-        *folders,
-        watch_filter=lambda change, path: change is change.deleted if path in folders else says_something(home, path),
-        step=STEP_MS,
-        debounce=DEBOUNCE_MS,
-        rust_timeout=int(CHECK_SECS * 1000),
-        yield_on_timeout=True,
-        recursive=False,
+    batches = folder_changes.batches(
+        folders,
+        lambda change, path: change is change.deleted if path in folders else says_something(home, path),
+        secs=CHECK_SECS,
+        step_ms=STEP_MS,
+        most_ms=DEBOUNCE_MS,
     )
     try:
         async with aclosing(batches):
-            async for batch in batches:
+            async for paths in batches:
                 if not begun:
                     begun = True
                     boxes.start_over(reported=local)
-                if paths := {path for _, path in batch}:
+                if paths:
                     boxes.changed(paths)
                     changed()
                     if paths != {home.lock}:

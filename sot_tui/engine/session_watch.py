@@ -16,6 +16,7 @@ from sot_tui.agents.report import IDLE
 from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.discovery import Machine
 from sot_tui.base import paths, processes
+from sot_tui.engine import folder_changes
 from sot_tui.engine.doors.server_door import ServerDoor
 from sot_tui.engine.duties import until
 from sot_tui.engine.fold import Faulted, Mended, SessionsAre
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 STEP_MS = 150
-"""Milliseconds between two questions of the watcher to the kernel; each costs while nothing happens."""
+"""Milliseconds between two looks of a watcher that cannot rest; each costs while nothing happens."""
 
 PAUSE_SECS = 0.1
 """Seconds after a look before the next: a session's log grows by many lines a second."""
@@ -157,12 +158,11 @@ class SessionWatch:
         await asyncio.sleep(max(0.0, began + PAUSE_SECS - loop.time()))
 
     async def _watch(self, folders: set[str]) -> None:
-        from watchfiles import awatch  # noqa: PLC0415  (behind the first frame)
-
         # A folder may go, or no watch be left: the tick is the truth.
         with suppress(OSError, RuntimeError, ExceptionGroup):
-            async for _ in awatch(*folders, watch_filter=None, step=STEP_MS, debounce=1, recursive=False):
-                self._hint.set()
+            async for changed in folder_changes.batches(folders, None, secs=60, step_ms=STEP_MS, most_ms=1):
+                if changed:
+                    self._hint.set()
 
 
 def _folder_of(session: Session) -> str:

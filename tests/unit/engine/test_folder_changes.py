@@ -1,0 +1,63 @@
+"""The watcher rests while nothing happens, and misses nothing for it."""
+
+import asyncio
+import os
+import sys
+
+import pytest
+
+from sot_tui.engine import folder_changes
+from sot_tui.engine.duties import give_up
+from tests.unit.engine.test_engine_home import until
+
+linux = pytest.mark.skipif(sys.platform != "linux", reason="inotify")
+
+
+def following(folder):
+    """Return a task that watches, with a rest that outlasts the test, and the names it has been told."""
+    told = set()
+
+    async def follow():
+        async for paths in folder_changes.batches([str(folder)], None, secs=900, step_ms=10, most_ms=50):
+            told.update(map(os.path.basename, paths))
+
+    return asyncio.create_task(follow()), told
+
+
+@pytest.fixture
+def steps(monkeypatch):
+    """Return a list that grows with each step of the watcher."""
+    steps, is_set = [], folder_changes._Stop.is_set
+    monkeypatch.setattr(folder_changes._Stop, "is_set", lambda stop: steps.append(stop) or is_set(stop))
+    return steps
+
+
+@linux
+async def test_watcher_when_nothing_happens_then_it_takes_no_step_and_each_kind_of_write_wakes_it(tmp_path, steps):
+    for name in ("grown", "moved", "gone"):
+        (tmp_path / name).touch()
+    task, told = following(tmp_path)
+    await until(lambda: steps, "it watches")
+    await asyncio.sleep(0.2)
+    assert len(steps) == 1
+    for name, write in (
+        ("made", lambda path: path.touch()),
+        ("grown", lambda path: path.write_text("more")),
+        ("moved", lambda path: path.rename(tmp_path / "elsewhere")),
+        ("gone", lambda path: path.unlink()),
+    ):
+        write(tmp_path / name)
+        await until(lambda name=name: name in told, name)
+        await until(lambda: steps[0]._awake <= 0, "it rests again")
+    await give_up(task)
+    with pytest.raises(OSError, match="Bad file descriptor"):
+        os.fstat(steps[0].events)
+
+
+async def test_watcher_when_the_kernel_gives_no_descriptor_then_it_looks_step_by_step(tmp_path, steps, monkeypatch):
+    monkeypatch.setattr(folder_changes, "_inotify", lambda _: None)
+    task, told = following(tmp_path)
+    await until(lambda: len(steps) > 2, "it goes on")
+    (tmp_path / "made").touch()
+    await until(lambda: "made" in told, "the change")
+    await give_up(task)
