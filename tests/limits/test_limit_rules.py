@@ -92,3 +92,10 @@ def test_change_when_old_or_told_again_in_other_words_then_none():
         (HIT._replace(since=NOW + 1), []),
     ):
         assert [one.state for one in changes.new(fleet_of(report), NOW + 9)] == states, report
+
+
+def test_others_at_a_limit_when_an_entry_has_changed_since_it_was_chosen_then_they_are_found_all_the_same():
+    """The dialog for an account offered to move one agent alone: its entry had been stamped while it was open."""
+    fleet = fleet_of(HIT, HIT, HIT)
+    first, *others = rules.lines(fleet)
+    assert rules.limited_with(fleet, first._replace(last_seen=stamp(NOW)), NOW) == others

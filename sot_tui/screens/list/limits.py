@@ -55,17 +55,19 @@ class Limits(Answering):
     @work(group=OPENING, exit_on_error=False)
     async def action_account(self) -> None:
         """Move the selected agent to another account, or all that the same limit has stopped."""
-        line, found = self._chosen(), await self.desk.client.do(ListFolders(""))
+        line, identity = self._chosen(), self._identity
+        found = await self.desk.client.do(ListFolders(""))
         if found.accounts[1:]:
-            self._move(line, found.accounts)
+            self._move(line, identity, found.accounts)
         else:
             self.desk.refuse(f"No other account. Add one: CLAUDE_CONFIG_DIR={catalog.DEFAULT.accounts}/NAME claude")
 
     @work(group="account", exit_on_error=False)
-    async def _move(self, line: Line, accounts: tuple[str, ...]) -> None:
+    async def _move(self, line: Line, identity: str, accounts: tuple[str, ...]) -> None:
         desk = self.desk
         if not (account := await self.ask("account", line, accounts)):
             return
+        line = desk.line(identity) or line  # a session may have joined in its row meanwhile
         everyone = (line.one, *rules.limited_with(desk.fleet, line.one, desk.now()))
         rows = [row.id for one in everyone if (row := rules.row_of(desk.fleet, one))]
         lines = (
