@@ -71,6 +71,17 @@ def is_stamp_shape(text: object) -> bool:
     return isinstance(text, str) and len(text) == _STAMP_CHARS and _has_stamp_shape(text)
 
 
+def is_live_stamp(seen: object, now: float, secs: float) -> bool:
+    """Tell whether a `last_seen` makes its handle live: the one rule of liveness.
+
+    It has the stamp's shape and is later than the stamp of `secs` ago, as text. A date that no calendar has compares
+    like any other; the daemon and the scripts do the same.
+    """
+    return isinstance(seen, str) and is_stamp_shape(seen) and seen > stamp(now - secs)
+
+
+_AS_NINES = str.maketrans("012345678", "9" * 9)
+
 # Each look at a fleet asks for the same few thousand stamps again, once for each line and each rule.
 
 
@@ -83,24 +94,24 @@ def _stamp_of(seconds: int) -> Stamp:
 def _moment_of(text: str) -> float | None:
     if not _has_stamp_shape(text):
         return None
-    # A shape can hold a date that no calendar has (month 99): such a stamp has no moment.
+    midnight, hour, minute, second = _midnight_of(text[:10]), int(text[11:13]), int(text[14:16]), int(text[17:19])
+    if midnight is None or not (hour < 24 and minute < 60 and second < 61):
+        return None
+    return float(midnight + hour * 3600 + minute * 60 + second)
+
+
+@lru_cache(maxsize=64)
+def _midnight_of(date: str) -> int | None:
+    """Return when a day began; None for one that no calendar has (month 99)."""
     import calendar  # noqa: PLC0415  (only ages need it: list and the dashboard)
 
-    year, month, day = int(text[0:4]), int(text[5:7]), int(text[8:10])
-    hour, minute, second = int(text[11:13]), int(text[14:16]), int(text[17:19])
-    if not (1 <= month <= 12 and 1 <= day <= 31 and hour < 24 and minute < 60 and second < 61 and year >= 1):
-        return None
-    return float(calendar.timegm((year, month, day, hour, minute, second, 0, 1, 0)))
+    year, month, day = map(int, date.split("-"))
+    return calendar.timegm((year, month, day, 0, 0, 0)) if year and 1 <= month <= 12 and 1 <= day <= 31 else None
 
 
 @lru_cache(maxsize=8192)
 def _has_stamp_shape(text: str) -> bool:
-    if not text.isascii():
-        return False
-    for sign, place in (("-", 4), ("-", 7), ("T", 10), (":", 13), (":", 16), ("Z", 19)):
-        if text[place] != sign:
-            return False
-    return (text[:4] + text[5:7] + text[8:10] + text[11:13] + text[14:16] + text[17:19] + text[20:]).isdigit()
+    return text.translate(_AS_NINES) == "9999-99-99T99:99:99Z"
 
 
 def age_text(seconds: float) -> str:

@@ -14,7 +14,6 @@ import math
 
 from sot_tui.base.errors import Refused
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import ACTING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -109,6 +108,8 @@ def encode(value: object, indent: int | None = 2) -> str:
     text = json.dumps(value, ensure_ascii=False, allow_nan=False, indent=indent)
     if text.isascii() and "\x7f" not in text:
         return text + "\n"
+    from sot_tui.base.text import ACTING  # noqa: PLC0415  (0.3 MB that a row need not hold)
+
     acting = (ACTING & map(ord, set(text))) - {0x0A}
     return (text.translate({code: _escape(code) for code in acting}) if acting else text) + "\n"
 

@@ -2,8 +2,8 @@
 
 That import takes a third of a whole bare interpreter, and each named tuple it makes takes as long as ten of these; a
 verb is started by every hook of every session and pays for both. A type checker sees `typing` itself. At run time a
-record behaves as a named tuple: the same fields, order, equality, `_replace`, pattern and pickle. Only `comm` and
-`verbs` need it.
+record behaves as a named tuple: the same fields, order, equality, `_replace`, pattern and pickle. What the
+dashboard's first frame waits for uses it too.
 """
 
 from __future__ import annotations
@@ -41,6 +41,7 @@ else:
                 namespace[field] = _field(place, field)
             namespace.update(_METHODS)
             namespace.update(__slots__=(), __match_args__=fields, _fields=fields, _field_defaults=defaults)
+            namespace.update(_places={field: place for place, field in enumerate(fields)}, _last=(*defaults.values(),))
             return type(name, (tuple,), namespace)
 
     class NamedTuple(metaclass=_RecordMaker):
@@ -55,6 +56,8 @@ else:
     def _filled(cls, args, named):
         """Return the values of all fields, or say which one is missing, unknown or given twice."""
         left = cls._fields[len(args) :]
+        if not named and 0 < len(left) <= len(cls._last):
+            return args + cls._last[-len(left) :]
         values = {**cls._field_defaults, **named}
         if len(args) <= len(cls._fields) and named.keys() <= set(left):
             try:
@@ -70,10 +73,12 @@ else:
         return cls(*values)
 
     def _replace(self, /, **named):
-        unknown = [field for field in named if field not in self._fields]
-        if unknown:
-            raise ValueError(f"Got unexpected field names: {unknown!r}")
-        return tuple.__new__(type(self), (named.get(field, own) for field, own in zip(self._fields, self, strict=True)))
+        values, places = list(self), self._places
+        for field, value in named.items():
+            if field not in places:
+                raise ValueError(f"Got unexpected field names: {[field]!r}")
+            values[places[field]] = value
+        return tuple.__new__(type(self), values)
 
     def _asdict(self):
         return dict(zip(self._fields, self, strict=True))

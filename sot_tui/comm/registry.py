@@ -11,7 +11,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base.clock import is_stamp_shape, seconds_said, stamp
+from sot_tui.base.clock import is_live_stamp, seconds_said, stamp
 from sot_tui.base.disk import open_anew
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.race_points import reach
@@ -35,7 +35,6 @@ __all__ = [
     "Written",
     "clear_done",
     "is_live",
-    "is_live_stamp",
     "live_secs",
     "parse",
     "read",
@@ -152,15 +151,6 @@ def is_live(entry: object, now: float, secs: float | None = None) -> bool:
     """Tell whether a registry entry is live, by its `last_seen`."""
     seen = entry.get("last_seen") if isinstance(entry, dict) else None
     return is_live_stamp(seen, now, live_secs() if secs is None else secs)
-
-
-def is_live_stamp(seen: object, now: float, secs: float) -> bool:
-    """Tell whether a `last_seen` makes its handle live: the one rule of liveness.
-
-    It has the stamp's shape and is later than the stamp of `secs` ago, as text. A date that no calendar has compares
-    like any other; the daemon and the scripts do the same.
-    """
-    return isinstance(seen, str) and is_stamp_shape(seen) and seen > stamp(now - secs)
 
 
 def touch(home: Home, handle: str, wait: Wait = Wait.TOUCH) -> Written | NotWritten:

@@ -7,11 +7,11 @@ A notice carries no payload: whoever cares reads `fleet`, the newest there is. A
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from sot_tui.engine.asks.command import Command as Command, Outcome as Outcome
 from sot_tui.engine.asks.events import Events as Events, Happening as Happening, ReadEvents as ReadEvents, What as What
+from sot_tui.engine.asks.frozen import frozen
 from sot_tui.engine.asks.limits import ChangeAccount as ChangeAccount, ContinueLimited as ContinueLimited
 from sot_tui.engine.asks.locks import (
     ANOTHER_WRITER as ANOTHER_WRITER,
@@ -151,7 +151,7 @@ class Viewer(Protocol):
         ...
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class NotLive:
     """A row has no live terminal here."""
 

@@ -52,9 +52,14 @@ class Seat:
         environ: Mapping[str, str],
         *,
         only_look: str = "",
+        shown: Fleet | None = None,
         no_person: Callable[[Home, int], str] = ancestry.not_a_person,
     ) -> None:
-        """`only_look` is why this dashboard may neither host nor be a client; empty when it may."""
+        """`only_look` is why this dashboard may neither host nor be a client; empty when it may.
+
+        `shown` is what the window lists already: it stays until an engine has looked.
+        """
+        self._shown = shown
         self._home, self._environ, self._no_person = home, environ, no_person
         self._hosting = Hosting(home, environ, only_look)
         self._pool = Pool("seat", THREADS)
@@ -125,7 +130,7 @@ class Seat:
     def _engine(self) -> Engine:
         from sot_tui.engine.service import Engine  # noqa: PLC0415  (as above)
 
-        last = None if self._client is None else self._client.fleet
+        last = self._shown if self._client is None else self._client.fleet
         return Engine(self._home, self._environ, hosting=self._hosting, last=last, no_person=self._no_person)
 
     async def _stay(self, engine: Engine) -> None:
@@ -222,6 +227,6 @@ def _only_looks(engine: Engine) -> bool:
     return engine.fleet.stance is Stance.VIEWER
 
 
-def seat_here(home: Home, environ: Mapping[str, str], *, readonly: bool) -> Seat:
+def seat_here(home: Home, environ: Mapping[str, str], *, readonly: bool, shown: Fleet | None = None) -> Seat:
     """Return the seat of a dashboard in this process; it only looks when that is asked for, or below an agent."""
-    return Seat(home, environ, only_look=why_only_look(home, asked=readonly))
+    return Seat(home, environ, only_look=why_only_look(home, asked=readonly), shown=shown)

@@ -13,7 +13,7 @@ from sot_tui.comm import registry as book_of, registry_lock
 from sot_tui.comm.lock_files import LockIs
 from sot_tui.engine.client import ANOTHER_WRITER, Locks, Recovered, Recovery
 from sot_tui.engine.fold import LockLooked, RegistryRead, RegistryUnread
-from sot_tui.fleet import look as looks, proc_locks
+from sot_tui.fleet import from_registry, look as looks, proc_locks
 from sot_tui.fleet.values import LockCleared
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ class Observer:
     def __init__(self, home: Home) -> None:
         self._home = home
         self._last_read: tuple[bytes, RegistryRead] | None = None
-        self._named = looks.Named()
+        self._named = from_registry.Named()
         self._inboxes = proc_locks.InboxLocks()
         self._dead: Record | None = None
         self._recovering = ""
@@ -44,7 +44,7 @@ class Observer:
         book = book_of.parse(data)
         if book is None:
             return RegistryUnread(missing=False, why="it is not one JSON document with an object .agents")
-        self._named = looks.agents_in(book, self._named)
+        self._named = from_registry.agents_in(book, self._named)
         event = RegistryRead(self._named.agents, book.version, now)
         self._last_read = (data, event)
         return event

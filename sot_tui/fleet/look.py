@@ -15,23 +15,19 @@ from sot_tui.agents import report
 from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.discovery import Machine
 from sot_tui.base import paths
-from sot_tui.base.errors import Refused
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import inbox, names, registry, registry_lock
 from sot_tui.comm.lock_files import LockIs
 from sot_tui.comm.registry import Registry, Unread
-from sot_tui.fleet import registry_entry, session_lines, set_aside, unopened_mail, wake_reasons
+from sot_tui.fleet import from_registry, session_lines, set_aside, unopened_mail, wake_reasons
 from sot_tui.fleet.values import (
     WEDGED_SECS,
-    Agent,
     Fault,
     Fleet,
     LockPhase,
     LockState,
     Mail,
     MailCount,
-    Reading,
-    RegistryState,
     RowSeen,
     looked,
 )
@@ -61,29 +57,6 @@ _PHASES = {
     LockIs.UNPARSABLE: LockPhase.UNPARSABLE,
     LockIs.UNREADABLE: LockPhase.UNREADABLE,
 }
-
-
-class Named(NamedTuple):
-    """The agents that a registry names, and the text of the entry that each was made of."""
-
-    agents: Mapping[str, Agent] = MappingProxyType({})
-    """By handle, in the order of their handles."""
-    texts: Mapping[str, str] = MappingProxyType({})
-
-
-_NOBODY = Named()
-
-
-def agents_in(book: Registry, before: Named = _NOBODY) -> Named:
-    """Return the agents that a registry names; an entry that stands as it stood `before` is not taken apart again."""
-    texts, known = book.as_read(), before.texts
-    agents = {
-        handle: before.agents[handle]
-        if handle in texts and known.get(handle) == texts[handle]
-        else registry_entry.agent(handle, book.agents[handle])
-        for handle in sorted(book.agents)
-    }
-    return Named(MappingProxyType(agents), texts)
 
 
 def lock(home: Home) -> LockState:
@@ -146,19 +119,10 @@ def states(home: Home, environ: Mapping[str, str], settings: Config, book: Regis
     """Read as much of the fleet as says what each line does: entries, rows and sessions. Raises as `fleet` does."""
     from sot_tui.fleet import open_questions  # noqa: PLC0415  (behind the first frame)
 
-    host = names.declared_host(environ, home.procs)
-    seen = Fleet(
-        home=home.path,
-        host=host,
-        operator=operator(host, settings),
-        agents=agents_in(book).agents,
-        registry=RegistryState(Reading.PRESENT, home.clock.now(), version=book.version),
-        live_secs=registry.live_secs(),
-        doubt_secs=settings.seconds("doubt_secs"),
-    )
+    seen = from_registry.fleet(home, environ, settings, book)
     if seen.operator in seen.agents:
         seen = seen._replace(mail={seen.operator: open_questions.counted(home, seen.operator, Mail(), (), ())})
-    found, machine = rows(home, environ, host), Machine(home, environ, settings.of("agent_folders"))
+    found, machine = rows(home, environ, seen.host), Machine(home, environ, settings.of("agent_folders"))
     try:
         sessions, linked = machine.look(), handle_links.read(home, environ, seen.agents)
     finally:
@@ -204,14 +168,6 @@ def _row(said: Any) -> RowSeen:
 def _row_of_older_daemon(said: Any) -> RowSeen:
     keys = ("workspace_id", "slug", "label", "project_root", "agent", "phase", "agent_name")
     return RowSeen._make(str(said[key]) for key in keys)
-
-
-def operator(host: str, settings: Config) -> str:
-    """Return the person's own handle on this box; empty when the settings name something that is no handle."""
-    try:
-        return names.operator_handle(host, settings.of("operator"))
-    except Refused:
-        return ""
 
 
 def _lock_seen_twice(home: Home) -> LockState:

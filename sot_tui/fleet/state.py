@@ -15,9 +15,8 @@ from types import MappingProxyType
 from sot_tui.agents import catalog
 from sot_tui.agents.report import ASKED, BLOCKED, FILE, NOTHING, Report
 from sot_tui.agents.sessions.usage import NO_USAGE
-from sot_tui.base.clock import age_text, seconds_of
+from sot_tui.base.clock import age_text, is_live_stamp, seconds_of
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.comm.registry import is_live_stamp
 from sot_tui.fleet.evidence import NO_LINK, NONE, REGISTRY, Evidence, Verdict, weigh
 from sot_tui.fleet.usage import Plan, limit_summary
 from sot_tui.fleet.values import MAIL, Agent, Aside, Fleet, LockPhase, Request, RowSeen, State
@@ -38,7 +37,7 @@ OTHER_BOX = "done, its box clears it"
 """What a finished handle of another box says here."""
 
 
-_MOST_ENTRIES = 8192
+_MOST_ENTRIES = 4096
 _ORDER = "BLOCKED ERROR LIMITED WORKING WAITING DONE IDLE SHELL SILENT YOU ELSEWHERE ENDED STALE"
 _RANK = {State[name]: rank for rank, name in enumerate(_ORDER.split())}
 
@@ -435,8 +434,8 @@ def limited_here(fleet: Fleet, now: float) -> list[tuple[Agent, Verdict]]:
 
 def limited_with(fleet: Fleet, one: Agent, now: float) -> list[Agent]:
     """Return the others that the same limit has stopped."""
-    groups = map(dict, limited(fleet, now).values())
-    return [other for group in groups if one in group for other in group if other != one]
+    groups = ({other.handle: other for other, _ in stopped} for stopped in limited(fleet, now).values())
+    return [other for group in groups if one.handle in group for other in group.values() if other.handle != one.handle]
 
 
 def _leads(fleet: Fleet, one: Agent, now: float) -> bool:

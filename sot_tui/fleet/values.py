@@ -55,6 +55,8 @@ class State(Enum):
     STALE = "stale"
     """No stamp within the ten minutes: whoever sends to it is refused."""
 
+    __hash__ = object.__hash__  # an enum's own is written in Python, and every line asks for it several times
+
 
 class Agent(NamedTuple):
     """One entry of the registry, as far as a person is shown it. Every text in it is foreign."""

@@ -7,10 +7,11 @@ it can do nothing now is asked of that screen before (`Place.why_not`), and is t
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import Enum
 
 from textual.binding import Binding
+
+from sot_tui.base.light_typing import NamedTuple
 
 
 class Where(Enum):
@@ -46,8 +47,7 @@ class Where(Enum):
     WORDS = "while you search messages"
 
 
-@dataclass(frozen=True, slots=True)
-class Action:
+class Action(NamedTuple):
     """One thing that a person can do in one place."""
 
     where: Where

@@ -36,7 +36,6 @@ from sot_tui.screens import alerts, places, themes
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.base_screen import Place, fault_words
 from sot_tui.screens.desk import Desk
-from sot_tui.screens.dialogs.palette import Everything, Palette
 from sot_tui.screens.early_client import EarlyClient
 from sot_tui.screens.event_reader import EventLog
 from sot_tui.screens.glyphs import AsciiSigns
@@ -70,6 +69,7 @@ _REST_TICKS = 5
 """Seconds between two updates of the ages after that, and between two looks at what other windows have marked."""
 _UNPAINTED_SECS = 1.0
 """Seconds after which the engine starts even if no paint was reported."""
+_EARLY_SECS = 0.3
 _TOAST_SECS = 6.0
 _KEEP_TITLE, _GIVE_TITLE_BACK = "\x1b[22;2t", "\x1b]2;\x07\x1b[23;2t"
 """Ask the terminal to remember the title of its window, and to put it back; one that cannot shows an empty one."""
@@ -89,7 +89,6 @@ class SotApp(App[None]):
     TITLE = "sot"
     CSS_PATH = [f"{name}.tcss" for name in _FIRST_SHEETS]  # noqa: RUF012  (as Textual declares it)
     BINDINGS: ClassVar[list[BindingType]] = [*bindings(Where.EVERYWHERE)]
-    COMMANDS = {Everything}  # noqa: RUF012  (as Textual declares it)
     COMMAND_PALETTE_BINDING = "ctrl+p"
 
     def __init__(
@@ -143,6 +142,10 @@ class SotApp(App[None]):
         self._refresh_truecolor_filter(self.ansi_theme)
         self.stylesheet.set_variables(self.get_css_variables())
 
+    def get_css_variables(self) -> dict[str, str]:
+        """Return the theme's variables; none for the theme that Textual begins with, which is never drawn."""
+        return super().get_css_variables() if hasattr(self, "desk") else {}
+
     def get_theme_variable_defaults(self) -> dict[str, str]:
         """Return the colours of the states for themes that know none."""
         return themes.state_colours(self.current_theme)
@@ -168,12 +171,15 @@ class SotApp(App[None]):
         self._load_drafts()
 
     def on_ready(self) -> None:
-        """Let what was waiting for the first frame be loaded."""
-        here = Path(__file__).parent
-        sheets = (here / f"{module.replace('.', '/')}.tcss" for module in dict(places.PLACES.values()))
+        """Take up the style sheets that the first frame did not need."""
+        names = ("widgets.buttons", *dict(places.PLACES.values()))
+        sheets = (Path(__file__).parent / f"{name.replace('.', '/')}.tcss" for name in names)
         self.stylesheet.read_all([sheet for sheet in sheets if sheet.exists()])
-        self.call_after_refresh(self.shown.set)  # the app is ready before it has painted
         self.set_timer(_UNPAINTED_SECS, self.shown.set)
+
+    def post_display_hook(self) -> None:
+        """Let what was waiting for the first frame be loaded."""
+        self.shown.set()
 
     def _handle_exception(self, error: Exception) -> None:
         """End without a fault while a screen opens: Textual mounts no part of it any more, and it misses them."""
@@ -343,8 +349,8 @@ class SotApp(App[None]):
 
     def action_command_palette(self) -> None:
         """Open the palette, and say what it finds."""
-        if not isinstance(self.screen, Palette):
-            self.push_screen(Palette(self.desk))
+        if not self.screen.has_class("--textual-command-palette"):
+            self.push_screen(places.make("palette", self.desk))
 
     def action_help_quit(self) -> None:
         """Answer Ctrl+C, which ends other programs: name the key that ends this one."""
@@ -391,7 +397,7 @@ async def _dashboard(*, readonly: bool) -> int:
     if config.sources["theme"] is Source.DEFAULT and not chosen:
         app.suit_terminal()
     ended = asyncio.Event()
-    hosting = asyncio.create_task(_host(home, app, client, ended, readonly=readonly))
+    hosting = asyncio.create_task(_host(home, config, app, client, ended, readonly=readonly))
     # An engine that cannot begin ends the dashboard; why, is told when the terminal is given back.
     hosting.add_done_callback(lambda _: None if ended.is_set() else app.exit())
     leaving = asyncio.create_task(_leave_with_terminal(app))
@@ -416,13 +422,31 @@ async def _leave_with_terminal(app: SotApp) -> None:
         app.exit()
 
 
-async def _host(home: Home, app: SotApp, client: EarlyClient, ended: asyncio.Event, *, readonly: bool) -> str:
+async def _list_early(home: Home, config: Config, app: SotApp, client: EarlyClient) -> Fleet | None:
+    """Paint the registry's names before the engine is loaded, and return them; a slow disk is left to the engine."""
+    from sot_tui.fleet import from_registry
+
+    known, painted = None, asyncio.Event()
+    with suppress(TimeoutError):
+        async with asyncio.timeout(_EARLY_SECS):
+            with app.batch_update():  # the empty list is not painted again
+                if known := await asyncio.to_thread(from_registry.before_engine, home, os.environ, config):
+                    client.know(known)
+            if known and app.call_after_refresh(painted.set):
+                await painted.wait()
+    return known
+
+
+async def _host(
+    home: Home, config: Config, app: SotApp, client: EarlyClient, ended: asyncio.Event, *, readonly: bool
+) -> str:
     """Load the engine when the first frame stands, and sit at it until the app has ended; return what is to be told."""
     await app.shown.wait()
     try:
+        known = await _list_early(home, config, app, client) if app.is_running else None
         from sot_tui.engine.host_or_client import seat_here
 
-        seat = seat_here(home, os.environ, readonly=readonly)
+        seat = seat_here(home, os.environ, readonly=readonly, shown=known)
         async with seat:
             client.come(seat)
             with suppress(TimeoutError):

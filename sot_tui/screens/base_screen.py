@@ -10,6 +10,7 @@ from inspect import isawaitable
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
 from textual import on
+from textual._styles_cache import StylesCache
 from textual.events import MouseDown, ScreenResume
 from textual.screen import ModalScreen, Screen
 from textual.widget import Widget
@@ -25,6 +26,7 @@ from sot_tui.screens.widgets.top_bar import TopBar
 
 if TYPE_CHECKING:
     from textual.content import Content
+    from textual.geometry import Size
     from textual.widget import AwaitMount
 
     from sot_tui.screens.desk import Desk
@@ -95,11 +97,9 @@ class Place(Screen[T]):
         return self.is_mounted and self in self.app.screen_stack
 
     def on_screen_suspend(self) -> None:
-        """Drop what was painted when this screen was closed: Textual keeps its caches longer than the widgets."""
+        """Let a closed screen go: a memo of Textual's would keep what was painted for its last 1,024 widgets."""
         if not self.is_open:
-            for widget in self.walk_children(with_self=True):
-                if isinstance(widget, Widget):
-                    widget.refresh()
+            StylesCache.get_inner_outer.cache_clear()
 
     # -- actions -----------------------------------------------------------------------------------------------------
 
@@ -114,6 +114,11 @@ class Place(Screen[T]):
             self.add_class(*self._get_breakpoint_classes(cells, steps or []), update=False)
         widgets.insert(0, TopBar(self.desk, self.has_list))
         super()._extend_compose(widgets)
+
+    def _screen_resized(self, size: Size) -> None:
+        """Lay out only for another size: the terminal tells its size at the start, too."""
+        if size != self.outer_size:
+            super()._screen_resized(size)
 
     def has_list(self) -> bool:
         """Tell whether the list of agents has the keys."""

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import Outcome
 from sot_tui.fleet import glance, state as rules
 from sot_tui.fleet.own_marks import Marks, MarksFile

@@ -1,7 +1,7 @@
 """The client before there is an engine: the first frame stands before the engine is even loaded.
 
 To load and to begin an engine takes as long as a third of a start, and nothing of it is to be seen; a person who sees
-the frame knows that the program runs. Until then the fleet is not read yet, and what is asked for waits. An engine that
+the frame knows that the program runs. Until then the list is the registry's alone, and commands wait. An engine that
 cannot begin fails whatever waits for it, with its own reason.
 """
 
@@ -58,6 +58,11 @@ class EarlyClient:
         if self._client is None:
             raise self._fault or RuntimeError("there is no engine")
         return await self._client.viewer(row)
+
+    def know(self, fleet: Fleet) -> None:
+        """Show what is known without an engine."""
+        self._fleet = fleet
+        self._changed()
 
     def come(self, client: Client) -> None:
         """Go on with the engine's own client."""

@@ -6,8 +6,9 @@ shorter than the old one, so the number of lines tells nothing: the last line th
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import ReadEvents
 
 if TYPE_CHECKING:

@@ -39,6 +39,7 @@ PLACES = {
     "name and note": ("dialogs.name_and_note", "NameAndNote"),
     "account": ("dialogs.account", "AccountPicker"),
     "theme": ("dialogs.theme", "ThemePicker"),
+    "palette": ("dialogs.palette", "Palette"),
     "help": ("dialogs.help", "HelpScreen"),
     "conversations": ("history.conversations", "ConversationsScreen"),
     "finished": ("history.finished", "FinishedScreen"),

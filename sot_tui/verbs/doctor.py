@@ -21,7 +21,7 @@ from sot_tui.base.text import speaks_utf8, visible
 from sot_tui.comm import cursor, mounts, names, registry, registry_lock
 from sot_tui.comm.home import home_here, is_anothers, open_entries
 from sot_tui.comm.registry import Registry
-from sot_tui.fleet import former_names, look, set_aside
+from sot_tui.fleet import former_names, from_registry, set_aside
 from sot_tui.hooks import disabled_hooks, hook_entries, settings as hook_settings, skills, targets
 from sot_tui.notify import settings as notifier
 from sot_tui.setup import libraries, scripts, services
@@ -123,7 +123,7 @@ def _findings(home: Home) -> list[Finding]:
     findings.append(box_checks.of_host(host, fault))
     if host:
         wanted = settings.of("operator")
-        findings.append(box_checks.of_operator(look.operator(host, settings), wanted, settings.path))
+        findings.append(box_checks.of_operator(from_registry.operator(host, settings), wanted, settings.path))
         findings += _ways(home, host)
     findings += _installation()
     findings += _settings(home, settings)

@@ -17,7 +17,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import visible
 from sot_tui.comm import mounts
 from sot_tui.comm.home import PROTOCOL_VERSION, home_here
-from sot_tui.fleet import look
+from sot_tui.fleet import from_registry
 from sot_tui.setup import scripts
 from sot_tui.setup.checks import daemon_checks
 from sot_tui.verbs.shared import setup_look
@@ -63,7 +63,7 @@ def _facts(home: Home, settings: Config) -> dict[str, Any]:
         "versions": _versions(),
         "host": host or None,
         "host_fault": fault or None,
-        "operator": (look.operator(host, settings) or None) if host else None,
+        "operator": (from_registry.operator(host, settings) or None) if host else None,
         "paths": _paths(home, settings),
         "settings": [
             {"key": key.name, "value": settings.values[key.name], "source": settings.sources[key.name].value}

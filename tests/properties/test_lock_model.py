@@ -1,6 +1,6 @@
 """A model of the registry lock: processes of two machines take, die, are rebooted and lied to, at any point of a try.
 
-Every process runs the real code on one real folder. At the named points of a try (`race_points`) something else happens: the
+Every process runs the real code on one real folder. At the race points of a try something else happens: the
 process dies, another one makes a whole try of its own, a machine restarts, a pid is given anew. Invariants: at most one
 living process is inside; the lock of whoever is inside stays; whoever is alive is never reclaimed.
 """

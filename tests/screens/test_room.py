@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 
 import pytest
+from textual._styles_cache import StylesCache
 from textual.strip import Strip
 
 from sot_tui.fleet.values import Reading, RegistryState
@@ -35,7 +36,7 @@ async def test_nav_when_the_window_is_low_then_its_list_and_its_keys_are_in_sigh
 
 def painted() -> int:
     gc.collect()
-    return sum(isinstance(one, Strip) for one in gc.get_objects())
+    return sum(isinstance(one, Strip | StylesCache) for one in gc.get_objects())
 
 
 async def test_screen_when_closed_then_what_was_painted_for_it_is_given_back() -> None:
@@ -51,7 +52,7 @@ async def test_screen_when_closed_then_what_was_painted_for_it_is_given_back() -
             await pilot.pause()
             assert isinstance(app.screen, NavScreen)
             found.append(painted())
-        assert found[-1] < found[0] * 1.1, found
+        assert found[-1] < found[0] + 5, found
 
 
 @pytest.mark.parametrize("keys", ["ctrl+p", "question_mark", "ctrl+r", "c", "r", "b x ctrl+s", "x", "N", "T"])

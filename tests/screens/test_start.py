@@ -9,12 +9,14 @@ import sys
 
 import pytest
 
+from bench.shared.pane import Pane
 from sot_tui.base.clock import SystemClock
 from sot_tui.engine.client import ClearDone, Outcome
 from sot_tui.fleet.values import Fleet, Reading
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.early_client import EarlyClient
 from tests.screens.fleets import FakeClient, fleet
+from tests.screens.real import put
 
 BEHIND = ("sot_tui.engine.service", "sot_tui.screens.messages.mail", "sot_tui.screens.messages.compose", "watchfiles")
 """What no first frame needs."""
@@ -26,6 +28,39 @@ def test_app_when_loaded_then_neither_the_engine_nor_another_screen_is() -> None
         [sys.executable, "-c", code], capture_output=True, text=True, check=True, env=dict(os.environ)
     )
     assert done.stdout.split() == []
+
+
+def test_textual_when_loaded_lean_then_what_was_left_out_still_works() -> None:
+    code = """
+import sys
+from sot_tui.base import lean_imports
+lean_imports.for_dashboard()
+import sot_tui.screens.app
+assert not {"ssl", "uuid", "textual.command", "rich.table"} & sys.modules.keys()
+import ssl, textual.app, textual.command, textual.notifications
+assert textual.notifications.Notification("one").identity != textual.notifications.Notification("two").identity
+assert textual.app.mimetypes.guess_type("a.svg")[0] == "image/svg+xml"
+assert textual.command.CommandPalette.is_open
+"""
+    subprocess.run([sys.executable, "-c", code], check=True)
+
+
+def test_names_when_the_engine_is_slow_to_load_then_they_are_listed_before_it(comm_home) -> None:
+    put(comm_home, early={"state": "idle"})
+    code = """
+import sys, time
+from sot_tui import cli
+class Slow:
+    def find_spec(self, name, *_):
+        if name == "sot_tui.engine.host_or_client":
+            time.sleep(600)
+sys.meta_path.insert(0, Slow())
+from sot_tui.screens import app
+app._EARLY_SECS = 600
+cli.main([])
+"""
+    with Pane([sys.executable, "-c", code], os.environ, str(comm_home)) as pane:
+        pane.until("early")
 
 
 @pytest.fixture

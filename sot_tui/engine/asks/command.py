@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Generic, TypeVar
+
+from sot_tui.engine.asks.frozen import frozen
 
 T = TypeVar("T")
 
@@ -14,7 +15,7 @@ class Command(Generic[T]):
     __slots__ = ()
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Outcome:
     """What came of a command, in one sentence; an empty one has nothing to tell."""
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from sot_tui.engine.asks.command import Command, Outcome
 from sot_tui.engine.asks.frozen import frozen
 from sot_tui.engine.asks.rows import FromProcess
@@ -17,7 +15,7 @@ class ContinueLimited(Command[Outcome]):
     """Those too."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ChangeAccount(FromProcess, Command[Outcome]):
     """Run a row again under another account, in the conversation it had."""
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import field
 
 from sot_tui.agents import catalog
 from sot_tui.agents.conversations import Past  # noqa: TC001  (the socket reads a command by its types)
@@ -24,15 +24,15 @@ class RowDone:
     """The folder in the worktree that was made; it stays even if the row was refused."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen
 class FromProcess:
     """A command whose result depends on the environment of the dashboard that gives it."""
 
-    asker: int = 0
+    asker: int = field(default=0, kw_only=True)
     """That dashboard's pid, filled in by the control socket; 0 if it hosts the engine itself."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class CreateRow(FromProcess, Command[RowDone]):
     """Make a row for the project in a folder, and start its agent."""
 
@@ -56,7 +56,7 @@ class CreateRow(FromProcess, Command[RowDone]):
     """With `past`: the row that the folder has already, which is ended and started in that conversation."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class OpenShell(FromProcess, Command[RowDone]):
     """Start a shell in an agent's folder, or return the one that is there already."""
 
@@ -73,7 +73,7 @@ class EndRow(Command[Outcome]):
     remove: bool
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ResumeRow(FromProcess, Command[Outcome]):
     """Start the agent of a row that is over again, in the conversation it had."""
 
@@ -90,7 +90,7 @@ class Line:
     """Why it cannot be run; empty when it can."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ResumeLine(FromProcess, Command[Line]):
     """Bring the command that `ResumeRow` would run."""
 
@@ -116,7 +116,7 @@ class Folders:
     in_git: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ListFolders(FromProcess, Command[Folders]):
     """Bring the folders whose path begins with what was typed, and the accounts; a `~` is the person's own folder."""
 

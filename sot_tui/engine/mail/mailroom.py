@@ -6,7 +6,7 @@ poll and a send are done as the operator, whose identity is verified afresh each
 
 from __future__ import annotations
 
-import secrets
+import os
 from typing import TYPE_CHECKING
 
 from sot_tui.comm import cursor, inbox, inbox_pages, names, registry
@@ -45,7 +45,7 @@ class Mailroom:
         self._waiting: dict[str, tuple[Waits, ...]] = {}
         self._batches: dict[int, tuple[str, inbox.Batch]] = {}
         # From somewhere else in each engine: a window that had another one before must not move a cursor by a number.
-        self._last_batch = secrets.randbits(40)
+        self._last_batch = int.from_bytes(os.urandom(5))
 
     def counted(self, handles: Collection[str], due: Collection[str], person: str = "") -> dict[str, Mail]:
         """Return the counts of those handles whose inbox or cursor is another than at the last look.

@@ -20,7 +20,7 @@ from typing import NamedTuple
 from sot_tui.base import lean_imports
 
 if __name__ == "__main__":
-    lean_imports.load()
+    lean_imports.for_capsule()
 
 from sot_tui.base import paths
 from sot_tui.base.clock import SystemClock

@@ -5,9 +5,10 @@ The row's file keeps what was declared; the phase is what was last observed. Not
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import Enum
 from typing import TYPE_CHECKING
+
+from sot_tui.engine.asks.frozen import frozen
 
 if TYPE_CHECKING:
     from collections.abc import Container
@@ -42,7 +43,7 @@ BOOT_AT_ONCE = 4
 """Rows that are adopted or resumed at the same time when the daemon starts (docs/wire.md)."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Row:
     """One row."""
 
@@ -105,7 +106,7 @@ def run_id(now: float, random: bytes) -> str:
     return "-".join((text[:8], text[8:12], text[12:16], text[16:20], text[20:]))
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Refused:
     """A request about a row was refused before anything changed."""
 
@@ -115,7 +116,7 @@ class Refused:
     """Further keys of the answer."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Wanted:
     """A row that somebody asks for (docs/wire.md)."""
 

@@ -7,9 +7,10 @@ screens load it too, so it loads no terminal model.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from sot_tui.agents.signs import NO_SIGNS, Signs
+from sot_tui.base.light_typing import NamedTuple
 
 if TYPE_CHECKING:
     from sot_tui.wake.cells import Cell

@@ -19,7 +19,7 @@ from sot_tui.engine.fold import (
     Happened,
     OperatorStands,
 )
-from sot_tui.fleet import look, notice_policy
+from sot_tui.fleet import from_registry, look, notice_policy
 from sot_tui.fleet.values import Reading
 
 if TYPE_CHECKING:
@@ -59,7 +59,7 @@ class Stamps:
     def nobody_is_here(self) -> None:
         """Name the person's handle, as that of somebody who is not here."""
         self._core.tell(
-            OperatorStands(look.operator(self._core.fleet.host, self._config) if self._core.fleet.host else "")
+            OperatorStands(from_registry.operator(self._core.fleet.host, self._config) if self._core.fleet.host else "")
         )
 
     def notice_registry(self) -> None:

@@ -41,7 +41,7 @@ class Palette(CommandPalette):
     """Textual's palette, under the top bar."""
 
     def __init__(self, desk: Desk) -> None:
-        super().__init__(placeholder="Find an action or an agent …", id="--command-palette")
+        super().__init__([Everything], placeholder="Find an action or an agent …", id="--command-palette")
         self._top = TopBar(desk, lambda: False)
 
     def compose(self) -> ComposeResult:

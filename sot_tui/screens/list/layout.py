@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from collections import Counter
 from enum import Enum, auto
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.glance import Section
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ was written in it under a name of its own, so none writes over another's, and wh
 
 from __future__ import annotations
 
-import secrets
+import os
 import zlib
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
@@ -110,7 +110,7 @@ class DraftBox:
         self._client = client
         self._say, self._filed = say, filed
         self._by_slot: dict[str, Draft] = {}
-        self._window = secrets.token_hex(4)
+        self._window = os.urandom(4).hex()
 
     def get(self, slot: str) -> Draft | None:
         """Return the draft of a slot, if there is one."""

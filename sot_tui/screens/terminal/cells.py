@@ -12,7 +12,7 @@ import unicodedata
 from functools import lru_cache
 from itertools import groupby
 from operator import itemgetter
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 from rich.segment import Segment
@@ -21,6 +21,7 @@ from textual.color import Color
 from textual.filter import LineFilter
 from textual.strip import Strip
 
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.wake.cells import NAMED, PLAIN
 
 if TYPE_CHECKING:

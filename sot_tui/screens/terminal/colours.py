@@ -6,9 +6,9 @@ darkened as far as needed.
 
 from __future__ import annotations
 
-from typing import NamedTuple
-
 from textual.color import BLACK, WHITE, Color
+
+from sot_tui.base.light_typing import NamedTuple
 
 READABLE = 4.5
 

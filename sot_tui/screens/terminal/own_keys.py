@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import Key
 from sot_tui.screens.terminal import key_values
 

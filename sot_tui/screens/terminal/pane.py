@@ -8,7 +8,7 @@ beside it only while all of it is in sight.
 from __future__ import annotations
 
 from time import monotonic
-from typing import TYPE_CHECKING, ClassVar, NamedTuple
+from typing import TYPE_CHECKING, ClassVar
 
 from textual import on, work
 from textual.containers import Horizontal
@@ -17,6 +17,7 @@ from textual.message import Message
 from textual.widgets import Input
 
 from sot_tui.base.errors import SotError
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import OpenMail, RowDialog
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import MAIL, State

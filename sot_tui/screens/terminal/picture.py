@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from itertools import groupby
-from typing import TYPE_CHECKING, ClassVar, NamedTuple
+from typing import TYPE_CHECKING, ClassVar
 
 from rich.style import Style
 from textual.geometry import Region
@@ -16,6 +16,7 @@ from textual.message import Message
 from textual.widget import Widget
 
 from sot_tui.base.errors import SotError
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import actions, themes
 from sot_tui.screens.terminal import cells
 

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 from textual.content import Content
 
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import RowDialog
 from sot_tui.screens import show
 

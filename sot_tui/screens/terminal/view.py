@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from textual.geometry import Offset, Region
 from textual.message import Message
 
 from sot_tui.base.errors import SotError
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import Key, Mouse
 from sot_tui.screens.terminal.live import LiveTerminal
 from sot_tui.screens.terminal.picture import HISTORY_AT_ONCE, Spot

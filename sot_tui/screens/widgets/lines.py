@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import groupby
 from time import monotonic
-from typing import TYPE_CHECKING, ClassVar, NamedTuple, overload
+from typing import TYPE_CHECKING, ClassVar, overload
 
 from rich.segment import Segment
 from rich.style import Style as RichStyle
@@ -19,6 +19,7 @@ from textual.message import Message
 from textual.scroll_view import ScrollView
 from textual.strip import Strip
 
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import actions
 from sot_tui.screens.show import width as cells
 

@@ -16,7 +16,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import visible
 from sot_tui.comm import inbox, names, questions, registry
 from sot_tui.comm.home import Home, home_here
-from sot_tui.fleet import look, notice_policy, state as rules
+from sot_tui.fleet import from_registry, look, notice_policy, state as rules
 from sot_tui.fleet.values import State
 from sot_tui.session import handle_spelling
 from sot_tui.verbs.shared.console import answer, misused, say_json, who_am_i
@@ -77,7 +77,7 @@ def timeout_of(given: options.Given) -> float:
 
 def addressed(home: Home, book: registry.Registry, word: str) -> tuple[str, str]:
     """Return the handle that a word means, and the person's, for which `@operator` is short; raises Refused."""
-    person = look.operator(names.declared_host(os.environ, home.procs), config.read(os.environ, home.disk))
+    person = from_registry.operator(names.declared_host(os.environ, home.procs), config.read(os.environ, home.disk))
     handle = person if person and means_person(word) else handle_spelling.listed(home, book, word)
     if not names.is_file_safe(handle):
         raise Refused(names.not_a_handle(handle))

@@ -102,3 +102,6 @@ def test_frozen_when_used_then_behaves_as_a_frozen_dataclass():
     assert repr(dataclasses.replace(One("a"), size=2)) == "One(row='a', size=2)"
     with pytest.raises(dataclasses.FrozenInstanceError):
         One("a").size = 2
+    for placed, named in (((), {}), (("a", 1, 2), {}), (("a",), {"row": "b"}), (("a",), {"other": 1})):
+        with pytest.raises(TypeError, match="One takes each of these once: row, size"):
+            One(*placed, **named)

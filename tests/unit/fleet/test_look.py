@@ -12,8 +12,9 @@ from hypothesis import given, strategies as st
 
 from sot_tui.base import config
 from sot_tui.comm import frames, registry
-from sot_tui.fleet import look
-from sot_tui.fleet.values import WEDGED_SECS, Fleet, LockPhase
+from sot_tui.fleet import from_registry, look, set_aside
+from sot_tui.fleet.values import WEDGED_SECS, Aside, Fleet, LockPhase
+from sot_tui.wire import endpoints
 from tests.mailbox import TS, mail_home
 from tests.seams import JumpingClock
 
@@ -48,24 +49,24 @@ def read(entries: dict[str, object], indent: int | None = None) -> Registry:
 def test_agents_when_looked_at_again_and_again_then_are_those_of_a_first_look(
     looks: list[tuple[dict[str, object], int | None]],
 ) -> None:
-    named = look.Named()
+    named = from_registry.Named()
     for entries, indent in looks:
-        named = look.agents_in(read(entries, indent), named)
-        assert list(named.agents.items()) == list(look.agents_in(read(entries)).agents.items())
+        named = from_registry.agents_in(read(entries, indent), named)
+        assert list(named.agents.items()) == list(from_registry.agents_in(read(entries)).agents.items())
 
 
 def test_agents_when_one_entry_changes_then_the_others_are_the_very_same() -> None:
-    first = look.agents_in(read({"a": {"summary": "x"}, "b": {"summary": "x"}}))
-    after = look.agents_in(read({"a": {"summary": "x"}, "b": {"summary": "y"}}), first)
+    first = from_registry.agents_in(read({"a": {"summary": "x"}, "b": {"summary": "x"}}))
+    after = from_registry.agents_in(read({"a": {"summary": "x"}, "b": {"summary": "y"}}), first)
     assert after.agents["a"] is first.agents["a"]
     assert after.agents["b"].summary == "y"
 
 
 def test_agents_when_an_entry_was_changed_in_hand_then_its_old_text_says_nothing() -> None:
     book = read({"a": {"summary": "x"}})
-    first = look.agents_in(read({"a": {"summary": "x"}}))
+    first = from_registry.agents_in(read({"a": {"summary": "x"}}))
     book.agents["a"]["summary"] = "y"
-    assert look.agents_in(book, first).agents["a"].summary == "y"
+    assert from_registry.agents_in(book, first).agents["a"].summary == "y"
 
 
 # -- one look at the whole --------------------------------------------------------------------------------------------
@@ -112,3 +113,19 @@ def test_fleet_when_the_lock_has_been_held_for_long_then_it_is_looked_at_twice_a
     found = seen(home)
     assert clock.slept == [look.SECOND_LOOK_SECS] * (looks - 1)
     assert (found.lock.phase is LockPhase.FREE) is (age_s is None)
+
+
+def test_list_before_the_engine_when_none_runs_then_it_has_the_sessions_and_what_is_snoozed(home, monkeypatch):
+    monkeypatch.setenv("SOT_SELF_HOST", "box")
+    settings = config.read(os.environ)
+    assert from_registry.before_engine(home, os.environ, settings) is None
+    entries = {"a": {"state": "blocked"}, from_registry.operator("box", settings): {}}
+    Path(home.registry).write_text(json.dumps({"protocol_version": 1, "agents": entries}))
+    assert not set_aside.write(home, os.environ, {"a": Aside("blocked", "", 0, "")})
+    found = from_registry.before_engine(home, os.environ, settings)
+    assert (list(found.agents), list(found.aside), found.host, found.operator) == (["a"], ["a"], "box", "")
+
+    socket = Path(endpoints.own_socket(home, os.environ))
+    socket.parent.mkdir(parents=True)
+    socket.touch()
+    assert from_registry.before_engine(home, os.environ, settings) is None
