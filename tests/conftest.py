@@ -39,6 +39,25 @@ for _number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):
 _SAID_BY_A_SESSION = ("SOT_", "COMM_", "CLAUDE", "CODEX", "STEWARD_")
 
 
+def _in_memory():
+    """Return a folder in memory, where a file costs a fraction of the time; /tmp where there is none that will do."""
+    try:
+        found = os.statvfs("/dev/shm")
+    except OSError:
+        return "/tmp"
+    fits = not found.f_flag & os.ST_NOEXEC and found.f_bavail * found.f_frsize > 2**31
+    return "/dev/shm" if fits and os.access("/dev/shm", os.W_OK) else "/tmp"
+
+
+_MEMORY = _in_memory()
+
+
+def _new_folder(request, prefix):
+    """Make a folder for a test; the long forms, whose flushes are to meet a disk, get one there."""
+    base = "/tmp" if request.node.get_closest_marker("torture") else _MEMORY
+    return Path(os.path.realpath(tempfile.mkdtemp(prefix=prefix, dir=base)))
+
+
 def pytest_collection_finish():
     """Keep the collector off ten thousand tests and their modules: a pass over them stalls a test for seconds."""
     gc.collect()
@@ -54,14 +73,14 @@ def pytest_runtest_logfinish():
 
 
 @pytest.fixture(autouse=True)
-def _away_from_home(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+def _away_from_home(monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest) -> Iterator[Path]:
     """Give the test folders of its own, on a path short enough for a socket (107 bytes at most)."""
     for name in list(os.environ):
         if name.startswith(_SAID_BY_A_SESSION):
             monkeypatch.delenv(name)
     # As after `make install`: a command that is shown names this one.
     monkeypatch.setenv("PATH", os.path.dirname(sys.executable), prepend=os.pathsep)
-    folder = Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-", dir="/tmp")))
+    folder = _new_folder(request, "")
     monkeypatch.setenv("SOT_COMM_HOME", str(folder / "comm"))
     for name, below in (
         ("HOME", "home"),
@@ -82,8 +101,8 @@ def comm_home(_away_from_home: Path) -> Path:
 
 
 @pytest.fixture
-def tmp_path() -> Iterator[Path]:
+def tmp_path(request: pytest.FixtureRequest) -> Iterator[Path]:
     """Return a folder that goes with its test; pytest's own stay, and a later run takes minutes to remove them."""
-    folder = Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-test-")))
+    folder = _new_folder(request, "test-")
     yield folder
     shutil.rmtree(folder, ignore_errors=True)

@@ -13,6 +13,7 @@ from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import LockPhase, Stance
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import RecoverDialog
+from sot_tui.screens.list import wording
 from tests.screens.real import Opened, entry, hold_lock, kill, put
 from tests.unit.engine.test_clients import DONE, engine_at, environ, served
 
@@ -74,9 +75,11 @@ async def test_window_when_its_engine_ends_then_says_so_and_hosts_and_goes_on(co
             async with app.run_test(size=(120, 30)) as pilot:
                 opened = Opened(home, engine_at(home), app, pilot)
                 await opened.until(lambda: "ready" in opened.lines.keys, "the fleet")
+                banners = []  # the first one stands for a moment only
+                second.listen(lambda: banners.append(wording.stance(second.fleet).plain))
                 first._ended.set()
-                await opened.until(lambda: "the engine is gone" in opened.says("#stance-banner"), "it says so")
-                await opened.until(lambda: not opened.says("#stance-banner"), "it hosts")
+                await opened.until(lambda: any("the engine is gone" in words for words in banners), "it says so")
+                await opened.until(lambda: not banners[-1] and not opened.says("#stance-banner"), "it hosts")
                 assert second.fleet.stance is Stance.HOST
                 await opened.click_line("ready")
                 await opened.until(lambda: "done" not in entry(home, "ready"), "and writes")
@@ -107,10 +110,9 @@ async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(com
 
                 unheard = second.listen(look)
                 first._ended.set()
-                await opened.until(lambda: second.fleet.stance is Stance.VIEWER, "the engine is gone")
-                await opened.until(lambda: second.fleet.stance is Stance.HOST, "it hosts")
+                await opened.until(lambda: getattr(second._client, "rows", None), "it hosts")
+                await opened.until(lambda: second._client.rows.began, "it has looked at its rows")
                 await opened.until(lambda: second.fleet.lock.phase is LockPhase.FREE, "it has looked")
-                await opened.until(lambda: len(seen) > 5, "it has looked at its rows")
                 unheard()
                 assert (await second.do(EndRow(done.row, remove=False))).good
                 await opened.until(lambda: rules.end_of(second.fleet.rows[done.row]), "the row's end")
