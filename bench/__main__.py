@@ -19,17 +19,16 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
-from bench import table
-from bench.measure import apart, take
+from bench.shared import table
+from bench.shared.measure import apart, take
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from bench.measure import Figure
+    from bench.shared.measure import Figure
 
 _T = TypeVar("_T")
-_HELPERS = {"__init__", "__main__", "fleets", "measure", "pane", "table", "transcripts", "writer"}
-_PARTS = sorted(path.stem for path in Path(__file__).parent.glob("*.py") if path.stem not in _HELPERS)
+_PARTS = sorted(path.stem for path in Path(__file__).parent.glob("[a-z]*.py"))
 _DOCUMENT = Path(__file__).parent.parent / "docs" / "bench.md"
 _QUICK_ROUNDS = 3
 _LATEST_SECS = 150

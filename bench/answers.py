@@ -9,7 +9,7 @@ from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.measure import Figure, needs
+from bench.shared.measure import Figure, needs
 from bench.verbs import COMMAND, prepare, run
 from sot_tui.notify.phone.listener import Listener
 from sot_tui.notify.settings import Target

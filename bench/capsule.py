@@ -20,7 +20,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from bench.measure import Figure
+from bench.shared.measure import Figure
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -17,10 +17,10 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.fleets import COMMAND
-from bench.measure import Figure, needs
-from bench.pane import Pane
 from bench.rows import Box, _taken_ns
+from bench.shared.fleets import COMMAND
+from bench.shared.measure import Figure, needs
+from bench.shared.pane import Pane
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

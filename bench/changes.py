@@ -13,10 +13,10 @@ from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.fleets import COMMAND, IDLE, Fleet
 from bench.idle import share
-from bench.measure import Figure, needs
-from bench.pane import Pane
+from bench.shared.fleets import COMMAND, IDLE, Fleet
+from bench.shared.measure import Figure, needs
+from bench.shared.pane import Pane
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

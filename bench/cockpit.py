@@ -12,11 +12,11 @@ from functools import partial
 from itertools import cycle
 from typing import TYPE_CHECKING
 
-from bench.fleets import COMMAND
 from bench.idle import share
-from bench.measure import Figure, needs
-from bench.pane import Pane
 from bench.rows import Box
+from bench.shared.fleets import COMMAND
+from bench.shared.measure import Figure, needs
+from bench.shared.pane import Pane
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

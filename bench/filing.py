@@ -17,7 +17,7 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING
 
-from bench.measure import Figure, together
+from bench.shared.measure import Figure, together
 from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox, mounts
 from sot_tui.comm.home import Home, ensure_home

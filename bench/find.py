@@ -11,8 +11,8 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING
 
-from bench import transcripts
-from bench.measure import Figure
+from bench.shared import transcripts
+from bench.shared.measure import Figure
 from bench.verbs import COMMAND
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ import sys
 from functools import partial
 from typing import TYPE_CHECKING
 
-from bench.measure import BARE_PYTHON, Figure
+from bench.shared.measure import BARE_PYTHON, Figure
 from bench.verbs import COMMAND, prepare, run
 
 if TYPE_CHECKING:

@@ -16,10 +16,10 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.fleets import COMMAND, Fleet
-from bench.measure import BARE_TEXTUAL, Figure, needs
-from bench.pane import Pane
 from bench.rows import Box
+from bench.shared.fleets import COMMAND, Fleet
+from bench.shared.measure import BARE_TEXTUAL, Figure, needs
+from bench.shared.pane import Pane
 from bench.wire import SOTD
 from sot_tui.comm import registry
 from sot_tui.comm.home import Home

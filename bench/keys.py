@@ -14,9 +14,9 @@ from itertools import count, cycle
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.fleets import Fleet, on_screen
-from bench.measure import BARE_TEXTUAL, Figure
-from bench.pane import Pane
+from bench.shared.fleets import Fleet, on_screen
+from bench.shared.measure import BARE_TEXTUAL, Figure
+from bench.shared.pane import Pane
 from sot_tui.comm import registry
 
 if TYPE_CHECKING:
@@ -117,7 +117,7 @@ def _pause(pane: Pane) -> None:
 
 def _start_writer(fleet: Fleet) -> subprocess.Popen[bytes]:
     return subprocess.Popen(
-        [sys.executable, "-m", "bench.writer", fleet.home.path, str(_WRITES_A_SECOND)],
+        [sys.executable, "-m", "bench.shared.writer", fleet.home.path, str(_WRITES_A_SECOND)],
         cwd=Path(__file__).parents[1],
         stdin=subprocess.PIPE,
     )

@@ -12,7 +12,7 @@ import statistics
 import sys
 from typing import TYPE_CHECKING
 
-from bench.measure import Figure, together
+from bench.shared.measure import Figure, together
 from sot_tui.comm.home import Home, ensure_home
 
 if TYPE_CHECKING:

@@ -9,8 +9,8 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING
 
-from bench.fleets import Fleet
-from bench.measure import Figure
+from bench.shared.fleets import Fleet
+from bench.shared.measure import Figure
 from sot_tui.base.clock import stamp
 from sot_tui.comm import frames
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from bench.pane import Pane
+    from bench.shared.pane import Pane
 
 _LINES = 100_000
 _HUGE_BYTES = 10_000_000

@@ -21,7 +21,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from bench.hooks import _run, _write
-from bench.measure import BARE_PYTHON, Figure
+from bench.shared.measure import BARE_PYTHON, Figure
 from bench.verbs import COMMAND
 from bench.wire import _echo
 from sot_tui.notify import frame as frames

@@ -14,9 +14,9 @@ from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING
 
-from bench.fleets import BLOCKED, IDLE, Fleet, on_screen
-from bench.measure import Figure
-from bench.pane import Pane
+from bench.shared.fleets import BLOCKED, IDLE, Fleet, on_screen
+from bench.shared.measure import Figure
+from bench.shared.pane import Pane
 from sot_tui.base.clock import stamp
 from sot_tui.base.disk import Disk
 from sot_tui.comm import frames, inbox

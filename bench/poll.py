@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING
 
-from bench.measure import Figure
+from bench.shared.measure import Figure
 from bench.verbs import prepare, run
 
 if TYPE_CHECKING:

@@ -6,7 +6,7 @@ import os
 from functools import partial
 from typing import TYPE_CHECKING
 
-from bench.measure import Figure
+from bench.shared.measure import Figure
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.comm.registry import Registry, Wait, Written, replace
 

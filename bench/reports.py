@@ -16,11 +16,11 @@ from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING
 
-from bench.fleets import COMMAND
-from bench.measure import Figure
-from bench.pane import Pane
 from bench.rows import WORKING, Box
 from bench.rowscreen import COUNTS, echo_in
+from bench.shared.fleets import COMMAND
+from bench.shared.measure import Figure
+from bench.shared.pane import Pane
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

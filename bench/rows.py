@@ -19,7 +19,7 @@ from itertools import cycle
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from bench.measure import Figure, needs
+from bench.shared.measure import Figure, needs
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

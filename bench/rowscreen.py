@@ -19,9 +19,9 @@ from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.fleets import Fleet
-from bench.measure import Figure, apart
-from bench.pane import Pane
+from bench.shared.fleets import Fleet
+from bench.shared.measure import Figure, apart
+from bench.shared.pane import Pane
 from sot_tui.engine.rows.row import Row, Wanted
 from sot_tui.engine.service import Engine
 

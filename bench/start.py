@@ -5,9 +5,9 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING
 
-from bench.fleets import Fleet
-from bench.measure import BARE_TEXTUAL, Figure
-from bench.pane import Pane
+from bench.shared.fleets import Fleet
+from bench.shared.measure import BARE_TEXTUAL, Figure
+from bench.shared.pane import Pane
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.measure import Figure
+from bench.shared.measure import Figure
 from sot_tui.agents.sessions.claude_files import usage_folder
 from sot_tui.hooks import status_line
 

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pyte
 
-from bench.measure import Figure, needs
+from bench.shared.measure import Figure, needs
 from sot_tui.wake.terminal import Terminal
 
 if TYPE_CHECKING:

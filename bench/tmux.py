@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from bench.capsule import Row, _row
-from bench.measure import Figure, needs
+from bench.shared.measure import Figure, needs
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

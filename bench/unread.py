@@ -10,7 +10,7 @@ import os
 from functools import partial
 from typing import TYPE_CHECKING
 
-from bench.measure import Figure
+from bench.shared.measure import Figure
 from sot_tui.comm import cursor, frames, inbox, mounts, unread_cache
 from sot_tui.comm.home import Home, ensure_home
 

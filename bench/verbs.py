@@ -9,7 +9,7 @@ import sys
 from functools import partial
 from typing import TYPE_CHECKING
 
-from bench.measure import BARE_PYTHON, Figure
+from bench.shared.measure import BARE_PYTHON, Figure
 from sot_tui.base.clock import stamp
 from sot_tui.comm import mounts, registry
 from sot_tui.comm.home import Home, ensure_home

@@ -16,8 +16,8 @@ from itertools import cycle
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.measure import Figure
 from bench.rows import Box
+from bench.shared.measure import Figure
 from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox, mounts, registry
 from sot_tui.comm.home import Home

@@ -18,8 +18,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from bench.filing import _append
-from bench.fleets import Fleet
-from bench.measure import Figure
+from bench.shared.fleets import Fleet
+from bench.shared.measure import Figure
 from sot_tui.comm import frames
 
 if TYPE_CHECKING:

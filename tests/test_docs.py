@@ -5,12 +5,13 @@ from __future__ import annotations
 import re
 import subprocess
 import sys
+from collections import Counter
 from pathlib import Path
 
 import pytest
 
 ROOT = Path(__file__).parents[1]
-PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted((ROOT / "docs").glob("*.md"))]
+PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted((ROOT / "docs").rglob("*.md"))]
 _LINK = re.compile(r'\]\(([^)\s]+)\)|(?:src|srcset)="([^"]+)"')
 
 
@@ -20,7 +21,7 @@ def _anchors(page: Path) -> set[str]:
     return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
-@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_links_when_they_are_followed_then_each_leads_somewhere(page: Path) -> None:
     links = ["".join(found) for found in _LINK.findall(page.read_text(encoding="utf-8"))]
     astray = []
@@ -37,3 +38,10 @@ def test_pages_when_compared_with_the_products_tables_then_they_say_the_same() -
     command = [sys.executable, str(ROOT / "tools" / "pages.py"), "--check"]
     ran = subprocess.run(command, capture_output=True, text=True, check=False)
     assert (ran.returncode, ran.stdout) == (0, "")
+
+
+def test_folders_when_they_hold_code_or_pages_then_none_has_more_than_thirty_files() -> None:
+    tops = (ROOT / name for name in ("sot_tui", "tests", "tools", "bench", "docs"))
+    files = (path for top in tops for path in top.rglob("*.*") if path.suffix in {".py", ".md", ".tcss", ".toml"})
+    counts = Counter(path.parent for path in files if not path.is_relative_to(ROOT / "tests" / "data"))
+    assert [folder for folder, count in counts.items() if count > 30] == []

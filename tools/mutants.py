@@ -2,9 +2,9 @@
 
 `python -m tools.mutants [PATH ...]` takes each file of `ROOMS`, or those named: it drops a call, negates a condition,
 shifts a bound, and runs the quick tests that pass through that line, those of its own file first, until one fails. What
-no test notices has survived; a survivor that is accepted stands with its reason in `docs/mutants.toml`. With `--write`
-each file's counts and survivors go to `docs/mutants.md` as soon as it is done; those of other files stay. Nothing else
-of the tree is touched.
+no test notices has survived; a survivor that is accepted stands with its reason in `docs/mutants/accepted.toml`. With
+`--write` each file's counts and survivors go to `docs/mutants/README.md` as soon as it is done; those of other files
+stay. Nothing else of the tree is touched.
 """
 
 from __future__ import annotations
@@ -61,8 +61,8 @@ PROCESS = {
     "sot_tui/base/text.py": ("tests/unit/base/test_text.py",),
 }
 """What notices the guards of a file in processes of its own, and is tried on what the quick tests have not noticed."""
-ACCEPTED = ROOT / "docs" / "mutants.toml"
-LISTED = ROOT / "docs" / "mutants.md"
+ACCEPTED = ROOT / "docs" / "mutants" / "accepted.toml"
+LISTED = ROOT / "docs" / "mutants" / "README.md"
 
 _BOUNDS = {ast.Lt: ("<", "<="), ast.LtE: ("<=", "<"), ast.Gt: (">", ">="), ast.GtE: (">=", ">")}
 _IGNORED = shutil.ignore_patterns(".venv", ".git", "__pycache__", "snapshots", ".*cache")
@@ -411,7 +411,7 @@ BY_HAND = "chosen by hand"
 _ABOUT = """# Mutants
 
 Written by `make mutants`; do not edit. A mutant weakens one guard: it drops a call, negates a condition or shifts a
-bound. It is *caught* when a test fails, and *accepted* when none does and [mutants.toml](mutants.toml) says why.
+bound. It is *caught* when a test fails, and *accepted* when none does and [accepted.toml](accepted.toml) says why.
 "chosen by hand" is the list in `tools/mutations.py`.
 
 The table counts each file as it was when last tested; `python -m tools.mutants --write PATH` tests it again. Below the

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from bench import transcripts
-from bench.transcripts import write
+from bench.shared import transcripts
+from bench.shared.transcripts import write
 from sot_tui.agents.transcripts.events import SAID
 from sot_tui.comm.home import home_here
 from sot_tui.history import index, search

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.transcripts import RECORDED, write
+from bench.shared.transcripts import RECORDED, write
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import Home
 from sot_tui.history import finished

@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from bench import transcripts
+from bench.shared import transcripts
 from tests.e2e.box import COMMAND
 
 pytestmark = [pytest.mark.bytes, pytest.mark.torture, pytest.mark.timeout(1800)]

@@ -18,8 +18,8 @@ from statistics import median
 
 import pytest
 
-from bench.pane import Pane
 from bench.rows import _taken_ns
+from bench.shared.pane import Pane
 from tests.e2e.box import COMMAND
 from tests.e2e.test_many_windows import SOTD, asked
 from tests.notify.ntfy import serving

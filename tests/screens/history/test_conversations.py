@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from bench.transcripts import write
+from bench.shared.transcripts import write
 from sot_tui.agents.conversations import Past
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import CreateRow, ResumeLine

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from bench.transcripts import write
+from bench.shared.transcripts import write
 from sot_tui.engine.client import CreateRow, Folders, ListFolders, ResumeRow, RowDone
 from sot_tui.screens import key_queue
 from tests.screens.list.scenes import cockpit

@@ -6,8 +6,9 @@ import sys
 from types import SimpleNamespace
 from typing import TYPE_CHECKING
 
-from bench import __main__ as bench, table
-from bench.measure import Figure, apart
+from bench import __main__ as bench
+from bench.shared import table
+from bench.shared.measure import Figure, apart
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

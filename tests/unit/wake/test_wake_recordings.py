@@ -1,6 +1,6 @@
 """Every recording through the wake: prompt and dialog as the index says, typed only where a prompt is free and at rest.
 
-New files are picked up by themselves (docs/adding-a-screen.md). Each recording is looked at after every event and just
+New files are picked up by themselves (docs/agents.md). Each recording is looked at after every event and just
 before the next one, so that a moment between two events is judged too.
 """
 

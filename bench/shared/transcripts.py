@@ -1,6 +1,6 @@
 """Conversations in both agents' formats, made from the recorded ones.
 
-`python -m bench.transcripts HOME [COUNT]` fills a folder with 20,000 of them, 2.4 GB.
+`python -m bench.shared.transcripts HOME [COUNT]` fills a folder with 20,000 of them, 2.4 GB.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import uuid
 from functools import cache
 from pathlib import Path
 
-RECORDED = Path(__file__).parent.parent / "tests" / "data" / "conversations"
+RECORDED = Path(__file__).parents[2] / "tests" / "data" / "conversations"
 EVERY, SOME, OLDEST = "everywhere", "Sometimes", "zebrafish"
 """Words that `fill` puts into every conversation, every hundredth, and the oldest."""
 _PADDING = "These instructions tell the agent how to use its tools, and nobody said them. "

@@ -1,4 +1,4 @@
-"""A process that writes a registry at a steady rate, until its stdin ends: `python -m bench.writer PATH A_SECOND`.
+"""Writes a registry at a steady rate, until its stdin ends: `python -m bench.shared.writer PATH A_SECOND`.
 
 Each write is one session's: it says something else, and is stamped. The last entry tells how many writes there were.
 """

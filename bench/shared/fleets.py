@@ -7,7 +7,7 @@ import sys
 import time
 from typing import TYPE_CHECKING
 
-from bench.pane import SIZE, Pane
+from bench.shared.pane import SIZE, Pane
 from sot_tui.base.clock import stamp
 from sot_tui.comm import cursor, frames, mounts, registry
 from sot_tui.comm.home import Home, ensure_home

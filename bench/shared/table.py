@@ -7,7 +7,7 @@ import tomllib
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.measure import BARE, Taken, judged, ratios, spread, unit_of
+from bench.shared.measure import BARE, Taken, judged, ratios, spread, unit_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -26,7 +26,7 @@ _ABOUT = """# Benchmarks
 * A ratio (×) is ours divided by the peer's, so lower is better. For a target with `>=` it is a rate: higher is better.
 * A *bare Textual app* shows one word, a clock or a count of keys. A *bare watcher* is `watchfiles` and one file read.
   A *bare loop* makes only the essential system calls. An *echo* is a socket server that sends back what it gets.
-* The last column comes from `bench/profiles.toml`. [proof.md](proof.md) explains the targets that are missed.
+* The last column comes from `bench/shared/profiles.toml`. [proof.md](proof.md) explains the targets that are missed.
 
 """
 _PROFILES: dict[str, str] = tomllib.loads(Path(__file__).with_name("profiles.toml").read_text(encoding="utf-8"))
