@@ -24,7 +24,7 @@ from bench.hooks import _run, _write
 from bench.shared.measure import BARE_PYTHON, Figure
 from bench.verbs import COMMAND
 from bench.wire import _echo
-from sot_tui.notify import frame as frames
+from sot_tui.notify import socket_lines as frames
 from sot_tui.notify.event import Event
 
 if TYPE_CHECKING:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import Clock, SystemClock
-from sot_tui.base.proof import UNREAD, SystemProcs
+from sot_tui.base.process_proof import UNREAD, SystemProcs
 from sot_tui.comm import mounts
 from sot_tui.comm.home import Home
 from tests.seams import MountedDisk

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.proof import Record, own_record
+from sot_tui.base.process_proof import Record, own_record
 
 if TYPE_CHECKING:
     from collections.abc import Callable

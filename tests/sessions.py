@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.clock import stamp
 from sot_tui.base.disk import Disk
-from sot_tui.base.proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcs
 from sot_tui.comm.home import Home
 from sot_tui.session import identity, joining
 

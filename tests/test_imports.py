@@ -50,7 +50,7 @@ CAPSULE = Weight(
     SCREEN | {"asyncio", "watchfiles", "logging", "dataclasses"}, frozenset({"base", "agents", "wake", "engine"})
 )
 """The process that every row has: what it loads, each of sixty pays for."""
-NOT_IN_A_CAPSULE = frozenset({"sot_tui.engine.service", "sot_tui.engine.client", "sot_tui.engine.rows.lane"})
+NOT_IN_A_CAPSULE = frozenset({"sot_tui.engine.service", "sot_tui.engine.client", "sot_tui.engine.rows.lane_client"})
 """The engine's own parts, which have no place in a row's process."""
 
 

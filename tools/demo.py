@@ -32,11 +32,11 @@ from demo_session import CAST, YOU, dead_lock_stands, has_joined
 
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
-from sot_tui.base.proof import SystemProcs, own_record
+from sot_tui.base.process_proof import SystemProcs, own_record
 from sot_tui.comm import mounts, registry_lock
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.engine.client import CreateRow
-from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone
+from sot_tui.engine.rows.lane_client import Lane, LaneForeign, LaneGone
 from sot_tui.engine.service import Engine
 from sot_tui.screens.list import layout
 from sot_tui.work import new_worktree

@@ -40,7 +40,7 @@ def _door(what: str, file: str, was: str, now: str, test: str) -> Mutation:
 
 
 def _proof(what: str, was: str, now: str) -> Mutation:
-    return Mutation(what, "sot_tui/base/proof.py", was, now, "tests/unit/base/test_proof.py")
+    return Mutation(what, "sot_tui/base/process_proof.py", was, now, "tests/unit/base/test_process_proof.py")
 
 
 def _registry(what: str, was: str, now: str) -> Mutation:
@@ -221,7 +221,7 @@ MUTATIONS = (
     _door("any listener is the engine", "wire/daemon_lock", 'one.kind == "FLOCK" and one.writes', "True",
           "false_engine"),
     _door("a request for another session", "engine/doors/hook_door", " and one.pid in above", "", "another_session"),
-    _door("a bell in a turn", "verbs/hook", "rang and not bell.has(bells.TURN) and", "rang and", "in_a_turn"),
+    _door("a bell in a turn", "verbs/hook", "rang and not bell.has(bell_files.TURN) and", "rang and", "in_a_turn"),
 )  # fmt: skip
 
 

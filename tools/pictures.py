@@ -27,7 +27,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.clock import stamp
-from sot_tui.base.proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcs
 from sot_tui.comm import frames, inbox, registry, registry_lock
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.engine.client import Kind

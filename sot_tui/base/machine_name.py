@@ -12,12 +12,12 @@ from contextlib import suppress
 from sot_tui.base import jsonline, paths, stored_format
 from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.proof import UNREAD
+from sot_tui.base.process_proof import UNREAD
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.base.proof import Procs
+    from sot_tui.base.process_proof import Procs
 
 
 def file(environ: Mapping[str, str]) -> str:

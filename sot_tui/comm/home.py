@@ -15,7 +15,7 @@ from sot_tui.base import paths, typed_values
 from sot_tui.base.clock import Clock, SystemClock
 from sot_tui.base.disk import FILE_MODE, FOLDER_MODE, Disk
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.base.proof import Procs, SystemProcs
+from sot_tui.base.process_proof import Procs, SystemProcs
 
 PROTOCOL_VERSION = 1
 """The version that a new registry gets and a join checks (VER-01)."""

@@ -8,7 +8,7 @@ from enum import Enum
 
 from sot_tui.base.disk import NotRegular, read_head
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.proof import Record, own_record, parse_record
+from sot_tui.base.process_proof import Record, own_record, parse_record
 from sot_tui.base.race_points import reach
 from sot_tui.base.text import visible
 from sot_tui.comm.mounts import proves_fresh_reads

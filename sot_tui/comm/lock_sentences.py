@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import Enum
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.proof import Proof, Record
+from sot_tui.base.process_proof import Proof, Record
 from sot_tui.comm.lock_files import (
     Content,
     LockIs,

@@ -15,7 +15,7 @@ import sys
 from contextlib import suppress
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.proof import UNREAD
+from sot_tui.base.process_proof import UNREAD
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home

@@ -16,7 +16,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.base.proof import Procs
+    from sot_tui.base.process_proof import Procs
 
 BASE_LIMIT = 20
 """Characters of a project or parent folder's name in a derived handle (NAM-04)."""

@@ -16,33 +16,14 @@ from sot_tui.base.disk import open_anew
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.race_points import reach
 from sot_tui.comm.lock_files import unlink_quietly
-from sot_tui.comm.registry_lock import Held, NotTaken, Wait, release, still_held, take
-from sot_tui.comm.registry_text import Agents, Registry, data_of, parse
+from sot_tui.comm.registry_lock import Held, NotTaken, Wait as Wait, release, still_held, take
+from sot_tui.comm.registry_text import Agents as Agents, Registry as Registry, data_of, parse as parse
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from typing import Any
 
     from sot_tui.comm.home import Home
-
-__all__ = [
-    "LIVE_SECS",
-    "Agents",
-    "NotWritten",
-    "Registry",
-    "Unread",
-    "Wait",
-    "Written",
-    "clear_done",
-    "is_live",
-    "live_secs",
-    "parse",
-    "read",
-    "registry_bytes",
-    "replace",
-    "replace_locked",
-    "touch",
-]
 
 REREAD_PAUSES_S = (0.0, 0.1, 0.1)
 """Seconds before each of the three retries of a failed read, about 200 ms in all (WRI-13)."""

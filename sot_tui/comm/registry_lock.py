@@ -15,7 +15,7 @@ from enum import Enum
 
 from sot_tui.base.clock import seconds_said
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.proof import Proof, Record, Verdict, is_own, judge
+from sot_tui.base.process_proof import Proof, Record, Verdict, is_own, judge
 from sot_tui.base.race_points import reach
 from sot_tui.comm.lock_files import (
     MARKER_PREFIX,

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from sot_tui.engine.asks.command import Command as Command, Outcome as Outcome
 from sot_tui.engine.asks.events import Events as Events, Happening as Happening, ReadEvents as ReadEvents, What as What
-from sot_tui.engine.asks.frozen import frozen
+from sot_tui.engine.asks.frozen_dataclass import frozen
 from sot_tui.engine.asks.limits import ChangeAccount as ChangeAccount, ContinueLimited as ContinueLimited
 from sot_tui.engine.asks.locks import (
     ANOTHER_WRITER as ANOTHER_WRITER,
@@ -89,7 +89,7 @@ from sot_tui.engine.rows.values import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from sot_tui.engine.rows.lane import LaneStatus as RowStatus
+    from sot_tui.engine.rows.lane_client import LaneStatus as RowStatus
     from sot_tui.fleet.values import Fleet
     from sot_tui.wake.cells import Cell as Cell
     from sot_tui.wake.terminal import Screen

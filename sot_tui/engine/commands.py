@@ -56,9 +56,9 @@ from sot_tui.engine.client import (
     What,
 )
 from sot_tui.engine.doors import away
-from sot_tui.engine.fold import AsideIs, Happened, LockLooked
 from sot_tui.engine.hosting import refusal
 from sot_tui.engine.mail import search
+from sot_tui.engine.next_fleet import AsideIs, Happened, LockLooked
 from sot_tui.engine.remote_rows import Elsewhere
 from sot_tui.fleet import set_aside, state as rules
 from sot_tui.fleet.values import Fleet, MailCount, Stance

@@ -15,12 +15,12 @@ from sot_tui.engine import event_log
 from sot_tui.engine.client import What
 from sot_tui.engine.event_log import Journal
 from sot_tui.engine.executors import Executor
-from sot_tui.engine.fold import Event, Happened, Logged, Mended, fold
+from sot_tui.engine.next_fleet import Event, Happened, Logged, Mended, fold
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.base.proof import Record
+    from sot_tui.base.process_proof import Record
     from sot_tui.comm.home import Home
     from sot_tui.fleet.values import Fleet
 

@@ -18,7 +18,7 @@ from sot_tui.comm import facts, registry
 from sot_tui.comm.facts import Verb
 from sot_tui.comm.registry_lock import Wait
 from sot_tui.engine.client import What
-from sot_tui.engine.fold import Happened
+from sot_tui.engine.next_fleet import Happened
 from sot_tui.fleet import registry_entry, state as rules
 from sot_tui.fleet.values import Reading
 from sot_tui.session import stamping

@@ -11,13 +11,13 @@ import asyncio
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError, told_by
-from sot_tui.engine.fold import Faulted, Mended
+from sot_tui.engine.next_fleet import Faulted, Mended
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from sot_tui.base.clock import Clock
-    from sot_tui.engine.fold import Event
+    from sot_tui.engine.next_fleet import Event
 
 FIRST_PAUSE = 0.5
 """Seconds before a duty is started again the first time; each fault in a row doubles them."""

@@ -40,7 +40,7 @@ from sot_tui.engine.client import (
     SetAway,
     What,
 )
-from sot_tui.engine.fold import (
+from sot_tui.engine.next_fleet import (
     Event,
     Faulted,
     Happened,

@@ -84,7 +84,7 @@ async def batches(
         watch_filter=counts,
         step=step_ms if stop.events is None else STEP_MS,
         debounce=most_ms,
-        stop_event=stop,  # type: ignore[arg-type]  # it needs no more of an event
+        stop_event=stop,
         rust_timeout=int(secs * 1000),
         yield_on_timeout=True,
         recursive=False,

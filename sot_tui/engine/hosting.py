@@ -52,7 +52,7 @@ from sot_tui.engine.client import (
     TakeUp,
 )
 from sot_tui.engine.control import listener
-from sot_tui.engine.fold import StanceIs
+from sot_tui.engine.next_fleet import StanceIs
 from sot_tui.fleet.values import Stance
 from sot_tui.session import ancestry
 from sot_tui.wire import client as wire, daemon_lock, endpoints

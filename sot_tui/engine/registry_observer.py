@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING
 from sot_tui.comm import registry as book_of, registry_lock
 from sot_tui.comm.lock_files import LockIs
 from sot_tui.engine.client import ANOTHER_WRITER, Locks, Recovered, Recovery
-from sot_tui.engine.fold import LockLooked, RegistryRead, RegistryUnread
+from sot_tui.engine.next_fleet import LockLooked, RegistryRead, RegistryUnread
 from sot_tui.fleet import from_registry, look as looks, proc_locks
 from sot_tui.fleet.values import LockCleared
 
 if TYPE_CHECKING:
-    from sot_tui.base.proof import Record
+    from sot_tui.base.process_proof import Record
     from sot_tui.comm.home import Home
 
 

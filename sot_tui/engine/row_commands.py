@@ -97,9 +97,8 @@ class RowCommands:
 
     async def _created(self, rows: Rows, asked: CreateRow) -> RowDone:
         if asked.past:
-            whole = await self._in_thread(
-                partial(past_conversation.completed, self._home, self._environ, rows.here, asked)
-            )
+            complete = partial(past_conversation.completed, self._home, self._environ, rows.here, asked)
+            whole = await self._in_thread(complete)
             if isinstance(whole, Refused):
                 return RowDone(good=False, sentence=whole.sentence, code=whole.code)
             if whole.instead_of:
@@ -160,9 +159,7 @@ class RowCommands:
 
     async def _folders(self, fleet: Fleet, asked: ListFolders) -> Folders:
         def listed() -> Folders:
-            theirs = environment_origin.of_process(self._home, asked.asker).get(
-                "PATH", ""
-            )  # agents are looked for there too
+            theirs = environment_origin.of_process(self._home, asked.asker).get("PATH", "")  # agents are there too
             path = f"{theirs}:{self._environ.get('PATH', os.defpath)}"
             found = new_row.folders({**self._environ, "PATH": path}, fleet, asked.prefix)
             return new_row.with_project(self._home, self._environ, found, asked.prefix)

@@ -13,11 +13,11 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog, custom_agents, signs
+from sot_tui.agents import catalog, custom_agents, terminal_signs
 from sot_tui.agents.report import NOTHING, REPORT, SCREEN, Report
-from sot_tui.agents.signs import ANY_AGENT, NO_SIGNS, Signs
+from sot_tui.agents.terminal_signs import ANY_AGENT, NO_SIGNS, Signs
 from sot_tui.engine.duties import give_up, until
-from sot_tui.engine.rows.lane import Lane, LaneGone
+from sot_tui.engine.rows.lane_client import Lane, LaneGone
 from sot_tui.engine.rows.row import RUNS, Phase, Row
 from sot_tui.fleet.values import RowSeen
 from sot_tui.wake import dialog, prompt
@@ -122,7 +122,7 @@ class RowEvidence:
         """Take the signs of a row."""
         is_agent = row.agent != catalog.SHELL.key
         table = self._tables.get(row.agent) if is_agent else catalog.running(told.program, self._tables)
-        report = signs.meaning(told, table or ANY_AGENT)
+        report = terminal_signs.meaning(told, table or ANY_AGENT)
         if report.source != REPORT and report.state == run.report.state:  # a spinner in a title is no news
             report = report._replace(since=run.report.since)
         running = "" if told.at_prompt else None if is_agent or table else told.program or "a program"
@@ -145,7 +145,11 @@ class RowEvidence:
             waiting, now = dialog.read(seen.screen), self._home.clock.now()
             run.looks = Looks(waiting, waiting) if run.report.asks else run.looks.after(waiting)
             if run.looks.last == run.looks.settled:
-                hints = signs.on_screen(prompt.text_of(seen.screen), run.table, now) if run.table.screen else NOTHING
+                hints = (
+                    terminal_signs.on_screen(prompt.text_of(seen.screen), run.table, now)
+                    if run.table.screen
+                    else NOTHING
+                )
                 shown = waiting.as_report(now) if waiting else hints if hints.state else _NO_DIALOG
                 if shown._replace(since=0.0) != run.screen._replace(since=0.0):
                     run.screen = shown

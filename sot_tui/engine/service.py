@@ -25,7 +25,10 @@ from sot_tui.engine.doors import away
 from sot_tui.engine.doors.requests import Requests
 from sot_tui.engine.duties import Duties, until
 from sot_tui.engine.executors import Pool
-from sot_tui.engine.fold import (
+from sot_tui.engine.home_watch import Mailboxes, watch
+from sot_tui.engine.hosting import HOST_TRY_SECS, Hosting
+from sot_tui.engine.mail.mailroom import Mailroom
+from sot_tui.engine.next_fleet import (
     AsideIs,
     Faulted,
     Happened,
@@ -33,9 +36,6 @@ from sot_tui.engine.fold import (
     RowsAre,
     WakesAre,
 )
-from sot_tui.engine.home_watch import Mailboxes, watch
-from sot_tui.engine.hosting import HOST_TRY_SECS, Hosting
-from sot_tui.engine.mail.mailroom import Mailroom
 from sot_tui.engine.registry_observer import Observer
 from sot_tui.engine.rows.row import BOOT_AT_ONCE
 from sot_tui.engine.session_watch import SessionWatch

@@ -19,7 +19,7 @@ from sot_tui.base import paths, processes
 from sot_tui.engine import folder_changes
 from sot_tui.engine.doors.server_door import ServerDoor
 from sot_tui.engine.duties import until
-from sot_tui.engine.fold import Faulted, Mended, SessionsAre
+from sot_tui.engine.next_fleet import Faulted, Mended, SessionsAre
 from sot_tui.fleet import session_lines
 from sot_tui.fleet.values import Stance
 

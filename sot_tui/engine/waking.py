@@ -15,7 +15,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents import catalog, conversations, signs
+from sot_tui.agents import catalog, conversations, terminal_signs
 from sot_tui.base import paths
 from sot_tui.base.clock import seconds_of
 from sot_tui.comm import inbox, registry
@@ -393,4 +393,6 @@ class Wakes:
 
 
 def _sight(seen: Snapshot) -> Sight:
-    return Sight(seen.screen, seen.lag, seen.synchronizing, seen.queued, seen.person_s, signs.meaning(seen.signs))
+    return Sight(
+        seen.screen, seen.lag, seen.synchronizing, seen.queued, seen.person_s, terminal_signs.meaning(seen.signs)
+    )

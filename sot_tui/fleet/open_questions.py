@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.agents.doors.form import OWN_WORDS, QUESTION
+from sot_tui.agents.doors.request_form import OWN_WORDS, QUESTION
 from sot_tui.base.errors import Unreadable
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import questions

@@ -13,7 +13,7 @@ import sys
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.lock_table import Listed, parse
-from sot_tui.base.proof import UNREAD
+from sot_tui.base.process_proof import UNREAD
 from sot_tui.comm.mounts import FRESH_KINDS, NETWORK_KINDS, mount_under
 
 if TYPE_CHECKING:

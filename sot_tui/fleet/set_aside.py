@@ -47,13 +47,7 @@ def write(home: Home, environ: Mapping[str, str], by_handle: Mapping[str, Aside]
         return fault
     whole[home.path] = {handle: mark._asdict() for handle, mark in by_handle.items()}
     whole = {of: marks for of, marks in whole.items() if marks}
-    try:
-        paths.make_own_state(home.disk, environ)
-        draft = f"{path}.tmp.{home.procs.pid()}.{home.procs.serial()}"
-        stored_format.write(home.disk, draft, path, whole)
-    except OSError as error:
-        return f"{path} could not be written: {error.strerror}"
-    return ""
+    return stored_format.keep(home.disk, home.procs, path, whole)
 
 
 def _read(home: Home, path: str) -> tuple[dict[str, Any], str]:

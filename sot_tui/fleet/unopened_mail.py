@@ -7,7 +7,7 @@ It is the dashboard's own and no part of the comm home; a file that cannot be re
 
 from __future__ import annotations
 
-from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base import jsonline, stored_format
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import cursor, frames
 from sot_tui.fleet.values import MailCount
@@ -56,13 +56,7 @@ def write(home: Home, own_state: str, by_handle: Mapping[str, Sequence[Waits]]) 
     kept = {handle: [list(one) for one in rows[-MOST:]] for handle, rows in by_handle.items() if rows}
     whole[home.disk.real_path(home.path)] = kept
     whole = {of: rows for of, rows in whole.items() if rows}
-    try:
-        paths.make_folder(home.disk, own_state)
-        draft = f"{path}.tmp.{home.procs.pid()}.{home.procs.serial()}"
-        stored_format.write(home.disk, draft, path, whole)
-    except OSError as error:
-        return f"{path} could not be written: {error.strerror}"
-    return ""
+    return stored_format.keep(home.disk, home.procs, path, whole)
 
 
 def keep(home: Home, own_state: str, handle: str, batch: Batch) -> str:

@@ -321,7 +321,7 @@ class Stance(Enum):
 
 
 class Fleet(NamedTuple):
-    """Everything the screens show, at one revision. Nobody changes one: `engine.fold` makes the next."""
+    """Everything the screens show, at one revision. Nobody changes one: `engine.next_fleet` makes the next."""
 
     home: str = ""
     """Path of the comm home."""

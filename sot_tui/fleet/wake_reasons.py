@@ -41,13 +41,7 @@ def write(home: Home, environ: Mapping[str, str], by_handle: Mapping[str, Unwoke
     """Keep the reasons; return what went wrong, or ""."""
     path = paths.wakes_file(environ)
     whole = {"at": home.clock.now(), home.path: {handle: one._asdict() for handle, one in by_handle.items()}}
-    try:
-        paths.make_own_state(home.disk, environ)
-        draft = f"{path}.tmp.{home.procs.pid()}.{home.procs.serial()}"
-        stored_format.write(home.disk, draft, path, whole)
-    except OSError as error:
-        return f"{path} could not be written: {error.strerror}"
-    return ""
+    return stored_format.keep(home.disk, home.procs, path, whole)
 
 
 def _unwoken(said: Any) -> Unwoken | None:

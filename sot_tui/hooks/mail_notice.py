@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import catalog
-from sot_tui.agents.doors import bells
+from sot_tui.agents.doors import bell_files
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -20,12 +20,12 @@ if TYPE_CHECKING:
 
 def watch(home: Home, state: Mapping[str, str], event: Input) -> dict[str, object]:
     """Hang the session's bell, and return what has it watched. An Esc, and what was told, outlast a `/clear`."""
-    bell = bells.of(home, state, event.session)
+    bell = bell_files.of(home, state, event.session)
     before = bell.hang(handle_links.agent_above(home.procs.pid())[0])
     if before and event.text("source") == "clear":
         announced_mail.hand_on(home, before, event.session)
-        if bells.of(home, state, before).has(bells.TURN):
-            bell.mark(bells.TURN)
+        if bell_files.of(home, state, before).has(bell_files.TURN):
+            bell.mark(bell_files.TURN)
     name = event.text("hook_event_name") or "SessionStart"
     return {"hookSpecificOutput": {"hookEventName": name, "watchPaths": [bell.path]}}
 

@@ -15,13 +15,13 @@ from sot_tui.agents.sessions import claude_files, handle_links
 from sot_tui.agents.sessions.session import Files
 from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.wire import door
+from sot_tui.wire import hook_to_engine
 
 if TYPE_CHECKING:
     from _socket import socket
     from collections.abc import Callable, Mapping
 
-    from sot_tui.agents.doors.bells import Bell
+    from sot_tui.agents.doors.bell_files import Bell
     from sot_tui.agents.table import Table
     from sot_tui.comm.home import Home
     from sot_tui.hooks.hook_input import Input
@@ -82,25 +82,28 @@ class Dialog:
 
     def _says(self, path: str, text: str) -> bool:
         try:
-            return self._home.disk.read_up_to(path, door.LINE_BYTES).decode("utf-8", "replace").split() == text.split()
+            return (
+                self._home.disk.read_up_to(path, hook_to_engine.LINE_BYTES).decode("utf-8", "replace").split()
+                == text.split()
+            )
         except OSError:
             return False
 
 
 def ask(home: Home, state: Mapping[str, str], dialog: Dialog, say: Callable[[bytes], None]) -> None:
     """Wait for the person's answer, and `say` it to the agent."""
-    connection = None if dialog.is_served else door.connect(home, state)
+    connection = None if dialog.is_served else hook_to_engine.connect(home, state)
     if connection is None or not dialog.comes_up():
         return
     said = {"agent": dialog.table.key, "since": dialog.began, "hidden": dialog.is_hidden, "event": dialog.event.fields}
     request = json.dumps(said).encode()
-    while connection is not None and len(request) < door.LINE_BYTES:
+    while connection is not None and len(request) < hook_to_engine.LINE_BYTES:
         with suppress(OSError):
             connection.sendall(request + b"\n")
             if answer := _answer(connection, dialog):
                 say(answer)
                 with suppress(OSError):
-                    connection.sendall(door.TAKEN)
+                    connection.sendall(hook_to_engine.TAKEN)
             return
         connection.close()
         connection = _next_engine(home, state, dialog)
@@ -113,7 +116,7 @@ def _answer(connection: socket, dialog: Dialog) -> bytes:
         if line.endswith(b"\n"):
             return line.lstrip()
         if select.select([connection], [], [], LOOK_SECS)[0]:
-            part = connection.recv(door.LINE_BYTES)
+            part = connection.recv(hook_to_engine.LINE_BYTES)
             if not part:
                 raise ConnectionError
             line += part
@@ -124,6 +127,6 @@ def _next_engine(home: Home, state: Mapping[str, str], dialog: Dialog) -> socket
     deadline = home.clock.monotonic() + (RETURN_SECS if dialog.is_hidden else float("inf"))
     while dialog.is_open() and home.clock.monotonic() < deadline:
         home.clock.sleep(2 * LOOK_SECS)
-        if connection := door.connect(home, state):
+        if connection := hook_to_engine.connect(home, state):
             return connection
     return None

@@ -11,11 +11,11 @@ import socket
 
 from sot_tui.base import peers
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.notify import frame as frames
+from sot_tui.notify import socket_lines as frames
 
 if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
-    from sot_tui.notify.frame import Frame
+    from sot_tui.notify.socket_lines import Frame
 
 BUDGET_SECS = 0.25
 """Connecting, sending and reading the reply, together (NAK-07)."""

@@ -16,7 +16,7 @@ import subprocess
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.notify import event as events, frame as frames, generated_text, text
+from sot_tui.notify import event as events, generated_text, socket_lines as frames, text
 from sot_tui.notify.labels import Plan, Unavailable
 from sot_tui.notify.wording import BAD_CONFIGURATION, NO_HELPER, Words
 

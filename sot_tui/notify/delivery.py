@@ -18,8 +18,8 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
     from sot_tui.notify.decide import Decision, Notice
     from sot_tui.notify.event import Event
-    from sot_tui.notify.frame import Frame
     from sot_tui.notify.quiet_queue import Gate
+    from sot_tui.notify.socket_lines import Frame
 
 FALLBACK = "fallback"
 """The body is the captured text."""

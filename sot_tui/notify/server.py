@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from sot_tui.base import paths, peers
 from sot_tui.base.errors import Refused
-from sot_tui.notify import claims as all_claims, decide, delivery, event as events, frame as frames
+from sot_tui.notify import claims as all_claims, decide, delivery, event as events, socket_lines as frames
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
     from sot_tui.notify.claims import Key
     from sot_tui.notify.delivery import Channel
-    from sot_tui.notify.frame import Frame
+    from sot_tui.notify.socket_lines import Frame
 
 READ_SECS = 5.0
 """A whole line may take this long from the moment it is accepted (NFR-04)."""

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import Happening
     from sot_tui.screens.desk import Desk
 
-_TIME_CELLS, _DAY_CELLS, _KIND_CELLS = 8, 6, 9
+_TIME_CELLS, _KIND_CELLS = 8, 9
 _DETAIL_LINES = 3
 _FIELDS = frozenset({"kind"})
 

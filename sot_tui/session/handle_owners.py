@@ -15,7 +15,7 @@ from sot_tui.base.disk import read_head
 from sot_tui.base.jsonline import text_at
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
-from sot_tui.session import slots
+from sot_tui.session import identity_slots
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator, Mapping
@@ -32,7 +32,7 @@ class Holders:
 
     def __init__(self, home: Home, environ: Mapping[str, str], project: Project, own_slot: str = "") -> None:
         self._home, self._environ, self.project = home, environ, project
-        claims = (slots.claim_in(data) for path, data in _files(home, home.selves, ".txt") if path != own_slot)
+        claims = (identity_slots.claim_in(data) for path, data in _files(home, home.selves, ".txt") if path != own_slot)
         self._named = [(claim.handle, claim.root) for claim in claims if claim.root.startswith("/")]
         self._promised = list(_of_rows(home, environ))
 
@@ -45,7 +45,7 @@ class Holders:
         derived = [names.derived(self.project.folder, raw, tier) for tier in names.TIERS]
 
         def is_new(handle: str) -> bool:
-            return slots.owner_of(self._home, self._environ, book, handle) != self.project.root
+            return identity_slots.owner_of(self._home, self._environ, book, handle) != self.project.root
 
         return sorted(derived, key=is_new)
 
@@ -57,7 +57,7 @@ class Holders:
         if (entry := book.entry(handle)) is not None:
             return [text_at(entry, "root") or UNKNOWN]
         roots = [root for name, root in self._promised if name == handle]
-        last = slots.owner_of(self._home, self._environ, book, handle)
+        last = identity_slots.owner_of(self._home, self._environ, book, handle)
         if last != self.project.root:  # else another's self file is from before this project took it
             roots += [root for name, root in self._named if name == handle]
         return [*roots, last] if last and has_mail(self._home, handle) else roots
@@ -86,4 +86,4 @@ def _files(home: Home, folder: str, ending: str) -> Iterator[tuple[str, bytes]]:
     with suppress(OSError):
         for path in [f"{folder}/{name}" for name in home.disk.listdir(folder) if name.endswith(ending)]:
             with suppress(OSError, ValueError):
-                yield path, read_head(home.disk, path, slots.SELF_FILE_LIMIT)
+                yield path, read_head(home.disk, path, identity_slots.SELF_FILE_LIMIT)

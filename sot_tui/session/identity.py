@@ -20,7 +20,7 @@ from sot_tui.comm import names, registry
 from sot_tui.comm.home import ensure_home
 from sot_tui.comm.registry import Registry, Unread
 from sot_tui.session import ancestry
-from sot_tui.session.slots import SELF_FILE_LIMIT, claim_in, is_damaged, owner_of
+from sot_tui.session.identity_slots import SELF_FILE_LIMIT, claim_in, is_damaged, owner_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

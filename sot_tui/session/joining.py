@@ -20,7 +20,7 @@ from sot_tui.comm.facts import Verb
 from sot_tui.comm.home import PROTOCOL_VERSION
 from sot_tui.comm.registry import NotWritten, Registry
 from sot_tui.comm.registry_lock import Wait
-from sot_tui.session import handle_spelling, identity, operators, row_claims, scratch, slots, turns
+from sot_tui.session import handle_spelling, identity, identity_slots, operators, row_claims, scratch, turns
 from sot_tui.session.handle_owners import UNKNOWN, Holders
 from sot_tui.session.identity import Binding, Context
 from sot_tui.session.row_claims import NOT_ASKED, Clearance
@@ -160,7 +160,7 @@ def _join(home: Home, environ: Mapping[str, str], here: Context, wish: Wish, *, 
                 else ""
             )
             joined = joined._replace(notes=(*joined.notes, *_taken_over(home, loser, own or choice.handle)))
-        slots.note_owner(home, environ, choice.handle, here.project.root)
+        identity_slots.note_owner(home, environ, choice.handle, here.project.root)
         handle_links.note(home, environ, choice.handle, asked="", joins=True)
     untold = row_claims.declared(home, environ, here, choice.handle) if here.row else ""
     return joined._replace(stranded=choice.stranded, notes=(*joined.notes, *untold.splitlines()))
@@ -473,7 +473,7 @@ def remove(home: Home, here: Context, handle: str, environ: Mapping[str, str] = 
 def _note_last_owner(home: Home, environ: Mapping[str, str], book: Registry, handle: str) -> None:
     """Keep whose inbox stays behind, also where an older version or another client made the entry."""
     if names.is_file_safe(handle) and (root := identity.root_of(book, handle)):
-        slots.note_owner(home, environ, handle, root)
+        identity_slots.note_owner(home, environ, handle, root)
 
 
 _NOTHING_REMOVED = "FAILED: the registry could not be read; nothing was removed"

@@ -10,7 +10,7 @@ from sot_tui.base.disk import read_head
 from sot_tui.base.errors import Unreadable, told_by
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.session import ancestry
-from sot_tui.session.slots import SELF_FILE_LIMIT, claim_in
+from sot_tui.session.identity_slots import SELF_FILE_LIMIT, claim_in
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home

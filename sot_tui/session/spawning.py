@@ -15,7 +15,7 @@ from sot_tui.base.clock import seconds_said, stamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry_lock import Wait
-from sot_tui.session import identity, rows, slots
+from sot_tui.session import identity, identity_slots, rows
 from sot_tui.session.handle_owners import Holders, has_mail
 from sot_tui.session.rows import Daemon, NotDone, Row
 
@@ -247,10 +247,10 @@ def announce(home: Home, plan: Plan, row: str, agent: str) -> tuple[str, ...]:
     if agent == "none":
         return ()
     before = registry.read(home)
-    last = "" if isinstance(before, registry.Unread) else slots.owner_of(home, os.environ, before, plan.handle)
+    last = "" if isinstance(before, registry.Unread) else identity_slots.owner_of(home, os.environ, before, plan.handle)
     inherits = last not in {"", plan.project.root} and has_mail(home, plan.handle)
     taken = (f"WARNING — @{plan.handle} was held by {last}; this row gets the mail that was left",) if inherits else ()
-    slots.note_owner(home, os.environ, plan.handle, plan.project.root)
+    identity_slots.note_owner(home, os.environ, plan.handle, plan.project.root)
 
     def add(book: Registry) -> bool:
         if book.entry(plan.handle) is not None:

@@ -16,7 +16,7 @@ from sot_tui.base.clock import is_stamp_shape, seconds_of
 from sot_tui.base.disk import FOLDER_MODE
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.proof import own_record
+from sot_tui.base.process_proof import own_record
 from sot_tui.base.text import speaks_utf8, visible
 from sot_tui.comm import cursor, mounts, names, registry, registry_lock
 from sot_tui.comm.home import home_here, is_anothers, open_entries

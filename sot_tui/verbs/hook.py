@@ -25,7 +25,7 @@ from sot_tui.verbs.shared.console import failed, say, tell
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.agents.doors.bells import Bell
+    from sot_tui.agents.doors.bell_files import Bell
     from sot_tui.comm.home import Home
     from sot_tui.hooks.hook_input import Input
     from sot_tui.session.identity import Context
@@ -171,13 +171,13 @@ def _join_late(home: Home, event: str) -> bool:
 
 def _at_doors(home: Home, call: _Call) -> bool:
     """Do what the doors add to an event, around what the protocol asks for."""
-    from sot_tui.agents.doors import bells  # noqa: PLC0415  (as above)
-    from sot_tui.wire import door  # noqa: PLC0415  (as above)
+    from sot_tui.agents.doors import bell_files  # noqa: PLC0415  (as above)
+    from sot_tui.wire import hook_to_engine  # noqa: PLC0415  (as above)
 
-    given, state = call.input, door.state_of(home.procs.pid(), os.environ)
-    bell, is_main = bells.of(home, state, given.session), not given.text("agent_id")
+    given, state = call.input, hook_to_engine.state_of(home.procs.pid(), os.environ)
+    bell, is_main = bell_files.of(home, state, given.session), not given.text("agent_id")
     if is_main and call.event in {"prompt", "after-tool"}:
-        bell.mark(bells.TURN)
+        bell.mark(bell_files.TURN)
     match call.event:
         case "watch" if bell.path:
             from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
@@ -185,7 +185,7 @@ def _at_doors(home: Home, call: _Call) -> bool:
             _say_json(mail_notice.watch(home, state, given))
         case "bell":
             rang = given.text("file_path") == bell.path and bell.hangs
-            return rang and not bell.has(bells.TURN) and _tell_of_mail(home, call)
+            return rang and not bell.has(bell_files.TURN) and _tell_of_mail(home, call)
         case "ask":
             _ask(home, call, state, bell)
         case "mail":
@@ -197,7 +197,7 @@ def _at_doors(home: Home, call: _Call) -> bool:
         case _:
             held = _by_protocol(home, call)
             if is_main and not held and call.event in {*_STOPS, "failure"}:
-                bell.unmark(bells.TURN)
+                bell.unmark(bell_files.TURN)
             return held
     return False
 
@@ -359,10 +359,10 @@ def _end_turn(home: Home, here: Context, call: _Call) -> bool:
 
 def _is_told_later(home: Home, call: _Call) -> bool:
     """Tell whether the engine queues the notice: Codex shows every held turn as "Blocked by hook"."""
-    from sot_tui.wire import door  # noqa: PLC0415  (as above)
+    from sot_tui.wire import hook_to_engine  # noqa: PLC0415  (as above)
 
     is_codex = (call.event, call.agent) == ("stop-gently", codex.TABLE.key)
-    return is_codex and door.connect(home, door.state_of(home.procs.pid(), os.environ)) is not None
+    return is_codex and hook_to_engine.connect(home, hook_to_engine.state_of(home.procs.pid(), os.environ)) is not None
 
 
 def _holding(call: _Call, reason: str) -> dict[str, object]:

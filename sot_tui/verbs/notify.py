@@ -18,8 +18,8 @@ from sot_tui.notify import event as events, hook, settings
 from sot_tui.verbs.shared.console import misused, say, tell
 
 if TYPE_CHECKING:
-    from sot_tui.notify.frame import Frame
     from sot_tui.notify.settings import Target
+    from sot_tui.notify.socket_lines import Frame
 
 USAGE = """\
 Examples:
@@ -112,7 +112,7 @@ def options_of(argv: list[str], usage: str) -> Options | str:
 
 
 def _run(home: Home, options: Options, target: Target | None, data: bytes | None) -> None:
-    from sot_tui.notify.frame import Frame  # noqa: PLC0415  (nothing is sent when nobody is configured)
+    from sot_tui.notify.socket_lines import Frame  # noqa: PLC0415  (nothing is sent when nobody is configured)
 
     try:
         harness = hook.known_harness(options.harness)

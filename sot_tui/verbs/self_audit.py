@@ -6,11 +6,11 @@ from sot_tui.base import options
 from sot_tui.base.errors import Exit
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import home_here
-from sot_tui.session.slots import Finding, audit
+from sot_tui.session.identity_slots import Finding, audit
 from sot_tui.verbs.shared.console import failed, say, say_json, tell
 
 if TYPE_CHECKING:
-    from sot_tui.session.slots import Slot
+    from sot_tui.session.identity_slots import Slot
 
 USAGE = """\
 Examples:

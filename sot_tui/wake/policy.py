@@ -12,7 +12,7 @@ from __future__ import annotations
 from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents import catalog, signs
+from sot_tui.agents import catalog, terminal_signs
 from sot_tui.fleet.evidence import main_turn
 from sot_tui.fleet.values import State
 from sot_tui.wake import dialog, prompt
@@ -153,7 +153,7 @@ def work_seen(sight: Sight, row: RowFacts, seen: Prompt, rest_s: float) -> str:
         drawn = _work_drawn(screen, box)
         if drawn:
             return drawn
-    state = main_turn(sight.report or signs.meaning(signs.of_status(screen.status)))
+    state = main_turn(sight.report or terminal_signs.meaning(terminal_signs.of_status(screen.status)))
     if state is State.BLOCKED:
         return "status report: blocked"
     if row.floor_age is not None and row.floor_age < FLOOR_SECS:

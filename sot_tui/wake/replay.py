@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents import catalog, codex, copilot, signs
+from sot_tui.agents import catalog, codex, copilot, terminal_signs
 from sot_tui.agents.report import NOTHING
 from sot_tui.fleet import evidence
 from sot_tui.wake import dialog, policy, prompt
@@ -33,7 +33,7 @@ _ANSWER = re.compile(r"(?:\x1b\[[?>]?[\d;]*[cnRuy$]+|\x1b[\]P_][^\x07\x1b]*(?:\x
 """What a terminal answers by itself, which is no key of a person's."""
 
 
-_ANY = signs.ANY_AGENT._replace(progress=copilot.TABLE.progress)
+_ANY = terminal_signs.ANY_AGENT._replace(progress=copilot.TABLE.progress)
 """A recording does not name its program."""
 
 
@@ -59,7 +59,7 @@ class Replay:
         self._stretch = Stretch()
         self._person: float | None = None
         self._table = catalog.DEFAULT
-        self._signs = signs.NO_SIGNS
+        self._signs = terminal_signs.NO_SIGNS
         self._answered = float("-inf")
         """When the agent last reported that it asks no more."""
 
@@ -69,8 +69,8 @@ class Replay:
         if kind == "o":
             self._terminal.feed(data.encode(), at)
             for way, text in self._terminal.told():
-                was, self._signs = self._signs, signs.after(self._signs, way, text, at)
-                if signs.meaning(was).asks and not signs.meaning(self._signs).asks:
+                was, self._signs = self._signs, terminal_signs.after(self._signs, way, text, at)
+                if terminal_signs.meaning(was).asks and not terminal_signs.meaning(self._signs).asks:
                     self._answered = at
                 self._table = catalog.reporting(self._signs.report.app) or self._table
         elif kind == "r":
@@ -84,7 +84,7 @@ class Replay:
         """Return what there is to see, and to do, at a moment."""
         screen = self._terminal.snapshot(at)
         self._stretch = self._stretch.watched(screen, at)
-        said, waiting = signs.meaning(self._signs, _ANY), dialog.read(screen)
+        said, waiting = terminal_signs.meaning(self._signs, _ANY), dialog.read(screen)
         person = None if self._person is None else at - self._person
         sight = Sight(screen, synchronizing=self._terminal.synchronizing(at), person_s=person, report=said)
         judged = policy.judge(sight, RowFacts(self._table.key), at - self._stretch.since)

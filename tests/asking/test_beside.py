@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.comm.home import home_here
 from sot_tui.notify import client, hook, settings
-from sot_tui.notify.frame import Frame
+from sot_tui.notify.socket_lines import Frame
 from tests.asking.conftest import events, start
 from tests.asking.crew import COMMAND, Member
 from tests.machine import until

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from sot_tui.agents.doors.form import spelled
+from sot_tui.agents.doors.request_form import spelled
 from sot_tui.comm.home import Home
 from sot_tui.fleet.values import Request
 from sot_tui.notify.decide import BLOCKED, DONE, Notice

@@ -12,8 +12,8 @@ import pytest
 
 from sot_tui.comm.home import home_here
 from sot_tui.notify import client, hook, settings
-from sot_tui.notify.frame import Frame
 from sot_tui.notify.phone import listener, switch
+from sot_tui.notify.socket_lines import Frame
 from tests.asking.conftest import events, start
 from tests.asking.crew import COMMAND, Member
 from tests.asking.ntfy_server import TOKEN, TOPIC, Phone, labels

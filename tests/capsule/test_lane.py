@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.engine.rows import lane_server, lane_wire
-from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone
+from sot_tui.engine.rows.lane_client import Lane, LaneForeign, LaneGone
 from sot_tui.engine.rows.values import Key, Mouse
 from tests.capsule.process import Wire, alive, until
 

@@ -16,7 +16,7 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcs
 from sot_tui.comm.home import Home
 from sot_tui.engine.rows import last_screen, run_folder
 from sot_tui.engine.rows.capsule import HELD, REFUSED

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base.clock import stamp
-from sot_tui.base.proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcs
 from sot_tui.comm.home import Home
 from sot_tui.comm.mounts import lock_identity
 from tests.e2e import forks

@@ -13,7 +13,7 @@ from hypothesis import given, settings, strategies as st
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import paths
 from sot_tui.base.errors import Unreadable
-from sot_tui.base.proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcs
 from sot_tui.comm import names
 from sot_tui.comm.home import home_here
 from sot_tui.engine import socket_client

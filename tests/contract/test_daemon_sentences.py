@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
     from sot_tui.base.disk import Disk
-    from sot_tui.base.proof import SystemProcs
+    from sot_tui.base.process_proof import SystemProcs
     from sot_tui.comm.home import Home
 
 T = TypeVar("T")

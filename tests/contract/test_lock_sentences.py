@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.base.proof import Record
+from sot_tui.base.process_proof import Record
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.comm.registry import NotWritten, Written, replace

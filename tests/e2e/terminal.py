@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from sot_tui.base.proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcs
 from sot_tui.comm.home import Home
 from sot_tui.screens.terminal.question import READ_SECS
 from sot_tui.screens.widgets.lines import MOVED_SECS

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.base.proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcs
 from tests.e2e.terminal import DEADLINE_SECS, LOOK_SECS
 from tests.screens.mailing import IDLE, ME, mail_to
 from tests.screens.real import put

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import pytest
 
 from sot_tui.base.clock import stamp
-from sot_tui.base.proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcs
 from sot_tui.comm.home import Home
 from sot_tui.engine.hand_over import COME_SECS
 from sot_tui.wake.prompt import WAKE_LINE

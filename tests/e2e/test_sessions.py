@@ -12,7 +12,7 @@ import time
 import pytest
 
 from sot_tui.base.clock import stamp
-from sot_tui.base.proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcs
 from tests.machine import until
 
 pytestmark = pytest.mark.e2e

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 import pexpect
 import pytest
 
-from sot_tui.base.proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcs
 from sot_tui.comm import registry
 from sot_tui.wire import daemon_lock
 from tests.screens.real import entry, put

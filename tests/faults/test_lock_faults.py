@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from pathlib import Path
 
-    from sot_tui.base.proof import Record
+    from sot_tui.base.process_proof import Record
 
 pytestmark = pytest.mark.disk
 

@@ -20,8 +20,8 @@ from sot_tui.engine.control import admission
 from sot_tui.engine.rows import store
 from sot_tui.engine.rows.row import Row
 from sot_tui.hooks import hook_input
-from sot_tui.notify import event as events, frame as requests, hook
-from sot_tui.session import slots
+from sot_tui.notify import event as events, hook, socket_lines as requests
+from sot_tui.session import identity_slots
 from sot_tui.wake.terminal import Screen, Terminal
 from sot_tui.wire import client as wire, topology
 from tests.caller import hello, request
@@ -180,9 +180,9 @@ def cursors(data: bytes) -> None:
 
 def selves(data: bytes) -> None:
     """A self file claims three lines, and claims the same when they are written."""
-    claim = slots.claim_in(data)
-    assert slots.claim_in("{}\nrepo={}\nroot={}\n".format(*claim).encode()) == claim
-    slots._judged("box__ws-api-9f31.txt", data)
+    claim = identity_slots.claim_in(data)
+    assert identity_slots.claim_in("{}\nrepo={}\nroot={}\n".format(*claim).encode()) == claim
+    identity_slots._judged("box__ws-api-9f31.txt", data)
 
 
 # -- the person's files -----------------------------------------------------------------------------------------------

@@ -1,6 +1,6 @@
 """The merge dialog on a real engine and a real repository, and the set-up in an agent's terminal."""
 
-from sot_tui.base.proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcs
 from tests.machine import InRow, until
 from tests.screens.mailing import lines_of
 from tests.screens.real import joined

@@ -13,7 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from threading import Thread
 
-from sot_tui.notify import frame as frames
+from sot_tui.notify import socket_lines as frames
 from tests.e2e.box import COMMAND
 
 ANSWERS = {frames.encode_ack(word) for word in ("accepted", "duplicate", "rejected")}

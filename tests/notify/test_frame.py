@@ -6,9 +6,9 @@ import json
 
 import pytest
 
-from sot_tui.notify import event as events, frame as frames
+from sot_tui.notify import event as events, socket_lines as frames
 from sot_tui.notify.event import Event
-from sot_tui.notify.frame import Frame
+from sot_tui.notify.socket_lines import Frame
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP, fields, line
 
 STRINGS = [name for name in Event._fields if name not in {"version", "goal_active"}]

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.notify import decide, frame as frames, server as servers
+from sot_tui.notify import decide, server as servers, socket_lines as frames
 from sot_tui.notify.claims import key_of
 from tests.notify.pieces import ASKED, IDLE, PI_TURN, STOP, fields, line
 from tests.notify.running import ACCEPTED, ANSWERS, DUPLICATE, REJECTED, Notifyd, heard, say

@@ -17,8 +17,8 @@ from sot_tui.comm.home import Home, home_here
 from sot_tui.notify import delivery, labels
 from sot_tui.notify.composer import Composer, words_by
 from sot_tui.notify.delivery import Channel
-from sot_tui.notify.frame import Frame
 from sot_tui.notify.labels import Labels, Plan, Unavailable, digest
+from sot_tui.notify.socket_lines import Frame
 from sot_tui.notify.wording import Words
 from tests.e2e.box import COMMAND
 from tests.faults.disks import Failing, steps_of

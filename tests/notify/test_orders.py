@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING, NamedTuple
 import pytest
 
 from sot_tui.comm.home import home_here
-from sot_tui.notify import delivery, frame as frames
+from sot_tui.notify import delivery, socket_lines as frames
 from sot_tui.notify.delivery import Channel
-from sot_tui.notify.frame import Frame
 from sot_tui.notify.sender import Sender
 from sot_tui.notify.settings import Target
+from sot_tui.notify.socket_lines import Frame
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP
 from tests.notify.running import ACCEPTED, DUPLICATE
 from tests.notify.test_server import DEADLINE_SECS, Daemon

@@ -15,8 +15,8 @@ import pytest
 from sot_tui.comm.home import Home, home_here
 from sot_tui.notify import decision_log, delivery, quiet, quiet_queue
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, Notice
-from sot_tui.notify.frame import Frame
 from sot_tui.notify.quiet import Hours
+from sot_tui.notify.socket_lines import Frame
 from sot_tui.verbs import notifyd
 from tests.e2e.box import COMMAND
 from tests.notify.pieces import ASKED, PI_TURN, STOP, fields, line

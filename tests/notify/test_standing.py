@@ -17,10 +17,10 @@ from sot_tui.notify import (
     decision_log,
     decision_outcome,
     engine_pushes,
-    frame as frames,
     notifier_status,
     server,
     settings as configured,
+    socket_lines as frames,
 )
 from sot_tui.notify.decision_log import Entry
 from sot_tui.notify.decision_outcome import Came, Decided

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.notify import frame as frames
+from sot_tui.notify import socket_lines as frames
 from tests.e2e.box import COMMAND
 from tests.notify.pieces import PI_TURN, fields, line
 from tests.notify.test_server import Daemon, answering

@@ -19,7 +19,7 @@ import pytest
 from hypothesis import HealthCheck, settings, strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
 
-from sot_tui.base.proof import Record, parse_record
+from sot_tui.base.process_proof import Record, parse_record
 from sot_tui.base.race_points import listen
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import Home

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.base.proof import SystemProcs, own_record
+from sot_tui.base.process_proof import SystemProcs, own_record
 from sot_tui.comm import registry_lock
 from sot_tui.comm.lock_files import LockIs
 from sot_tui.comm.registry_lock import look

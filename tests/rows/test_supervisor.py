@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base import paths
-from sot_tui.base.proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcs
 from sot_tui.engine.rows.row import LATCHED, Phase, Refused, Row, Wanted
 from sot_tui.engine.rows.supervisor import Gone, Rows, Typed
 from tests.rows.supervised import capsules_below, until

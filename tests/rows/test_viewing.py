@@ -15,7 +15,7 @@ from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.engine.client import NotLive
 from sot_tui.engine.rows import last_screen, run_folder
-from sot_tui.engine.rows.lane import PASTE_CHARS, Lane
+from sot_tui.engine.rows.lane_client import PASTE_CHARS, Lane
 from sot_tui.engine.rows.open_terminal import viewer_of
 from tests.capsule.process import CapsuleRow, alive, until
 
@@ -139,7 +139,7 @@ async def test_paste_when_it_is_longer_than_a_lane_takes_then_it_arrives_whole(r
 async def test_paste_when_the_agent_stops_reading_then_how_much_went_is_said(
     row: CapsuleRow, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("sot_tui.engine.rows.lane.PASTE_WAIT_SECS", 0.3)
+    monkeypatch.setattr("sot_tui.engine.rows.lane_client.PASTE_WAIT_SECS", 0.3)
     row.up("sh", "-c", "stty raw -echo; echo up; exec sleep 1000").shows("up")
     lane = await live()
     said = await lane.paste("x" * 1_000_000)

@@ -6,7 +6,7 @@ import json
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import History, Key, Snapshot
-from sot_tui.engine.rows.lane import LaneStatus
+from sot_tui.engine.rows.lane_client import LaneStatus
 from sot_tui.wake.terminal import Terminal
 from tests.unit.wake.test_terminal_recordings import FOLDER
 

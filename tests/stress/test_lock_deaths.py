@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.base.proof import Record, SystemProcs, own_record
+from sot_tui.base.process_proof import Record, SystemProcs, own_record
 from sot_tui.comm.lock_files import LockIs
 from sot_tui.comm.registry_lock import look
 from tests.actors import NAMESPACE, Actor, proving_home

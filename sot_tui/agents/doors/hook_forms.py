@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from sot_tui.agents import claude, copilot
-from sot_tui.agents.doors import form
-from sot_tui.agents.doors.form import NO, STOP, YES, Form, Reply, as_text, listed
+from sot_tui.agents.doors import request_form
+from sot_tui.agents.doors.request_form import NO, STOP, YES, Form, Reply, as_text, listed
 from sot_tui.agents.sessions.session import at
 from sot_tui.base.light_typing import TYPE_CHECKING
 
@@ -40,16 +40,16 @@ def form_of(agent: str, event: Mapping[str, Any]) -> Form | None:
 
     if tool == claude.ASK_TOOL:
         asked = listed(given.get("questions"))
-        return form.questions(asked, answered) if asked else None
+        return request_form.questions(asked, answered) if asked else None
     same = {"updatedInput": given} if tool == _PLAN else {}  # a plan's dialog takes no bare yes
     options = {YES: said("allow", **same)}
-    for change in listed(event.get("permission_suggestions"))[: form.MOST_OPTIONS - 3]:
+    for change in listed(event.get("permission_suggestions"))[: request_form.MOST_OPTIONS - 3]:
         options[f"Yes, and {_named(change)}"] = said("allow", updatedPermissions=[change], **same)
     options[NO] = said("deny", message=_REFUSED)
     if agent in {claude.TABLE.key, copilot.TABLE.key}:
         options[STOP] = said("deny", message=_REFUSED, interrupt=True)
     fields = {"command": None, **given}  # what would run comes first
-    return form.permission(
+    return request_form.permission(
         tool, fields, options, lambda words: Reply(said("deny", message=f"{_REFUSED} They say: {words}"))
     )
 

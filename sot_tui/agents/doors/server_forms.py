@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import shlex
 
-from sot_tui.agents.doors import form
-from sot_tui.agents.doors.form import NO, STOP, YES, Form, Reply, as_text, listed
+from sot_tui.agents.doors import request_form
+from sot_tui.agents.doors.request_form import NO, STOP, YES, Form, Reply, as_text, listed
 from sot_tui.agents.sessions.session import at
 from sot_tui.base.light_typing import TYPE_CHECKING
 
@@ -37,11 +37,11 @@ def form_of(method: str, params: Mapping[str, Any], changes: Sequence[Any] = ())
         none: dict[str, object] = {"permissions": {}}
         wanted = {"permissions": params.get("permissions")}
         options = {f"Yes, for this {scope}": {**wanted, "scope": scope} for scope in ("turn", "session")}
-        return form.permission("more rights", fields, {**options, NO: none}, lambda words: Reply(none, words))
+        return request_form.permission("more rights", fields, {**options, NO: none}, lambda words: Reply(none, words))
     if method == TOOL and at(params, "requestedSchema", "properties") == {}:  # a form without fields is a yes or no
         options = {YES: {"action": "accept", "content": {}}, NO: {"action": "decline"}}
         fields = {"message": None, **fields, "requestedSchema": None}
-        return form.permission("this tool", fields, options, lambda words: Reply(options[NO], words))
+        return request_form.permission("this tool", fields, options, lambda words: Reply(options[NO], words))
     asked = listed(params.get("questions"))
     if method != QUESTION or not asked or any(at(one, "isSecret") for one in asked):
         return None
@@ -50,7 +50,7 @@ def form_of(method: str, params: Mapping[str, Any], changes: Sequence[Any] = ())
         pairs = zip(asked, answers, strict=True)
         return Reply({"answers": {as_text(at(one, "id")): {"answers": labels} for one, labels in pairs}})
 
-    return form.questions(asked, answered)
+    return request_form.questions(asked, answered)
 
 
 def _how(kind: object) -> str:
@@ -61,7 +61,7 @@ def _decided(what: str, fields: Mapping[str, Any], offered: Sequence[object]) ->
     noes = {NO: "decline", STOP: "cancel"}
     decisions = {**{_named(one): one for one in offered if one not in noes.values()}, **noes}
     options = {label: {"decision": one} for label, one in decisions.items()}
-    return form.permission(what, fields, options, lambda words: Reply(options[NO], words))
+    return request_form.permission(what, fields, options, lambda words: Reply(options[NO], words))
 
 
 def _named(decision: object) -> str:

@@ -19,14 +19,14 @@ from sot_tui.agents.sessions.session import Session, at, moment, newest_first, o
 from sot_tui.agents.sessions.usage import FIVE_HOURS, NO_USAGE, WEEK, Usage, Window, percent
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.proof import UNREAD
+from sot_tui.base.process_proof import UNREAD
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
     from typing import Any
 
     from sot_tui.agents.sessions.session import Files
-    from sot_tui.base.proof import Procs
+    from sot_tui.base.process_proof import Procs
 
 FOLDER = "sessions"
 

@@ -11,7 +11,7 @@ import os
 
 from sot_tui.agents import codex
 from sot_tui.agents.doors import server_forms
-from sot_tui.agents.doors.form import Form, Reply, listed
+from sot_tui.agents.doors.request_form import Form, Reply, listed
 from sot_tui.agents.report import BLOCKED, ERROR, IDLE, SERVER, WORKING, Report
 from sot_tui.agents.sessions.session import BY_SERVER, Session, at, moment, text
 from sot_tui.agents.sessions.websocket import WebSocket

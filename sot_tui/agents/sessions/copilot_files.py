@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from sot_tui.agents.sessions.session import Files
-    from sot_tui.base.proof import Procs
+    from sot_tui.base.process_proof import Procs
 
 FOLDER = "session-state"
 

@@ -10,7 +10,7 @@ import os
 from contextlib import suppress
 
 from sot_tui.agents import catalog, claude, codex, copilot
-from sot_tui.agents.doors import bells
+from sot_tui.agents.doors import bell_files
 from sot_tui.agents.report import BLOCKED, IDLE
 from sot_tui.agents.sessions import claude_files, codex_files, copilot_files
 from sot_tui.agents.sessions.session import BY_BELL, Files
@@ -103,7 +103,9 @@ class Machine:
         for one in found:
             above, terminal, pane, row = self._places[one.id, one.pid]
             if pids.isdisjoint(above):
-                door = one.door or (BY_BELL if one.pid and bells.of(self._home, self._environ, one.id).hangs else "")
+                door = one.door or (
+                    BY_BELL if one.pid and bell_files.of(self._home, self._environ, one.id).hangs else ""
+                )
                 placed.append(one._replace(terminal=terminal, pane=pane, row=row, door=door))
         return placed
 

@@ -13,7 +13,7 @@ from contextlib import suppress
 from sot_tui.agents import catalog, codex
 from sot_tui.base import jsonline, paths, processes, stored_format
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.proof import UNREAD
+from sot_tui.base.process_proof import UNREAD
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

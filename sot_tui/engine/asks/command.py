@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Generic, TypeVar
 
-from sot_tui.engine.asks.frozen import frozen
+from sot_tui.engine.asks.frozen_dataclass import frozen
 
 T = TypeVar("T")
 

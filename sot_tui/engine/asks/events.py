@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import Enum
 
 from sot_tui.engine.asks.command import Command
-from sot_tui.engine.asks.frozen import frozen
+from sot_tui.engine.asks.frozen_dataclass import frozen
 
 
 class What(Enum):

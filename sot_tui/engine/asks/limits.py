@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.engine.asks.command import Command, Outcome
-from sot_tui.engine.asks.frozen import frozen
+from sot_tui.engine.asks.frozen_dataclass import frozen
 from sot_tui.engine.asks.rows import FromProcess
 
 

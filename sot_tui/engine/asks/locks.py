@@ -6,7 +6,7 @@ from enum import Enum
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.asks.command import Command, Outcome
-from sot_tui.engine.asks.frozen import frozen
+from sot_tui.engine.asks.frozen_dataclass import frozen
 from sot_tui.fleet.values import LockState
 
 if TYPE_CHECKING:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from enum import Enum
 
 from sot_tui.engine.asks.command import Command, Outcome
-from sot_tui.engine.asks.frozen import frozen
+from sot_tui.engine.asks.frozen_dataclass import frozen
 
 
 @frozen

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from sot_tui.engine.asks.command import Command, Outcome
-from sot_tui.engine.asks.frozen import frozen
+from sot_tui.engine.asks.frozen_dataclass import frozen
 from sot_tui.engine.asks.limits import ChangeAccount, ContinueLimited
 from sot_tui.engine.asks.mail import Send
 from sot_tui.fleet.values import Request  # noqa: TC001  (the wire reads field types at run time)

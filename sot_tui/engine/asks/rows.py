@@ -7,7 +7,7 @@ from dataclasses import field
 from sot_tui.agents import catalog
 from sot_tui.agents.conversations import Past  # noqa: TC001  (the socket reads a command by its types)
 from sot_tui.engine.asks.command import Command, Outcome
-from sot_tui.engine.asks.frozen import frozen
+from sot_tui.engine.asks.frozen_dataclass import frozen
 
 
 @frozen

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.engine.client import Outcome
-from sot_tui.engine.fold import AwayIs
+from sot_tui.engine.next_fleet import AwayIs
 
 if TYPE_CHECKING:
     from sot_tui.engine.core import Core

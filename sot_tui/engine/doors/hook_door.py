@@ -23,12 +23,12 @@ from sot_tui.engine.doors.requests import NOT_KNOWN, TOO_LATE, Waiting
 from sot_tui.engine.duties import give_up, until
 from sot_tui.fleet import needs
 from sot_tui.hooks.hook_input import Input
-from sot_tui.wire import door, endpoints
+from sot_tui.wire import endpoints, hook_to_engine
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.agents.doors.form import Reply
+    from sot_tui.agents.doors.request_form import Reply
     from sot_tui.engine.core import Core
     from sot_tui.engine.doors.requests import Requests
     from sot_tui.engine.session_watch import SessionWatch
@@ -54,7 +54,7 @@ class HookDoor:
         listener = await listeners.opened(home, self._core.run("desk", self._listen))
         try:
             server = await asyncio.start_unix_server(
-                self._connected, sock=listener.socket, limit=door.LINE_BYTES, start_serving=False
+                self._connected, sock=listener.socket, limit=hook_to_engine.LINE_BYTES, start_serving=False
             )
             try:
                 await server.start_serving()
@@ -107,7 +107,7 @@ class HookDoor:
         async def listen() -> None:
             nonlocal taken
             with suppress(OSError):
-                taken = await reader.read(len(door.TAKEN)) == door.TAKEN
+                taken = await reader.read(len(hook_to_engine.TAKEN)) == hook_to_engine.TAKEN
             over.set()
 
         form = hook_forms.form_of(table.key, event.fields)

@@ -10,7 +10,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.comm import questions
 from sot_tui.engine.client import AnswerNeed, Outcome
 from sot_tui.engine.doors.requests import chosen
-from sot_tui.engine.fold import MailCounted
+from sot_tui.engine.next_fleet import MailCounted
 from sot_tui.fleet import open_questions
 from sot_tui.session import replying
 

@@ -14,7 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import codex
-from sot_tui.agents.doors import bells
+from sot_tui.agents.doors import bell_files
 from sot_tui.agents.sessions.claude_files import usage_folder
 from sot_tui.agents.sessions.session import BY_BELL, BY_SERVER
 from sot_tui.agents.table import DAY_S
@@ -22,7 +22,7 @@ from sot_tui.base import processes
 from sot_tui.comm import inbox
 from sot_tui.engine.client import What
 from sot_tui.engine.duties import give_up, until
-from sot_tui.engine.fold import Happened
+from sot_tui.engine.next_fleet import Happened
 from sot_tui.fleet import notice_policy
 from sot_tui.session import announced_mail
 
@@ -71,8 +71,8 @@ class Notices:
             while True:
                 if self._home.clock.now() >= sweep_at:
                     sweep_at, known = self._home.clock.now() + DAY_S, {one.id for one in core.fleet.sessions.values()}
-                    for place in (bells.folder(core.environ), usage_folder(core.environ)):
-                        await self._blocking(partial(bells.sweep, self._home, core.environ, known, place))
+                    for place in (bell_files.folder(core.environ), usage_folder(core.environ)):
+                        await self._blocking(partial(bell_files.sweep, self._home, core.environ, known, place))
                 changed.clear()
                 for handle in [handle for handle, task in self._tasks.items() if task.done()]:
                     self._tasks.pop(handle).result()
@@ -118,8 +118,8 @@ class Notices:
 
     def _news(self, handle: str, session: Session, batch: _Batch, total: int) -> inbox.Count | None:
         """Return the count of a session's mail, if it is at rest and was not told of all of it."""
-        bell = bells.of(self._home, self._core.environ, session.id)
-        if not notice_policy.is_at_rest(session, in_turn=bell.has(bells.TURN)):
+        bell = bell_files.of(self._home, self._core.environ, session.id)
+        if not notice_policy.is_at_rest(session, in_turn=bell.has(bell_files.TURN)):
             return None
         if batch.total == total and batch.count and not announced_mail.is_news(self._home, session.id, batch.count):
             return None  # mail that stays unread is not counted every second
@@ -134,7 +134,7 @@ class Notices:
     async def _through_door(self, session: Session, count: inbox.Count) -> str:
         """Return what was done; raises OSError."""
         if session.door == BY_BELL:
-            await self._blocking(bells.of(self._home, self._core.environ, session.id).ring)
+            await self._blocking(bell_files.of(self._home, self._core.environ, session.id).ring)
             return "rang its bell"
         by_server = session.door == BY_SERVER
 
@@ -154,9 +154,8 @@ class Notices:
         return await (self._sessions.speak if by_server else self._blocking)(queue)
 
     def _by_server(self, session: Session) -> bool:
-        return any(
-            one.has(session.id) and one.queue(session.id, announced_mail.NOTICE) for one in self._sessions.servers()
-        )
+        servers = self._sessions.servers()
+        return any(one.has(session.id) and one.queue(session.id, announced_mail.NOTICE) for one in servers)
 
 
 def by_command(session: Session, message: str) -> bool:

@@ -17,7 +17,7 @@ from sot_tui.base.text import visible
 from sot_tui.engine.client import AnswerNeed, Command, ReadScreens, What
 from sot_tui.engine.core import LEAVE_SECS
 from sot_tui.engine.duties import give_up, until
-from sot_tui.engine.fold import Happened
+from sot_tui.engine.next_fleet import Happened
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.needs import KEYS
 from sot_tui.fleet.values import MAIL, Agent, Request

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 from unicodedata import category
 
-from sot_tui.agents.doors.form import PERMISSION, Form, Reply, as_text
+from sot_tui.agents.doors.request_form import PERMISSION, Form, Reply, as_text
 from sot_tui.agents.report import NAME_LIMIT, WORDS_LIMIT
 from sot_tui.base.errors import Refused
 from sot_tui.engine.client import Outcome
-from sot_tui.engine.fold import RequestsAre
+from sot_tui.engine.next_fleet import RequestsAre
 from sot_tui.fleet import needs, state as rules
 from sot_tui.fleet.values import Request
 

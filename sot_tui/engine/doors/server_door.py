@@ -11,7 +11,7 @@ from sot_tui.fleet import needs
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.agents.doors.form import Reply
+    from sot_tui.agents.doors.request_form import Reply
     from sot_tui.agents.sessions.codex_server import Asked, Server
     from sot_tui.engine.doors.requests import Requests
     from sot_tui.engine.executors import InThread

@@ -10,13 +10,13 @@ import subprocess
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import signs
+from sot_tui.agents import terminal_signs
 from sot_tui.agents.report import DONE, ERROR, IDLE, WORKING
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER
 from sot_tui.engine.client import ChangeAccount, ContinueLimited, Outcome, What
 from sot_tui.engine.doors.notices import by_command
-from sot_tui.engine.fold import Happened
 from sot_tui.engine.limits import accounts
+from sot_tui.engine.next_fleet import Happened
 from sot_tui.engine.rows.launch import DEFAULT_ACCOUNT
 from sot_tui.engine.rows.row import Refused
 from sot_tui.fleet import state as rules
@@ -136,7 +136,7 @@ async def _type(rows: Rows, row: str) -> str:
         seen = await rows.screen(row)
         if isinstance(seen, Refused):
             return seen.sentence
-        if not sent and signs.meaning(seen.signs).state == WORKING:
+        if not sent and terminal_signs.meaning(seen.signs).state == WORKING:
             return ""
         box, asked = prompt.read(seen.screen, WORD), dialog.read(seen.screen)
         keys = {Verdict.FREE: WORD.encode(), Verdict.HOLDS: b"\r"}.get(box.verdict, b"")

@@ -14,7 +14,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
-from sot_tui.agents.doors.form import listed
+from sot_tui.agents.doors.request_form import listed
 from sot_tui.engine.client import AnswerNeed, FromProcess, Outcome, ReadScreens, RestWrites, is_answer
 from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.engine.ops.request import Asked, BadPayload, Control, Reply, refused

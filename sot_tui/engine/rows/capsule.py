@@ -25,7 +25,7 @@ if __name__ == "__main__":
 from sot_tui.base import paths
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
-from sot_tui.base.proof import UNREAD, SystemProcs
+from sot_tui.base.process_proof import UNREAD, SystemProcs
 from sot_tui.engine.rows import lane_server, lane_wire, run_folder, systemd_scope
 from sot_tui.engine.rows.agent_process import Child, program_path
 from sot_tui.engine.rows.capsule_loop import Loop, Run

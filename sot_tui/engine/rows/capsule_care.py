@@ -22,7 +22,7 @@ from sot_tui.base import paths
 from sot_tui.base.clock import age_text
 from sot_tui.base.errors import Unreadable
 from sot_tui.engine.rows import capsule_start, environment_origin, launch, orphans, run_folder
-from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone
+from sot_tui.engine.rows.lane_client import Lane, LaneForeign, LaneGone
 from sot_tui.engine.rows.row import LATCHED, Phase, Refused, Row, run_id
 
 if TYPE_CHECKING:
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import Home
     from sot_tui.engine.executors import InThread
-    from sot_tui.engine.rows.lane import LaneStatus
+    from sot_tui.engine.rows.lane_client import LaneStatus
 
 LANE_SECS = 2.0
 """Seconds in which a capsule answers."""

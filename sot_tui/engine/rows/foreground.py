@@ -12,9 +12,9 @@ from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog, signs
+from sot_tui.agents import catalog, terminal_signs
 from sot_tui.agents.report import NAME_LIMIT
-from sot_tui.agents.signs import NO_SIGNS
+from sot_tui.agents.terminal_signs import NO_SIGNS
 from sot_tui.base import processes
 
 if TYPE_CHECKING:
@@ -91,7 +91,7 @@ class Foreground:
                 self._told[self._job] = NO_SIGNS
             self.due, self._stirred = None if pause is None else self._clock.monotonic() + pause, False
         for way, text in told:
-            self._told[self._job] = signs.after(self._told[self._job], way, text, self._clock.now())
+            self._told[self._job] = terminal_signs.after(self._told[self._job], way, text, self._clock.now())
         self._show()
 
     def _look(self) -> None:

@@ -11,7 +11,7 @@ import sys
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from sot_tui.agents.signs import NO_SIGNS
+from sot_tui.agents.terminal_signs import NO_SIGNS
 from sot_tui.base import processes
 from sot_tui.engine.rows import keys, lane_wire
 from sot_tui.engine.rows.emulation import modes_of

@@ -20,7 +20,7 @@ from sot_tui.engine.rows import lane_wire
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from sot_tui.agents.signs import Signs
+    from sot_tui.agents.terminal_signs import Signs
     from sot_tui.base.disk import Disk
 
 VIEWERS_LIMIT = 32

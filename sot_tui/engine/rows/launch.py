@@ -146,11 +146,8 @@ def plan(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resum
     if table is None or (row.agent in known.faults and table is not catalog.SHELL):
         raise NotFound(known.faults.get(row.agent) or f"there is no {catalog.own_folder(environ)}/{row.agent}.toml")
     given = environment(row, table, environ, here)
-    searched = (
-        foreign_environment.removed(environ, row.root).get("PATH", ""),
-        environ.get("PATH", os.defpath),
-        here.path,
-    )
+    asked = foreign_environment.removed(environ, row.root)
+    searched = (asked.get("PATH", ""), environ.get("PATH", os.defpath), here.path)
     environ = {**environ, "PATH": ":".join(searched)}
     if not table.program and row.command:
         return Launch((_found(row.command[0], environ, *table.search), *row.command[1:]), given)
@@ -234,9 +231,8 @@ def _scripts_folder(environ: Mapping[str, str]) -> str:
 
 def environment(row: Row, table: Table, environ: Mapping[str, str], here: Place) -> dict[str, str]:
     """Return the whole environment of a row's agent."""
-    kept = {
-        name: value for name, value in foreign_environment.removed(environ, row.root).items() if _is_inherited(name)
-    }
+    own = foreign_environment.removed(environ, row.root)
+    kept = {name: value for name, value in own.items() if _is_inherited(name)}
     # Claude Code may be started by hand in any row.
     kept |= {name: expanded(value, environ) for name, value in (*catalog.DEFAULT.environment, *table.environment)}
     told = {

@@ -13,7 +13,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.comm import names
 from sot_tui.engine.client import NotLive
 from sot_tui.engine.rows import capsule_start, last_screen, run_folder
-from sot_tui.engine.rows.lane import Lane, LaneForeign, LaneGone
+from sot_tui.engine.rows.lane_client import Lane, LaneForeign, LaneGone
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -14,13 +14,13 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import Unreadable
-from sot_tui.base.proof import UNREAD
+from sot_tui.base.process_proof import UNREAD
 from sot_tui.engine.rows import run_folder
 
 if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
     from sot_tui.base.disk import Disk
-    from sot_tui.base.proof import Procs
+    from sot_tui.base.process_proof import Procs
     from sot_tui.engine.rows.run_folder import Record
 
 PATIENCE_SECS = 2.0

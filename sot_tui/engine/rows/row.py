@@ -8,7 +8,7 @@ from __future__ import annotations
 from enum import Enum
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.asks.frozen import frozen
+from sot_tui.engine.asks.frozen_dataclass import frozen
 
 if TYPE_CHECKING:
     from collections.abc import Container

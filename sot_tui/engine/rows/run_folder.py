@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base import jsonline, stored_format
 from sot_tui.base.errors import Unreadable
 from sot_tui.base.paths import make_folder
-from sot_tui.base.proof import UNREAD
+from sot_tui.base.process_proof import UNREAD
 from sot_tui.engine.rows import last_screen
 
 if TYPE_CHECKING:

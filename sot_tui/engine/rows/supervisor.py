@@ -19,7 +19,7 @@ from sot_tui.engine.client import Line
 from sot_tui.engine.duties import give_up, until
 from sot_tui.engine.rows import capsule_start, environment_origin, launch, row_handles, start_checks
 from sot_tui.engine.rows.capsule_care import CapsuleCare, Kept
-from sot_tui.engine.rows.lane import Lane, LaneGone, until_still
+from sot_tui.engine.rows.lane_client import Lane, LaneGone, until_still
 from sot_tui.engine.rows.row import BOOT_AT_ONCE, LATCHED, RUNS, Phase, Refused, Row, Wanted
 from sot_tui.engine.rows.store import Store, one_holder
 from sot_tui.session.rows import NO_HANDLE
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import Home
     from sot_tui.engine.executors import InThread
-    from sot_tui.engine.rows.lane import LaneStatus
+    from sot_tui.engine.rows.lane_client import LaneStatus
     from sot_tui.engine.rows.values import Snapshot
 
 OBSERVE_SECS = 2.0
@@ -190,8 +190,7 @@ class Rows(CapsuleCare):
 
     async def destroy(self, key: str) -> Gone | Refused:
         """End a row's run, prove that it has ended, and remove the row (docs/wire.md)."""
-        kept = self._kept(key)
-        if kept is None:
+        if (kept := self._kept(key)) is None:
             return _unknown(key)
         async with kept.lock:
             row = kept.row
@@ -219,8 +218,7 @@ class Rows(CapsuleCare):
 
     async def end(self, key: str, reason: str) -> Row | Refused:
         """End a row's run and keep the row."""
-        kept = self._kept(key)
-        if kept is None:
+        if (kept := self._kept(key)) is None:
             return _unknown(key)
         async with kept.lock:
             not_ended = await self._ended(kept, reason)
@@ -236,8 +234,7 @@ class Rows(CapsuleCare):
 
     async def resume(self, key: str, asker: int = 0, size: tuple[int, int] | None = None) -> Row | Refused:
         """Start a row's agent again, in the conversation it had, with the environment of process `asker`."""
-        kept = self._kept(key)
-        if kept is None:
+        if (kept := self._kept(key)) is None:
             return _unknown(key)
         async with kept.lock:
             phase = kept.row.phase
@@ -271,8 +268,7 @@ class Rows(CapsuleCare):
 
     async def refit(self, key: str, **changes: Any) -> Refused | None:
         """Change what a row runs at its next start."""
-        kept = self._kept(key)
-        if kept is None:
+        if (kept := self._kept(key)) is None:
             return _unknown(key)
         async with kept.lock:
             try:
@@ -283,8 +279,7 @@ class Rows(CapsuleCare):
 
     def resume_line(self, key: str, asker: int = 0) -> Line:
         """Return the command that a resume would run, for a person, or why there is none."""
-        kept = self._kept(key)
-        if kept is None:
+        if (kept := self._kept(key)) is None:
             return Line("", _unknown(key).sentence)
         try:
             environ = environment_origin.environment(self._home, self._environ, asker)
@@ -320,8 +315,7 @@ class Rows(CapsuleCare):
 
     async def viewed(self, key: str) -> str:
         """Clear the `done` of a row that a person looks at (docs/wire.md); return its id, "" when there is none."""
-        kept = self._kept(key)
-        if kept is None:
+        if (kept := self._kept(key)) is None:
             return ""
         handle, host = self.handle_of(kept.row), self.here.host
         if handle:
@@ -333,8 +327,7 @@ class Rows(CapsuleCare):
 
     async def type(self, key: str, data: bytes, *, enter: bool) -> Typed | Refused:
         """Type bytes into a row, and Enter once its screen has come to rest (docs/wire.md)."""
-        kept = self._kept(key)
-        if kept is None:
+        if (kept := self._kept(key)) is None:
             return _unknown(key)
         if kept.row.phase is not Phase.READY or kept.lane is None:
             return _not_ready(kept.row)
@@ -356,8 +349,7 @@ class Rows(CapsuleCare):
 
     async def screen(self, key: str) -> Snapshot | Refused:
         """Return what a row's terminal shows."""
-        kept = self._kept(key)
-        if kept is None:
+        if (kept := self._kept(key)) is None:
             return _unknown(key)
         if kept.lane is None:
             return _not_ready(kept.row)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.signs import NO_SIGNS, Signs
+from sot_tui.agents.terminal_signs import NO_SIGNS, Signs
 from sot_tui.base.light_typing import NamedTuple
 
 if TYPE_CHECKING:

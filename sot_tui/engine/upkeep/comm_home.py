@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import Unreadable
 from sot_tui.comm import mounts
 from sot_tui.comm.home import ensure_home
-from sot_tui.engine.fold import (
+from sot_tui.engine.next_fleet import (
     AsideIs,
     Faulted,
 )

@@ -14,7 +14,7 @@ from sot_tui.comm import registry
 from sot_tui.engine import liveness, operator
 from sot_tui.engine.client import What
 from sot_tui.engine.duties import until
-from sot_tui.engine.fold import (
+from sot_tui.engine.next_fleet import (
     Faulted,
     Happened,
     OperatorStands,

@@ -18,7 +18,7 @@ from sot_tui.comm import names, registry
 from sot_tui.comm.registry_lock import Wait
 from sot_tui.engine.rows.store import Store
 from sot_tui.fleet import former_names
-from sot_tui.session import identity, slots
+from sot_tui.session import identity, identity_slots
 from sot_tui.wire import daemon_lock
 
 if TYPE_CHECKING:
@@ -91,12 +91,12 @@ class _Move:
         home, state = self._home, paths.own_state(self._environ)
         for folder, start in ((home.selves, f"{self._host}__"), (f"{state}/threads", "")):
             for path in (f"{folder}/{name}" for name in self._names(folder, ".txt") if name.startswith(start)):
-                claim = slots.claim_in(home.disk.read_up_to(path, slots.SELF_FILE_LIMIT))
+                claim = identity_slots.claim_in(home.disk.read_up_to(path, identity_slots.SELF_FILE_LIMIT))
                 if root := self._now(claim.root):
                     identity.write_self_file(home, path, claim.handle, identity.make_project(root))
         for handle in (name.removesuffix(".root") for name in self._names(f"{state}/owners", ".root")):
-            if root := self._now(slots.noted_owner(home, self._environ, handle)):
-                slots.note_owner(home, self._environ, handle, root)
+            if root := self._now(identity_slots.noted_owner(home, self._environ, handle)):
+                identity_slots.note_owner(home, self._environ, handle, root)
 
     def rows(self) -> None:
         store = Store(self._home, self._environ, self._host)

@@ -21,7 +21,7 @@ from sot_tui.base.text import visible
 from sot_tui.engine.client import What
 from sot_tui.engine.duties import until
 from sot_tui.engine.executors import Pool
-from sot_tui.engine.fold import Happened
+from sot_tui.engine.next_fleet import Happened
 from sot_tui.fleet import state as rules, untold_changes
 
 if TYPE_CHECKING:

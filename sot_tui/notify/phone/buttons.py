@@ -10,7 +10,7 @@ import json
 import re
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.doors.form import PERMISSION, QUESTION
+from sot_tui.agents.doors.request_form import PERMISSION, QUESTION
 from sot_tui.base.text import visible
 from sot_tui.fleet.needs import KEYS
 from sot_tui.notify import sender, text

@@ -22,7 +22,7 @@ from sot_tui.fleet.values import Stance, State
 from sot_tui.screens import places, show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.base_screen import Dialog, Place
-from sot_tui.screens.list.cockpit import Cockpit
+from sot_tui.screens.list.list_and_pane import Cockpit
 from sot_tui.screens.terminal import own_keys
 from sot_tui.screens.terminal.pane import Pane
 from sot_tui.screens.terminal.view import TerminalView

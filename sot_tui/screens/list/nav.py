@@ -1,6 +1,6 @@
 """The first screen: what each of its keys does to the selected line, and why it cannot.
 
-It stands on `cockpit` (what is shown), `entering` (its terminal), `answering` and `limits`. A click means that a person
+It stands on `list_and_pane`, `entering` (its terminal), `answering` and `limits`. A click means that a person
 viewed a line, so it clears `done`; moving by keys clears nothing.
 """
 

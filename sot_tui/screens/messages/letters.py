@@ -273,8 +273,7 @@ class LettersScreen(Place[None]):
 
     def why_not(self, name: str) -> str:
         """Return why an action can do nothing now."""
-        why = super().why_not(name)
-        if why:
+        if why := super().why_not(name):
             return why
         if name == "pane_left" and not self.piece("letter-text", Reader).has_focus:
             return "There is nothing further left"

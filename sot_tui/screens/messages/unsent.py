@@ -142,8 +142,7 @@ class UnsentScreen(Place[None]):
 
     def why_not(self, name: str) -> str:
         """Return why an action can do nothing now."""
-        why = super().why_not(name)
-        if why or name in {"back", "recover"}:
+        if (why := super().why_not(name)) or name in {"back", "recover"}:
             return why
         draft = self._draft()
         if draft is None:

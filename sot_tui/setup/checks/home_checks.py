@@ -8,7 +8,7 @@ import stat
 from sot_tui.base.clock import age_text
 from sot_tui.base.disk import FOLDER_MODE
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.proof import UNREAD
+from sot_tui.base.process_proof import UNREAD
 from sot_tui.comm import mounts
 from sot_tui.comm.home import ANOTHERS, PROTOCOL_VERSION
 from sot_tui.comm.lock_files import LockIs
@@ -20,7 +20,7 @@ from sot_tui.setup.checks.finding import CLEAR, DASHBOARD, JOIN, Entry, Fault, F
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.base.proof import Record
+    from sot_tui.base.process_proof import Record
     from sot_tui.comm.home import Home
     from sot_tui.comm.mounts import LockRecord
     from sot_tui.comm.registry_lock import LockLook

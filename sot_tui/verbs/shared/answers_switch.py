@@ -29,10 +29,8 @@ _DAEMON_SECS = 15.0
 def main(words: list[str]) -> int:
     """Switch, or say how it stands; raises Refused and Misuse."""
     home, share_login = home_here(), SHARE in words
-    wanted, target = (
-        typed_values.truth(" ".join(word for word in words if word != SHARE)),
-        settings.target(home, os.environ),
-    )
+    wanted = typed_values.truth(" ".join(word for word in words if word != SHARE))
+    target = settings.target(home, os.environ)
     if (words and wanted is None) or (share_login and not wanted):
         raise Misuse(f"notify answers takes on, off, or on {SHARE}")
     if wanted:
@@ -76,9 +74,8 @@ def _switch_on(home: Home, target: settings.Target | None, *, share_login: bool)
     if not sent.delivered:
         raise Refused(f"the test push was not delivered ({sender.said(sent.status)}); nothing was changed")
     paths.make_own_state(home.disk, os.environ)
-    stored_format.write(
-        home.disk, f"{switch.file(os.environ)}.{home.procs.pid()}", switch.file(os.environ), on._asdict()
-    )
+    path = switch.file(os.environ)
+    stored_format.write(home.disk, f"{path}.{home.procs.pid()}", path, on._asdict())
     decision_log.append_own(home, base, engine_pushes.TEST, notice)  # the daemon follows this log, and looks again
     answer(powers)
 

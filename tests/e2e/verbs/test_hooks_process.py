@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from sot_tui.agents.catalog import HOOKED
-from sot_tui.base import proof
+from sot_tui.base import process_proof
 from tests.e2e.box import COMMAND, Box
 from tests.e2e.forks import holding
 from tests.e2e.verbs.test_verbs_process import beneath
@@ -251,7 +251,7 @@ def test_hooks_when_the_registry_is_locked_then_the_turn_goes_on_and_mail_still_
     hooked: Box, dead: bool
 ) -> None:
     hooked.env["SOT_LOCK_WAIT_SECS"] = "0"
-    record = proof.own_record(proof.SystemProcs(), fresh_reads=True)
+    record = process_proof.own_record(process_proof.SystemProcs(), fresh_reads=True)
     record = record._replace(pid="4194304") if dead else record
     hooked.comm.joinpath(".registry.lock").write_text(record.line)
     for event in ("prompt", "blocked", "heartbeat", "permission"):

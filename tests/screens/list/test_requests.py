@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from sot_tui.agents.doors.form import NO, STOP, WHY_NOT, YES
+from sot_tui.agents.doors.request_form import NO, STOP, WHY_NOT, YES
 from sot_tui.agents.report import Report
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import AnswerDialog, AnswerNeed, Key, Outcome, SetAway

@@ -17,7 +17,7 @@ from tests.mailbox import NAMELESS, Machine
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from sot_tui.base.proof import SystemProcs
+    from sot_tui.base.process_proof import SystemProcs
 
 ROOT = b"1 0 8:1 / / rw,relatime - ext4 /dev/root rw\n"
 

@@ -15,7 +15,7 @@ import pytest
 
 from sot_tui.base import darwin
 from sot_tui.base.disk import MOUNTINFO, Disk
-from sot_tui.base.proof import _start_of
+from sot_tui.base.process_proof import _start_of
 from sot_tui.comm import mounts
 from sot_tui.comm.home import Home
 from sot_tui.comm.mounts import home_mount, is_fresh, mount_of, parse_mountinfo, proves_fresh_reads

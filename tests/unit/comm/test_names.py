@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.base.errors import Misuse, Refused
-from sot_tui.base.proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcs
 from sot_tui.comm import names
 
 

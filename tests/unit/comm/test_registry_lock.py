@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.base.errors import Misuse
-from sot_tui.base.proof import Record
+from sot_tui.base.process_proof import Record
 from sot_tui.base.race_points import listen
 from sot_tui.comm import lock_files, registry_lock
 from sot_tui.comm.home import Home

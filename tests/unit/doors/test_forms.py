@@ -2,8 +2,8 @@
 
 import pytest
 
-from sot_tui.agents.doors import form, hook_forms, server_forms
-from sot_tui.agents.doors.form import NO, STOP, YES, Reply
+from sot_tui.agents.doors import hook_forms, request_form, server_forms
+from sot_tui.agents.doors.request_form import NO, STOP, YES, Reply
 from sot_tui.agents.doors.server_forms import COMMAND, EDIT, QUESTION, RIGHTS, TOOL
 
 BASH = {"tool_name": "Bash", "tool_input": {"description": "tidy", "command": "ls\nreason: none", "new": [1]}}
@@ -83,7 +83,7 @@ def test_permission_when_a_server_asks_then_the_first_answer_allows_and_words_re
     [
         (hook_forms, "claude", {"tool_name": "Bash", "tool_input": "ls"}),
         (hook_forms, "claude", {"tool_name": "AskUserQuestion", "tool_input": {"questions": 7}}),
-        (hook_forms, "claude", {"tool_name": "Bash", "tool_input": {"command": "x" * form.MOST_CHARS}}),
+        (hook_forms, "claude", {"tool_name": "Bash", "tool_input": {"command": "x" * request_form.MOST_CHARS}}),
         (server_forms, EDIT, {}),
         (server_forms, QUESTION, {"questions": [{"isSecret": True}]}),
         (server_forms, QUESTION, {"questions": [{"options": [{"label": "x"}] * 9}]}),

@@ -12,7 +12,7 @@ import pytest
 from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import Home
-from sot_tui.engine import fold, socket_client
+from sot_tui.engine import next_fleet, socket_client
 from sot_tui.engine.client import (
     Broadcast,
     ClearDone,
@@ -124,7 +124,7 @@ async def test_fleet_when_it_changes_then_it_is_told_and_the_engine_s_very_own(
         assert at.client.fleet.registry.reading is Reading.PRESENT
         put(comm_home, bob=DONE, anna=None)
         await until(lambda: "bob" in at.client.fleet.agents, "the newcomer")
-        await until(lambda: fold._seen(at.client.fleet) == fold._seen(at.engine.fleet), "the very same")
+        await until(lambda: next_fleet._seen(at.client.fleet) == next_fleet._seen(at.engine.fleet), "the very same")
         assert list(at.client.fleet.agents) == list(at.engine.fleet.agents)
         assert "anna" not in at.client.fleet.agents
         assert told == sorted(told) != []

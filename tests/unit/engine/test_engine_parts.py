@@ -17,7 +17,7 @@ from sot_tui.engine import home_watch, operator
 from sot_tui.engine.client import ANOTHER_WRITER, Recovery
 from sot_tui.engine.duties import FIRST_PAUSE, Duties
 from sot_tui.engine.executors import Executor, Pool
-from sot_tui.engine.fold import Event, Faulted, Mended
+from sot_tui.engine.next_fleet import Event, Faulted, Mended
 from sot_tui.engine.registry_observer import Observer
 from sot_tui.session import identity
 

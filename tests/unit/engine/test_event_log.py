@@ -14,7 +14,7 @@ from sot_tui.comm.home import Home
 from sot_tui.engine import event_log
 from sot_tui.engine.client import Happening, What
 from sot_tui.engine.event_log import Journal, Said
-from sot_tui.engine.fold import (
+from sot_tui.engine.next_fleet import (
     AsideIs,
     Event,
     Faulted,

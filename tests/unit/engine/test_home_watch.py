@@ -12,7 +12,7 @@ import pytest
 from sot_tui.comm import frames, inbox, mounts
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.engine import home_watch
-from sot_tui.engine.asks.frozen import frozen
+from sot_tui.engine.asks.frozen_dataclass import frozen
 from sot_tui.engine.desk_store import DeskStore
 from sot_tui.engine.duties import give_up
 from sot_tui.engine.executors import Executor

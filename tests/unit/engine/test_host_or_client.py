@@ -16,7 +16,7 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import Home
-from sot_tui.engine import fold
+from sot_tui.engine import next_fleet
 from sot_tui.engine.client import ClearDone, Outcome, ReadEvents, SetAside, What
 from sot_tui.engine.daemon import until_needless
 from sot_tui.engine.executors import Pool
@@ -48,7 +48,7 @@ async def test_seat_when_it_is_the_first_then_hosts_and_the_second_is_its_client
         await until(lambda: "operator-box" in second.fleet.agents, "the join")
         assert (await second.do(ClearDone("anna"))).good
         assert "done" not in entry(home, "anna")
-        await until(lambda: fold._seen(first.fleet) == fold._seen(second.fleet), "the very same fleet")
+        await until(lambda: next_fleet._seen(first.fleet) == next_fleet._seen(second.fleet), "the very same fleet")
         lines = (await second.do(ReadEvents())).lines
         assert sum(line.what is What.OPERATOR for line in lines) == 1
         told: list[None] = []

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui import cli
-from sot_tui.agents import catalog, custom_agents, report, signs
+from sot_tui.agents import catalog, custom_agents, report, terminal_signs
 from sot_tui.agents.report import Part, Report
 from sot_tui.agents.sessions.handle_links import Link
 from sot_tui.base.clock import stamp
@@ -96,14 +96,14 @@ def test_session_when_replayed_then_each_moment_has_the_reported_state_and_words
 
 
 def told(*texts):
-    found = signs.NO_SIGNS
+    found = terminal_signs.NO_SIGNS
     for text in texts:
-        found = signs.after(found, *(text if isinstance(text, tuple) else ("report", text)), NOW)
+        found = terminal_signs.after(found, *(text if isinstance(text, tuple) else ("report", text)), NOW)
     return found
 
 
 def test_command_when_it_alone_still_runs_then_it_is_work_for_ten_minutes_and_holds_no_wake_back():
-    found = signs.meaning(
+    found = terminal_signs.meaning(
         told("state=working:id=by15vslu7", "state=working:app=claude-code:msg=MSBzaGVsbCBzdGlsbCBydW5uaW5n")
     )
     assert [weigh(Evidence(report=found), NOW + age).state for age in (599, 600)] == [State.WORKING, State.DONE]
@@ -124,7 +124,7 @@ def test_command_when_it_alone_still_runs_then_it_is_work_for_ten_minutes_and_ho
     ],
 )
 def test_signs_when_read_by_an_agents_table_then_they_mean_this(texts, agent, state):
-    found = signs.meaning(told(*texts), catalog.SHIPPED[agent])
+    found = terminal_signs.meaning(told(*texts), catalog.SHIPPED[agent])
     assert (found.state, found.parts) == (state, ())
 
 
@@ -133,7 +133,7 @@ def test_reports_when_of_any_text_then_they_stay_within_bounds_and_cross_whole(f
     found = told(*(f"state={state}:id={name}:msg={words * 500}" for state, name, words in fields))
     assert len(found.report.says) <= report.WORDS_LIMIT
     assert len(found.report.parts) <= report.PARTS_LIMIT
-    assert signs.from_json(json.loads(json.dumps(found))) == found
+    assert terminal_signs.from_json(json.loads(json.dumps(found))) == found
 
 
 @pytest.mark.parametrize(

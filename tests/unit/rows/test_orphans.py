@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcs
 from sot_tui.engine.rows import orphans, run_folder
 from sot_tui.engine.rows.orphans import end_for_good, end_orphan
 from sot_tui.engine.rows.run_folder import Record, Voyage

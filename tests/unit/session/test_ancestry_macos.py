@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from sot_tui.base.proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcs
 from sot_tui.session import ancestry, identity, joining, start as session_start
 from sot_tui.session.ancestry import Judgement, Verdict
 from tests.golden.tables import rows

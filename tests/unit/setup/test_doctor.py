@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.base.proof import Record
+from sot_tui.base.process_proof import Record
 from sot_tui.comm.home import Home, ensure_home, open_entries
 from sot_tui.comm.lock_files import LockIs
 from sot_tui.comm.mounts import LockRecord, Mount

@@ -6,7 +6,7 @@ from types import MappingProxyType
 
 import pytest
 
-from sot_tui.engine.fold import (
+from sot_tui.engine.next_fleet import (
     Event,
     Faulted,
     LockLooked,

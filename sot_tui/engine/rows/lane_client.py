@@ -13,7 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Self
 
-from sot_tui.agents import signs
+from sot_tui.agents import terminal_signs
 from sot_tui.base import peers
 from sot_tui.base.errors import SotError
 from sot_tui.engine.rows import lane_wire, last_screen
@@ -113,7 +113,7 @@ class Lane:
         self._number = 0
         self._asked: dict[int, _Asked] = {}
         self._changed: list[Callable[[], None]] = []
-        self._on_signs: Callable[[signs.Signs], None] = lambda _: None
+        self._on_signs: Callable[[terminal_signs.Signs], None] = lambda _: None
         self._on_closed: list[Callable[[], None]] = []
         self._rows: tuple[lane_wire.Row, ...] = ()
         self._revision = -1
@@ -177,9 +177,9 @@ class Lane:
                 queued=int(first.get("queued", 0)),
                 inputs=int(first.get("inputs", 0)),
                 person_s=None if person is None else float(person),
-                signs=signs.from_json(first["signs"])
+                signs=terminal_signs.from_json(first["signs"])
                 if "signs" in first
-                else signs.of_status(screen.status, screen.title),
+                else terminal_signs.of_status(screen.status, screen.title),
             )
         except (LookupError, TypeError, ValueError, Malformed) as error:
             raise self._broken(f"a screen that cannot be read: {error}") from error
@@ -205,7 +205,7 @@ class Lane:
         if len(self._changed) == 1:
             self._post("watch")
 
-    async def follow(self, told: Callable[[signs.Signs], None]) -> bool:
+    async def follow(self, told: Callable[[terminal_signs.Signs], None]) -> bool:
         """Have `told` called with the signs, now and at each change; an older capsule cannot, which is returned."""
         self._on_signs = told
         return not await self._told("follow")
@@ -359,7 +359,7 @@ class Lane:
                 for changed in tuple(self._changed):
                     changed()
             case "signs":
-                self._on_signs(signs.from_json(message.get("signs")))
+                self._on_signs(terminal_signs.from_json(message.get("signs")))
             case "ended":
                 self.has_ended = True
             case None:

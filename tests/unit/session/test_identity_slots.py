@@ -8,8 +8,8 @@ import pytest
 
 from sot_tui import cli
 from sot_tui.comm.home import Home
-from sot_tui.session import slots
-from sot_tui.session.slots import Finding
+from sot_tui.session import identity_slots
+from sot_tui.session.identity_slots import Finding
 
 SLOTS = {
     "box__ws-alpha-1.txt": ("alpha", "/w/alpha", Finding.AGREES),
@@ -38,7 +38,7 @@ def home(comm_home: Path) -> Home:
 
 def test_slot_when_audited_then_its_key_is_compared_with_the_repo_it_carries(home: Home) -> None:
     """VRB-06: a slot's key must match its `repo=` line, allowing for a suffix or a path qualifier."""
-    found = {slot.handle.removeprefix("h-"): slot.finding for slot in slots.audit(home)}
+    found = {slot.handle.removeprefix("h-"): slot.finding for slot in identity_slots.audit(home)}
     assert found == {file: finding for file, (_, _, finding) in SLOTS.items()}
 
 
