@@ -311,6 +311,10 @@ class SotApp(App[None]):
 
     def toast(self, words: str, *, good: bool, secs: float = _TOAST_SECS) -> None:
         """Show words in a corner for a while."""
+        # Textual takes a toast that expired below another screen out of its holder, and leaves the holder for ever.
+        for holder in (one for screen in self.screen_stack for one in screen.query("ToastHolder")):
+            if holder.is_mounted and not holder.children:
+                holder.remove()
         self.post_message(Notify(alerts.Toast(words, severity="information" if good else "error", timeout=secs)))
 
     def _to_terminal(self, sequence: str) -> None:
