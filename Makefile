@@ -10,7 +10,7 @@ BIN := $(VENV)/bin
 STAMP := $(VENV)/.made-from-pyproject
 
 # Tests wait for processes and terminals most of the time, and start thousands that would each compile the source.
-WORKERS ?= $(shell echo $$(( $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) * 3 )))
+WORKERS ?= $(shell echo $$(( $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) * 4 )))
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
@@ -48,7 +48,7 @@ test: $(STAMP) ## run every test but the torture ones, on all cores (minutes)
 	@test -d tests/screens/__pycache__ || $(BIN)/python -m pytest --collect-only > /dev/null || true # compiled once, not by each worker
 	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
 fast: $(STAMP) ## run what one runs between edits: the unit tests and the contract's rules (under a minute)
-	$(BIN)/python -m pytest -n $$(( $(WORKERS) / 2 )) --dist worksteal -q tests/unit tests/contract
+	$(BIN)/python -m pytest -n $$(( $(WORKERS) * 3 / 8 )) --dist worksteal -q tests/unit tests/contract
 
 check: $(STAMP) ## lint, format, types, arrows, circles, weight, clauses, dependencies
 	$(BIN)/ruff check

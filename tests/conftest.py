@@ -40,22 +40,16 @@ _SAID_BY_A_SESSION = ("SOT_", "COMM_", "CLAUDE", "CODEX", "STEWARD_")
 
 
 def _in_memory():
-    """Return a folder in memory, where a file costs a fraction of the time; /tmp where there is none that will do."""
+    """Return a folder in memory, where a file costs a fraction of the time; None where there is none that will do."""
     try:
         found = os.statvfs("/dev/shm")
     except OSError:
-        return "/tmp"
+        return None
     fits = not found.f_flag & os.ST_NOEXEC and found.f_bavail * found.f_frsize > 2**31
-    return "/dev/shm" if fits and os.access("/dev/shm", os.W_OK) else "/tmp"
+    return "/dev/shm" if fits and os.access("/dev/shm", os.W_OK) else None
 
 
 _MEMORY = _in_memory()
-
-
-def _new_folder(request, prefix):
-    """Make a folder for a test; the long forms, whose flushes are to meet a disk, get one there."""
-    base = "/tmp" if request.node.get_closest_marker("torture") else _MEMORY
-    return Path(os.path.realpath(tempfile.mkdtemp(prefix=prefix, dir=base)))
 
 
 def pytest_collection_finish():
@@ -73,14 +67,14 @@ def pytest_runtest_logfinish():
 
 
 @pytest.fixture(autouse=True)
-def _away_from_home(monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest) -> Iterator[Path]:
+def _away_from_home(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     """Give the test folders of its own, on a path short enough for a socket (107 bytes at most)."""
     for name in list(os.environ):
         if name.startswith(_SAID_BY_A_SESSION):
             monkeypatch.delenv(name)
     # As after `make install`: a command that is shown names this one.
     monkeypatch.setenv("PATH", os.path.dirname(sys.executable), prepend=os.pathsep)
-    folder = _new_folder(request, "")
+    folder = Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-", dir="/tmp")))
     monkeypatch.setenv("SOT_COMM_HOME", str(folder / "comm"))
     for name, below in (
         ("HOME", "home"),
@@ -102,7 +96,11 @@ def comm_home(_away_from_home: Path) -> Path:
 
 @pytest.fixture
 def tmp_path(request: pytest.FixtureRequest) -> Iterator[Path]:
-    """Return a folder that goes with its test; pytest's own stay, and a later run takes minutes to remove them."""
-    folder = _new_folder(request, "test-")
+    """Return a folder that goes with its test; pytest's own stay, and a later run takes minutes to remove them.
+
+    It is in memory, but for the long forms. The comm home is not: there, no session would append to an inbox itself.
+    """
+    base = None if request.node.get_closest_marker("torture") else _MEMORY
+    folder = Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-test-", dir=base)))
     yield folder
     shutil.rmtree(folder, ignore_errors=True)

@@ -172,6 +172,7 @@ def test_dashboard_when_it_was_stopped_all_the_same_then_goes_on_and_gives_the_t
     before = entry(home, "anna")
     one = start()
     one.until_said(b"anna")
+    one.until_said(b"You")  # the engine is there, with its threads
     modes, threads = one.modes_now(), threads_of(one.pid)
     one.child.kill(signal.SIGSTOP)
     until(lambda: is_stopped(one.pid), "it is stopped")

@@ -25,10 +25,10 @@ __all__ = ["supervised"]
 DASHBOARD = """
 import asyncio, os, sys
 from sot_tui.comm.home import home_here
-from sot_tui.engine import client, remote
+from sot_tui.engine import client, socket_client
 
 async def main():
-    engine = await remote.connect(home_here(), os.environ, sys.argv[1], asyncio.to_thread)
+    engine = await socket_client.connect(home_here(), os.environ, sys.argv[1], asyncio.to_thread)
     for command in (client.EndRow(sys.argv[2], remove=False), client.ResumeRow(sys.argv[2])):
         assert (await engine.do(command)).good
     await engine.close()

@@ -28,7 +28,7 @@ from tests.who.test_sockets import findings
 def test_files_when_the_umask_is_open_then_their_writer_closes_them(tmp_path: Path) -> None:
     person = Path(os.environ["HOME"])
     (person / ".claude").mkdir(mode=0o700)
-    code = f"from sot_tui.engine import recording; recording.write('{tmp_path}/a.cast', 80, 24, [])"
+    code = f"from sot_tui.engine import record_verb; record_verb.write('{tmp_path}/a.cast', 80, 24, [])"
     for words in (["sot-tui", "hooks", "install"], ["python", "-c", code]):
         subprocess.run(words, umask=0, capture_output=True, check=True)
     assert list(person.rglob("SKILL.md"))
