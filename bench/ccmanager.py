@@ -28,8 +28,8 @@ if TYPE_CHECKING:
 _VERSION, _BUN = "4.2.3", "1.5.0"
 _AGENTS = 8
 _WINDOWS = {"the list alone": (50, 20), "list and terminal": (120, 40)}
-_SETTLE_SECS, _ROUND_SECS, _ROUNDS = 3.0, 5.0, 3
-"""Both programs have work that comes every five seconds, so a round is as long."""
+_SETTLE_SECS, _ROUND_SECS, _ROUNDS = 12.0, 5.0, 3
+"""A new engine reads every screen for ten seconds. Both programs have work that comes every five, as a round does."""
 _TO_MENU = b"\x05"
 
 

@@ -174,9 +174,10 @@ class Run:
         elif data:
             self._is_ready = True
             self._quiet_since = now
-            self.recording.output(data)
+            is_put_off = unseen and self.emulation.put_off(data, now)
+            self.recording.output(data, later=is_put_off)
             self.foreground.stirred()
-            if unseen and self.emulation.put_off(data, now):
+            if is_put_off:
                 return True
             self.emulation.take(data)
         return False
@@ -300,6 +301,7 @@ class Loop:
             return []
         finally:
             run.emulation.catch_up()
+            run.recording.flush()
 
     def _timeout(self) -> float | None:
         if self._server.busy:

@@ -286,19 +286,22 @@ class Recording:
         self._length = 0
         self._began = 0.0
         self._resume_at = 0.0
+        self._waiting: list[tuple[float, str, str]] = []
         self.lost = 0
         """Characters that the disk has refused since it last took any."""
 
-    def output(self, data: bytes) -> None:
-        """Record what the agent wrote; a character that a read has cut comes with the next."""
-        text = self._decode(data)
-        if text:
-            self._event("o", text)
+    def output(self, data: bytes, *, later: bool = False) -> None:
+        """Record what the agent wrote, now or at the next `flush`; a character that was cut comes with the next."""
+        if text := self._decode(data):
+            self._waiting.append((self._clock.monotonic(), "o", text))
+        if not later:
+            self.flush()
 
     def resized(self, columns: int, lines: int) -> None:
         """Record that the terminal has another size."""
         self._columns, self._lines = columns, lines
-        self._event("r", f"{columns}x{lines}")
+        self._waiting.append((self._clock.monotonic(), "r", f"{columns}x{lines}"))
+        self.flush()
 
     def close(self) -> None:
         """Stop recording."""
@@ -307,22 +310,24 @@ class Recording:
                 self._disk.close(self._descriptor)
             self._descriptor = -1
 
-    def _event(self, kind: str, text: str) -> None:
-        if not self._path:
+    def flush(self) -> None:
+        """Write the events that wait, in one step."""
+        events, self._waiting = self._waiting, []
+        if not self._path or not events:
             return
-        now = self._clock.monotonic()
+        now = events[0][0]
         if now < self._resume_at:
-            self.lost += len(text)
+            self.lost += sum(len(text) for _, _, text in events)
             return
         try:
             if not 0 < self._length < _SEGMENT_BYTES:
                 self._begin_file(now)
             if self.lost:
-                self._write(now, "m", f"{self.lost} characters could not be recorded here")
+                self._write([(now, "m", f"{self.lost} characters could not be recorded here")])
                 self.lost = 0
-            self._write(now, kind, text)
+            self._write(events)
         except OSError:
-            self.lost += len(text)
+            self.lost += sum(len(text) for _, _, text in events)
             self._resume_at = now + PAUSE_SECS
             if self._descriptor >= 0:
                 with suppress(OSError):  # half a line stays then; readers of recordings pass over it
@@ -339,9 +344,9 @@ class Recording:
         header = {"version": 2, "width": self._columns, "height": self._lines, "timestamp": int(self._clock.now())}
         self._put(json.dumps(header) + "\n")
 
-    def _write(self, now: float, kind: str, text: str) -> None:
+    def _write(self, events: list[tuple[float, str, str]]) -> None:
         # Escaped down to ASCII, so that nothing in the file acts in the terminal of whoever looks into it.
-        self._put(f'[{now - self._began:.3f}, "{kind}", {json.dumps(text)}]\n')
+        self._put("".join(f'[{at - self._began:.3f}, "{kind}", {json.dumps(text)}]\n' for at, kind, text in events))
 
     def _put(self, line: str) -> None:
         data = line.encode()
