@@ -136,7 +136,8 @@ def test_end_when_any_step_fails_then_the_record_is_the_old_or_the_new_one(tmp_p
 def test_recording_when_read_then_it_is_what_was_written_with_its_times_and_sizes(row: str) -> None:
     clock = JumpingClock()
     one = made(row, RUNS[0]).recording(clock, 80, 24)
-    one.output("pr\x1b[2mompt ❯ ".encode())
+    one.output("pr\x1b[2mompt ❯ ".encode(), later=True)
+    assert not Path(run_folder.folder(row, RUNS[0]), "run.cast").exists()
     clock.pass_(1.25)
     one.output("é".encode()[:1])
     one.output("é".encode()[1:] + b"\xff")
