@@ -447,7 +447,7 @@ async def _host(
     """Load the engine when the first frame stands, and sit at it until the app has ended; return what is to be told."""
     await app.shown.wait()
     try:
-        known = await _list_early(home, config, app, client) if app.is_running else None
+        known = await _list_early(home, config, app, client) if app.is_running and not readonly else None
         from sot_tui.engine.host_or_client import seat_here
 
         seat = seat_here(home, os.environ, readonly=readonly, shown=known)

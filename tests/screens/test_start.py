@@ -61,6 +61,7 @@ cli.main([])
 """
     with Pane([sys.executable, "-c", code], os.environ, str(comm_home)) as pane:
         pane.until("early")
+        assert "undo" not in pane.shown()  # no frame offers keys that apply to nothing
 
 
 @pytest.fixture
