@@ -59,6 +59,8 @@ class _Stop:
 
 def _inotify(folders: Collection[str]) -> int | None:
     """Return a descriptor that becomes readable when one of the folders changes; None where there is none to be had."""
+    if os.environ.get("WATCHFILES_FORCE_POLLING") or "microsoft" in os.uname().release.lower():
+        return None  # `watchfiles` polls there, and would find the change when its thread rests again
     with suppress(AttributeError, OSError):
         libc = ctypes.CDLL(None)
         descriptor: int = libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC)

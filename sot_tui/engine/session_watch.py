@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from contextlib import suppress
+from contextlib import aclosing, suppress
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
@@ -74,7 +74,7 @@ class SessionWatch:
     async def run(self, well: Callable[[], None]) -> None:
         """Look for ever."""
         core, watched = self._core, set[str]()
-        watcher: asyncio.Task[None] | None = None
+        watcher: asyncio.Task[bool] | None = None
         unheard = core.listen(self._fleet_changed)
         try:
             while True:
@@ -94,7 +94,7 @@ class SessionWatch:
                     core.tell(Mended("agents' files"))
                 well()
                 folders = self._machine.watched | ({handle_links.folder(core.environ)} if linked else set())
-                if folders != watched:
+                if folders != watched or (watcher and watcher.done() and watcher.result()):
                     await _end(watcher)
                     watched, watcher = folders, asyncio.create_task(self._watch(folders)) if folders else None
                     self._hint.set()  # for what happens until it watches
@@ -157,12 +157,19 @@ class SessionWatch:
                 loop.remove_reader(descriptor)
         await asyncio.sleep(max(0.0, began + PAUSE_SECS - loop.time()))
 
-    async def _watch(self, folders: set[str]) -> None:
+    async def _watch(self, folders: set[str]) -> bool:
+        """Give hints. Return True when a folder itself has changed: one that was made anew has to be watched anew."""
         # A folder may go, or no watch be left: the tick is the truth.
         with suppress(OSError, RuntimeError, ExceptionGroup):
-            async for changed in folder_changes.batches(folders, None, secs=60, step_ms=STEP_MS, most_ms=1):
-                if changed:
-                    self._hint.set()
+            async with aclosing(folder_changes.batches(folders, None, secs=60, step_ms=STEP_MS, most_ms=1)) as batches:
+                async for changed in batches:
+                    if changed & folders:
+                        break
+                    if changed:
+                        self._hint.set()
+            self._hint.set()
+            return True
+        return False
 
 
 def _folder_of(session: Session) -> str:
@@ -172,7 +179,7 @@ def _folder_of(session: Session) -> str:
     return os.path.join(session.folder, table.folder_in(said)) if said else ""
 
 
-async def _end(watcher: asyncio.Task[None] | None) -> None:
+async def _end(watcher: asyncio.Task[bool] | None) -> None:
     if watcher is not None:
         watcher.cancel()
         await asyncio.wait({watcher})

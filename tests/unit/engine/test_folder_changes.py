@@ -3,11 +3,17 @@
 import asyncio
 import os
 import sys
+from pathlib import Path
 
 import pytest
 
+from sot_tui.comm.home import Home
 from sot_tui.engine import folder_changes
+from sot_tui.engine.core import Core
+from sot_tui.engine.doors.requests import Requests
 from sot_tui.engine.duties import give_up
+from sot_tui.engine.session_watch import SessionWatch
+from sot_tui.fleet.values import Fleet, Stance
 from tests.unit.engine.test_engine_home import until
 
 linux = pytest.mark.skipif(sys.platform != "linux", reason="inotify")
@@ -54,10 +60,26 @@ async def test_watcher_when_nothing_happens_then_it_takes_no_step_and_each_kind_
         os.fstat(steps[0].events)
 
 
-async def test_watcher_when_the_kernel_gives_no_descriptor_then_it_looks_step_by_step(tmp_path, steps, monkeypatch):
-    monkeypatch.setattr(folder_changes, "_inotify", lambda _: None)
+async def test_watcher_when_watchfiles_polls_then_it_never_rests(tmp_path, steps, monkeypatch):
+    monkeypatch.setenv("WATCHFILES_FORCE_POLLING", "1")
     task, told = following(tmp_path)
     await until(lambda: len(steps) > 2, "it goes on")
     (tmp_path / "made").touch()
     await until(lambda: "made" in told, "the change")
     await give_up(task)
+
+
+@linux
+async def test_sessions_when_their_folder_is_made_anew_then_it_is_watched_anew(comm_home, steps):
+    folder = Path.home() / ".claude/sessions"
+    folder.mkdir(parents=True)
+    core = Core(Home(str(comm_home)), os.environ, Fleet(stance=Stance.VIEWER))
+    task = asyncio.create_task(SessionWatch(core, Requests(core), "", 900).run(lambda: None))
+    try:
+        await until(lambda: steps, "it watches")
+        folder.rmdir()
+        folder.mkdir()
+        await until(lambda: len(set(steps)) > 1, "another watch")
+    finally:
+        await give_up(task)
+        await core.close()
