@@ -33,7 +33,7 @@ async def main():
         assert (await engine.do(command)).good
     await engine.close()
 
-remote.GREET_SECS = 60
+socket_client.GREET_SECS = 60
 asyncio.run(main())
 """
 

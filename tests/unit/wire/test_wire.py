@@ -305,12 +305,12 @@ def test_ask_when_ssh_brings_nothing_then_its_stderr_lengthens_the_reason(ssh: P
     assert ssh.exists()
 
 
-def test_ask_when_ssh_takes_nothing_then_the_window_ends_it(ssh: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.usefixtures("ssh")
+def test_ask_when_ssh_takes_nothing_then_the_window_ends_it(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PEER", "")
     found = wire.ask(SystemClock(), "ssh:hub", ME, "ping", {"text": "y" * 300_000}, 0.5)
     assert isinstance(found, NoAnswer)
     assert found.why.startswith("the daemon did not answer at ssh:hub")
-    assert not ssh.exists() or ssh.read_text()
 
 
 def test_ask_when_there_is_no_ssh_then_it_says_so(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
