@@ -12,6 +12,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from importlib.util import cache_from_source
 from pathlib import Path
 from typing import NamedTuple
 
@@ -253,16 +254,22 @@ def _is_noticed(copy: Path, one: Mutation) -> bool:
     whole = path.read_text(encoding="utf-8")
     if whole.count(one.was) != 1:
         raise SystemExit(f"{one.what}: {one.file} does not hold it once: {one.was}")
-    path.write_text(whole.replace(one.was, one.now), encoding="utf-8")
+    _write(path, whole.replace(one.was, one.now))
     try:
         return _failed(copy, one.test)
     finally:
-        path.write_text(whole, encoding="utf-8")
+        _write(path, whole)
+
+
+def _write(path: Path, source: str) -> None:
+    """Replace a module, and drop its bytecode: Python would trust that for a file of the same size and second."""
+    path.write_text(source, encoding="utf-8")
+    Path(cache_from_source(str(path))).unlink(missing_ok=True)
 
 
 def _failed(copy: Path, test: str) -> bool:
     command = [sys.executable, "-m", "pytest", "-q", "-x", "-p", "no:cacheprovider", *test.split(" ")]
-    environ = {**os.environ, "PYTHONPATH": str(copy), "PYTHONDONTWRITEBYTECODE": "1"}
+    environ = {**os.environ, "PYTHONPATH": str(copy), "PYTHONDONTWRITEBYTECODE": ""}
     return subprocess.run(command, cwd=copy, env=environ, capture_output=True, check=False).returncode == 1
 
 
