@@ -68,7 +68,7 @@ def seconds_of(text: object) -> float | None:
 
 def is_stamp_shape(text: object) -> bool:
     """Tell whether `text` is a string of exactly the 20-byte shape `YYYY-MM-DDTHH:MM:SSZ`, whatever its digits say."""
-    return isinstance(text, str) and len(text) == _STAMP_CHARS and _has_stamp_shape(text)
+    return isinstance(text, str) and len(text) == _STAMP_CHARS and text.translate(_AS_NINES) == _SHAPE
 
 
 def is_live_stamp(seen: object, now: float, secs: float) -> bool:
@@ -80,7 +80,7 @@ def is_live_stamp(seen: object, now: float, secs: float) -> bool:
     return isinstance(seen, str) and is_stamp_shape(seen) and seen > stamp(now - secs)
 
 
-_AS_NINES = str.maketrans("012345678", "9" * 9)
+_SHAPE, _AS_NINES = "9999-99-99T99:99:99Z", str.maketrans("012345678", "9" * 9)
 
 # Each look at a fleet asks for the same few thousand stamps again, once for each line and each rule.
 
@@ -90,9 +90,9 @@ def _stamp_of(seconds: int) -> Stamp:
     return Stamp(time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds)))
 
 
-@lru_cache(maxsize=8192)
+@lru_cache(maxsize=2048)
 def _moment_of(text: str) -> float | None:
-    if not _has_stamp_shape(text):
+    if not is_stamp_shape(text):
         return None
     midnight, hour, minute, second = _midnight_of(text[:10]), int(text[11:13]), int(text[14:16]), int(text[17:19])
     if midnight is None or not (hour < 24 and minute < 60 and second < 61):
@@ -107,11 +107,6 @@ def _midnight_of(date: str) -> int | None:
 
     year, month, day = map(int, date.split("-"))
     return calendar.timegm((year, month, day, 0, 0, 0)) if year and 1 <= month <= 12 and 1 <= day <= 31 else None
-
-
-@lru_cache(maxsize=8192)
-def _has_stamp_shape(text: str) -> bool:
-    return text.translate(_AS_NINES) == "9999-99-99T99:99:99Z"
 
 
 def age_text(seconds: float) -> str:

@@ -67,7 +67,7 @@ def plain(text: str) -> str:
     return _plain_again(text) if len(text) <= _SHORT_CHARS else _even(visible(text))
 
 
-@lru_cache(4096)
+@lru_cache(2048)
 def _plain_again(text: str) -> str:
     """Return what a look shows that the next look asks for again: handles, summaries, hosts."""
     return _even(visible(text))

@@ -2,7 +2,8 @@
 
 The usual pace is taken to be a message and a turn for each agent in ten minutes, a row replaced in as many, and a key
 in twenty seconds. Four of the rows are shells that print a log. What is held and spent in the last sixth is compared
-with the second sixth, which begins after ten minutes. `FLAT_SECS` is the length, at least 60.
+with the second sixth, which begins after ten minutes. `FLAT_SECS` is the length, at least 60; `FLAT_STEP` is
+how long each of those seconds really takes.
 """
 
 import os
@@ -28,6 +29,7 @@ from tests.screens.real import put
 from tests.stress.test_soak import Day
 
 SECONDS = max(60, int(os.environ.get("FLAT_SECS", "3600")))
+STEP = float(os.environ.get("FLAT_STEP", "1"))
 pytestmark = [pytest.mark.soak, pytest.mark.torture, pytest.mark.timeout(2 * SECONDS + 900)]
 AGENTS, SHELLS, SAMPLES = 56, 4, 60
 SHELL = "#!/bin/sh\nseq 2100; while sleep 1; do seq -f 'line %g of a build' 20; done\n"
@@ -86,7 +88,7 @@ class Hour(Day):
             if second % 60 == 45:
                 assert "error" not in asked(self.socket, "workspace.destroy", {"workspace_id": shells.popleft()})
                 shells.append(self._shell(f"shell{second}"))
-            pane.drain(max(0.1, began + second + 1 - time.monotonic()))
+            pane.drain(max(0.1, began + (second + 1) * STEP - time.monotonic()))
             pane.forget()
             self._reap()
             if second % (SECONDS // SAMPLES) == 0:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from enum import Enum
 
 from sot_tui.engine.asks.command import Command
@@ -43,7 +44,7 @@ class What(Enum):
     """A duty failed, is tried again, works again; the watch began anew."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Happening:
     """One line of the event log: something the engine did or decided. Its text may quote foreign text."""
 
