@@ -14,7 +14,7 @@ from sot_tui.comm import registry_lock
 from sot_tui.engine import event_log
 from sot_tui.engine.client import What
 from sot_tui.engine.event_log import Journal
-from sot_tui.engine.executors import Executor, share_one_heap
+from sot_tui.engine.executors import Executor
 from sot_tui.engine.next_fleet import Event, Happened, Logged, Mended, fold
 
 if TYPE_CHECKING:
@@ -46,7 +46,6 @@ class Core:
         self.may_write.set()
         self._resting = 0
         self._listeners: list[Callable[[], None]] = []
-        share_one_heap()
         self._executors = {name: Executor(name) for name in _EXECUTORS}
 
     async def close(self) -> None:

@@ -8,7 +8,6 @@ up nothing else. Work in a thread cannot be cancelled: who awaits it may go, the
 from __future__ import annotations
 
 import asyncio
-import ctypes
 import queue
 import threading
 from contextlib import suppress
@@ -19,14 +18,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 T = TypeVar("T")
-_ARENA_MAX = -8
-"""glibc's number of that setting (mallopt(3))."""
-
-
-def share_one_heap() -> None:
-    """Have new threads use one heap. glibc gives each its own, and each of those keeps the most that it ever held."""
-    with suppress(AttributeError, OSError):
-        ctypes.CDLL(None).mallopt(_ARENA_MAX, 1)
 
 
 class InThread(Protocol):

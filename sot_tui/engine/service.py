@@ -39,6 +39,7 @@ from sot_tui.engine.next_fleet import (
 from sot_tui.engine.registry_observer import Observer
 from sot_tui.engine.rows.row import BOOT_AT_ONCE
 from sot_tui.engine.session_watch import SessionWatch
+from sot_tui.engine.upkeep import free_memory
 from sot_tui.engine.upkeep.comm_home import HomeKeeper
 from sot_tui.engine.upkeep.live_stamps import Stamps
 from sot_tui.engine.upkeep.notifying import Notifying
@@ -161,6 +162,7 @@ class Engine:
         self._duties.start("watch", self._watch)
         self._duties.start("sessions", self._see_sessions)
         self._duties.start("decisions", self._notifying.follow)
+        self._duties.start("memory", free_memory.keep)
         return self
 
     async def __aexit__(

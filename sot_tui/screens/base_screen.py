@@ -185,7 +185,7 @@ class Place(Screen[T]):
         """What was closed may have left a draft, which the top bar counts."""
         if not self.stack_updates and len(self.app.screen_stack) == 1:
             event.refresh_styles = False  # the first frame: every piece was styled a moment ago
-            self.show_keys()
+        self.show_keys()
         if top := self.query_one_optional(TopBar):
             top.tell()
 
