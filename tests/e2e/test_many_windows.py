@@ -407,7 +407,7 @@ def test_wakes_when_each_host_ends_in_its_own_way_then_none_is_missed_and_none_c
         windows.served_by(host)
         assert holder().what == {"window": "dashboard", "daemon": "daemon"}[way.heir]
         session.is_woken_once(2 * DEADLINE_S)
-        until(lambda: session.stamped() >= ended, "the next host stamps the row's handle")
+        until(lambda: session.stamped() >= ended, "the next host stamps the row's handle", STAMP_SECS + DEADLINE_S)
         if way.slow:
             session.mail()
             until(lambda: len(session.said("submitted")) > 1, "the next host wakes for newer mail")
