@@ -255,7 +255,7 @@ def test_run_when_a_service_manager_listens_then_told_and_no_row_inherits_it(dae
         address = daemons.box.comm.parent / "notify"
         manager.bind(str(address))
         manager.settimeout(DEADLINE_S)
-        one = daemons.serve(NOTIFY_SOCKET=str(address), WATCHDOG_USEC="100000")
+        one = daemons.serve(NOTIFY_SOCKET=str(address), WATCHDOG_USEC="800000")
         heard = [manager.recv(100) for _ in range(4)]
         assert heard == [b"READY=1", b"WATCHDOG=1", b"WATCHDOG=1", b"WATCHDOG=1"]
         environ = daemons.box.env
@@ -264,6 +264,8 @@ def test_run_when_a_service_manager_listens_then_told_and_no_row_inherits_it(dae
         row = Path(environ["XDG_STATE_HOME"], "sot", "workspaces", str(made["workspace_id"]))
         capsule = next(each for each in _processes() if str(row) in each[1])
         assert b"NOTIFY_SOCKET" not in Path(f"/proc/{capsule[0]}/environ").read_bytes()
+        while select.select([manager], [], [], 0)[0]:  # ten fill its queue, and the next one is dropped
+            manager.recv(100)
         one.send_signal(signal.SIGTERM)
         while (said := manager.recv(100)) == b"WATCHDOG=1":
             pass
