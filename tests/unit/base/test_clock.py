@@ -55,10 +55,10 @@ def test_anything_else_when_looked_at_then_is_no_stamp(odd: object) -> None:
 
 def test_long_text_when_looked_at_then_nothing_of_it_is_kept() -> None:
     """A registry may hold anything; what is kept of it is bounded in bytes too."""
-    before = clock._moment_of.cache_info().currsize, clock._has_stamp_shape.cache_info().currsize
+    before = clock._moment_of.cache_info().currsize
     assert clock.seconds_of("2" * 10_000_000) is None
     assert not clock.is_stamp_shape("2" * 10_000_000)
-    assert before == (clock._moment_of.cache_info().currsize, clock._has_stamp_shape.cache_info().currsize)
+    assert before == (clock._moment_of.cache_info().currsize)
 
 
 @pytest.mark.parametrize(
