@@ -498,5 +498,7 @@ class TerminalPicture(Widget, can_focus=True):
         if not top <= place < top + self.size.height:
             await self._look_at(place - self.size.height // 2)
         else:
+            if self._back is not None and self._viewer is not None:
+                await self._learn(self._viewer)  # the search before may have been cancelled before its rows came
             self.repaint()
             self.post_message(self.Changed())
