@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import sys
 from contextlib import asynccontextmanager
@@ -229,6 +230,18 @@ async def test_search_when_looking_then_the_last_place_is_shown_and_further_ones
         await one.until_shown("line 1\n")
         await one.type("escape", "escape")
         await one.opened.until(one.opened.nav.has_list, "the list")
+
+
+async def test_search_when_the_one_before_was_cancelled_as_it_scrolled_then_the_rows_still_come(comm_home):
+    """Each key that is typed into the search cancels the search for the keys before."""
+    async with rowed(comm_home, "/bin/sh", "-c", "seq -f 'line %g' 900; exec cat", key="v") as one:
+        await one.until_shown("line 900")
+        searching = asyncio.create_task(one.view.search("line 123"))
+        while not one.view.looks_back:  # noqa: ASYNC110  (the very round of the loop counts)
+            await asyncio.sleep(0)
+        searching.cancel()
+        await one.view.search("line 123")
+        assert "line 123" in one.view.text
 
 
 async def test_mark_when_dragged_then_it_is_copied_without_the_blanks_behind_it(comm_home: Path) -> None:
