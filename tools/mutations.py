@@ -90,7 +90,7 @@ MUTATIONS = (
           "        if True:\n            unlink"),
     _lock("what cannot be read is not held", "    except OSError:\n        return True\n    if held.identity",
           "    except OSError:\n        return False\n    if held.identity"),
-    _lock("a folder in its place is a dead holder's", "if holder is None:\n            return self.blocked_by(at)",
+    _lock("a folder in its place is a dead holder's", "if holder is None:\n            return stopped_by_lock(at)",
           "if holder is None:\n            return _Removed(self.me)"),
     _proof("the start tick is ignored", "if start_now != record.start:", "if False:"),
     _proof("a start that was not read proves", "if UNREAD in {start_now, record.start}:", "if False:"),

@@ -6,13 +6,11 @@ from enum import Enum
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import Proof, Record
-from sot_tui.comm.lock_files import (
-    Content,
-    LockIs,
-)
+from sot_tui.comm.lock_files import Content, LockIs
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
+
 RELEASED = "it was released just then"
 
 
@@ -100,9 +98,15 @@ def stopped_by_marker(at: Content, marker: str, holder: Record, dead: str) -> Bl
     return Blocked(End.UNPASSABLE, f"its reclaim marker {marker} {nobody}, so no reclaim can pass it", holder)
 
 
-def names_nobody(at: Content) -> str:
-    """Return what is said of a record that does not parse."""
-    return f"its record names no holder ({at.text})"
+def stopped_by_lock(at: Content) -> Blocked:
+    """Return why a lock without a readable record ends the try."""
+    if at.state is LockIs.FREE:
+        return Blocked(End.NOT_TAKEN, RELEASED)
+    if at.state is LockIs.UNREADABLE:
+        return Blocked(End.NOT_TAKEN, f"its record could not be read ({at.text})")
+    if at.state is LockIs.OLDER_VERSION:
+        return Blocked(End.UNPASSABLE, "held by an older version that records no holder")
+    return Blocked(End.UNPASSABLE, f"its record names no holder ({at.text})")
 
 
 def whole_seconds(age: float) -> str:

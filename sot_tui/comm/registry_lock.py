@@ -15,10 +15,9 @@ from enum import Enum
 
 from sot_tui.base.clock import seconds_said
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.process_proof import Proof, Record, Verdict, is_own, judge
+from sot_tui.base.process_proof import Proof, Record, is_own, judge
 from sot_tui.base.race_points import reach
 from sot_tui.comm.lock_files import (
-    MARKER_PREFIX,
     Content,
     LockIs,
     age_of_lock,
@@ -36,9 +35,7 @@ from sot_tui.comm.lock_sentences import (
     End,
     clear_recovery,
     failed_line,
-    marker_of_nobody,
-    names_nobody,
-    recovery_for,
+    stopped_by_lock,
     stopped_by_marker,
 )
 
@@ -74,14 +71,8 @@ TURN_S = 15.0
 OVERTAKEN_S = SETTLE_S + 1.0
 """Seconds that `clear` gives a live process that is reclaiming the same lock to finish."""
 
-NEVER = float("inf")
-"""The deadline of a call that has none."""
-
 VANISHED_TRIES = 3
 """How often a walk tries a marker anew that was removed between two looks."""
-
-
-_OLDER = "held by an older version that records no holder"
 
 
 class Held(NamedTuple):
@@ -123,47 +114,6 @@ class NotCleared(NamedTuple):
 
     sentence: str
     """Why, and the recovery that the FAILED line names."""
-
-
-class LockLook(NamedTuple):
-    """What a look found; it took nothing and wrote nothing, and may be outdated already."""
-
-    state: LockIs
-    record: Record | None = None
-    """The holder, where one is named."""
-    age_s: float = 0.0
-    """Seconds since the lock was taken, by the file's own time; never negative."""
-    verdict: str = ""
-    """The proof in plain words; empty for a free lock."""
-    provable: bool = False
-    """Whether this box proves the holder dead, so that `clear` may remove the lock."""
-    recovery: str = ""
-    """What a person can do: the last sentence of the FAILED line."""
-    sentence: str = ""
-    """The whole FAILED line, without a prefix."""
-
-
-class Marker(NamedTuple):
-    """One reclaim marker: a process said that it clears the lock of a dead one."""
-
-    path: str
-    of: Record
-    """Whose death it marks."""
-    state: LockIs
-    """What stands there."""
-    by: Record | None = None
-    """Who made it, where that is named."""
-    verdict: str = ""
-    """What this box can say about its maker, in words."""
-
-
-class Markers(NamedTuple):
-    """The reclaim markers of a comm home."""
-
-    chain: tuple[Marker, ...] = ()
-    """Those of the lock as it stands: its holder's, the one of that one's maker, and so on."""
-    others: int | None = 0
-    """How many more there are, kept for good (RCL-06); None when the folder could not be listed."""
 
 
 class _Removed(NamedTuple):
@@ -237,6 +187,11 @@ def release(home: Home, held: Held) -> None:
     reach("lock.released")
 
 
+def somebody_is_inside() -> bool:
+    """Tell whether a thread of this process has the turn."""
+    return _turn.locked()
+
+
 def still_held(home: Home, held: Held) -> bool:
     """Tell whether the lock is still the one that was taken; what cannot be read is taken to be.
 
@@ -265,59 +220,6 @@ def clear(home: Home) -> Cleared | Free | NotCleared:
         return _cleared(home)
     finally:
         _turn.release()
-
-
-def look(home: Home) -> LockLook:
-    """Look at the lock: its holder, its age and what this box can say about it. Nothing is taken or written."""
-    at = read_afresh(home, home.lock)
-    if at.state is LockIs.FREE:
-        return LockLook(LockIs.FREE)
-    age = age_of_lock(home)
-    if age is None:
-        return LockLook(LockIs.FREE)
-    waiter = _Waiter(home, NEVER)
-    if at.record is None:
-        blocked = waiter.blocked_by(at)
-        verdict = {
-            LockIs.OLDER_VERSION: "cannot be proved anywhere: an older version's lock names no holder",
-            LockIs.UNPARSABLE: "cannot be proved anywhere: the record names no holder",
-        }.get(at.state, "cannot be proved: the record could not be read")
-        return LockLook(
-            at.state, None, age, verdict, False, recovery_for(home, blocked), failed_line(home, blocked, age)
-        )
-    judged = waiter.judged(at.record)
-    blocked = Blocked(End.HELD, judged.why, at.record, at.record, judged.proof)
-    left = is_own(at.record, waiter.me) and not _turn.locked()
-    return LockLook(
-        LockIs.HELD,
-        at.record,
-        age,
-        "left by a thread of this process" if left else judged.words,
-        judged.dead or left,
-        recovery_for(home, blocked),
-        failed_line(home, blocked, age),
-    )
-
-
-def markers(home: Home, holder: Record | None) -> Markers:
-    """Look at the reclaim markers that stand between a taker and the lock of `holder`. Nothing is taken or written."""
-    waiter = _Waiter(home, NEVER)
-    passed, chain = [], []
-    while holder is not None and holder not in passed:
-        passed.append(holder)
-        path = marker_path(home, holder)
-        at = read_afresh(home, path)
-        if at.state is LockIs.FREE:
-            break
-        verdict = waiter.judged(at.record).words if at.record else marker_of_nobody(at)
-        chain.append(Marker(path, holder, at.state, at.record, verdict))
-        holder = at.record
-    try:
-        marked = [name for name in home.disk.listdir(home.path) if name.startswith(MARKER_PREFIX)]
-    except OSError:
-        return Markers(tuple(chain), None)
-    known = {os.path.basename(marker.path) for marker in chain}
-    return Markers(tuple(chain), len([name for name in marked if name not in known]))
 
 
 class _Waiter:
@@ -376,10 +278,10 @@ class _Waiter:
         at = read_afresh(self.home, self.home.lock)
         holder = at.record
         if holder is None:
-            return self.blocked_by(at)
+            return stopped_by_lock(at)
         own = is_own(holder, self.me)
         if not own:
-            judged = self.judged(holder)
+            judged = judge(holder, self.me, self.home.procs.start_of)
             if not judged.dead:
                 return Blocked(End.HELD, judged.why, holder, holder, judged.proof)
         reach("lock.judged")
@@ -434,7 +336,7 @@ class _Waiter:
                 named = at.record.line.rstrip("\n")
                 why = f"its reclaim marker {marker} names {named}, which its reclaim chain already holds, so no reclaim"
                 return Blocked(End.UNPASSABLE, f"{why} can pass it", holder)
-            judged = self.judged(at.record)
+            judged = judge(at.record, self.me, self.home.procs.start_of)
             if not judged.dead:
                 who = f"{at.record.name} pid {at.record.pid}"
                 why = f"{dead}, but its reclaim by {who} did not finish: {judged.why}"
@@ -444,21 +346,9 @@ class _Waiter:
                 why = f"{dead}, but its reclaim chain was still being walked at the deadline"
                 return Blocked(End.HELD, why, holder, at.record, judged.proof)
 
-    def judged(self, record: Record) -> Verdict:
-        """Judge whether the process that a record names is dead."""
-        return judge(record, self.me, self.home.procs.start_of)
-
-    def blocked_by(self, at: Content) -> Blocked:
-        """Return why a lock without a readable record ends the try."""
-        if at.state is LockIs.FREE:
-            return Blocked(End.NOT_TAKEN, RELEASED)
-        if at.state is LockIs.UNREADABLE:
-            return Blocked(End.NOT_TAKEN, f"its record could not be read ({at.text})")
-        return Blocked(End.UNPASSABLE, _OLDER if at.state is LockIs.OLDER_VERSION else names_nobody(at))
-
     def _taken_meanwhile(self, at: Content) -> Blocked:
         if at.record is None:
-            return self.blocked_by(at)
+            return stopped_by_lock(at)
         return Blocked(End.HELD, "it took the lock during the reclaim", at.record, at.record, None)
 
     def _is_late(self) -> bool:
@@ -476,7 +366,7 @@ class _Waiter:
         if at.record is not None and at.record != blocked.holder:
             blocked = Blocked(End.HELD, "it took the lock just then", at.record, at.record, None)
         elif at.record is None and blocked.holder is not None:
-            blocked = self.blocked_by(at)
+            blocked = stopped_by_lock(at)
         return NotTaken(failed_line(home, blocked, age), blocked.holder)
 
 
@@ -498,7 +388,7 @@ def _take_turn(home: Home, deadline: float) -> bool:
 
 
 def _cleared(home: Home) -> Cleared | Free | NotCleared:
-    waiter = _Waiter(home, NEVER)
+    waiter = _Waiter(home, float("inf"))
     until = home.clock.monotonic() + OVERTAKEN_S
     first = read_afresh(home, home.lock)
     if first.state is LockIs.FREE:

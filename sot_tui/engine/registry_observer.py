@@ -9,7 +9,7 @@ from __future__ import annotations
 import stat
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import registry as book_of, registry_lock
+from sot_tui.comm import lock_look, registry as book_of, registry_lock
 from sot_tui.comm.lock_files import LockIs
 from sot_tui.engine.client import ANOTHER_WRITER, Locks, Recovered, Recovery
 from sot_tui.engine.next_fleet import LockLooked, RegistryRead, RegistryUnread
@@ -61,14 +61,14 @@ class Observer:
 
     def locks(self) -> Locks:
         """Look at every lock: the registry's with its markers, and the inboxes'."""
-        found = registry_lock.look(self._home)
+        found = lock_look.look(self._home)
         self._inboxes = proc_locks.since(self._inboxes, proc_locks.look(self._home))
-        markers = registry_lock.markers(self._home, found.record)
+        markers = lock_look.markers(self._home, found.record)
         return Locks(looks.lock_state(self._home, found), markers, self._inboxes)
 
     def lock(self) -> LockLooked:
         """Look at the registry lock."""
-        found, cleared = registry_lock.look(self._home), None
+        found, cleared = lock_look.look(self._home), None
         if self._dead and found.record != self._dead and (found.record or found.state is LockIs.FREE):
             cleared, self._dead = self._cleared(self._dead), None
         if found.provable:
@@ -77,7 +77,7 @@ class Observer:
 
     def _cleared(self, dead: Record) -> LockCleared:
         """Return who cleared a dead holder's lock: the last marker in its chain names them (RCL-06)."""
-        chain, record = registry_lock.markers(self._home, dead).chain, dead.line.rstrip("\n")
+        chain, record = lock_look.markers(self._home, dead).chain, dead.line.rstrip("\n")
         if not chain:
             by = "hand"
         elif (who := chain[-1].by) is None:
@@ -90,7 +90,7 @@ class Observer:
 
     def recover(self, record: str) -> Recovered:
         """Clear the lock if it still names `record` and this box still proves its holder dead."""
-        look = registry_lock.look(self._home)
+        look = lock_look.look(self._home)
         if look.state is LockIs.FREE:
             return Recovered(Recovery.ANOTHER, f"{ANOTHER_WRITER}: the registry lock is free")
         state = looks.lock_state(self._home, look)

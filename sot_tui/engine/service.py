@@ -28,14 +28,7 @@ from sot_tui.engine.executors import Pool
 from sot_tui.engine.home_watch import Mailboxes, watch
 from sot_tui.engine.hosting import HOST_TRY_SECS, Hosting
 from sot_tui.engine.mail.mailroom import Mailroom
-from sot_tui.engine.next_fleet import (
-    AsideIs,
-    Faulted,
-    Happened,
-    MailCounted,
-    RowsAre,
-    WakesAre,
-)
+from sot_tui.engine.next_fleet import AsideIs, Faulted, Happened, MailCounted, RowsAre, WakesAre
 from sot_tui.engine.registry_observer import Observer
 from sot_tui.engine.rows.row import BOOT_AT_ONCE
 from sot_tui.engine.session_watch import SessionWatch

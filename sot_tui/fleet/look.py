@@ -16,21 +16,11 @@ from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.discovery import Machine
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm import inbox, names, registry, registry_lock
+from sot_tui.comm import inbox, lock_look, names, registry
 from sot_tui.comm.lock_files import LockIs
 from sot_tui.comm.registry import Registry, Unread
 from sot_tui.fleet import from_registry, session_lines, set_aside, unopened_mail, wake_reasons
-from sot_tui.fleet.values import (
-    WEDGED_SECS,
-    Fault,
-    Fleet,
-    LockPhase,
-    LockState,
-    Mail,
-    MailCount,
-    RowSeen,
-    looked,
-)
+from sot_tui.fleet.values import WEDGED_SECS, Fault, Fleet, LockPhase, LockState, Mail, MailCount, RowSeen, looked
 from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
@@ -61,10 +51,10 @@ _PHASES = {
 
 def lock(home: Home) -> LockState:
     """Look at the registry lock."""
-    return lock_state(home, registry_lock.look(home))
+    return lock_state(home, lock_look.look(home))
 
 
-def lock_state(home: Home, found: registry_lock.LockLook) -> LockState:
+def lock_state(home: Home, found: lock_look.LockLook) -> LockState:
     """Return a look at the registry lock as the fleet holds it."""
     record = found.record
     return LockState(

@@ -26,7 +26,7 @@ from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.comm.registry_lock import Marker
+    from sot_tui.comm.lock_look import Marker
     from sot_tui.engine.client import Locks
     from sot_tui.fleet.proc_locks import Hold, Process
     from sot_tui.fleet.values import LockState

@@ -18,7 +18,7 @@ from sot_tui.base.errors import Exit, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_proof import own_record
 from sot_tui.base.text import speaks_utf8, visible
-from sot_tui.comm import cursor, mounts, names, registry, registry_lock
+from sot_tui.comm import cursor, lock_look, mounts, names, registry
 from sot_tui.comm.home import home_here, is_anothers, open_entries
 from sot_tui.comm.registry import Registry
 from sot_tui.fleet import former_names, from_registry, set_aside
@@ -150,7 +150,7 @@ def _in_home(home: Home, host: str) -> list[Finding]:
     linux = sys.platform == "linux"
     mount, fresh = mounts.home_mount(home), mounts.proves_fresh_reads(home)
     me = own_record(home.procs, fresh_reads=fresh)
-    book, lock = registry.read(home), registry_lock.look(home)
+    book, lock = registry.read(home), lock_look.look(home)
     findings = [
         home_checks.of_mount(home.path, mount, linux=linux),
         home_checks.of_proof(me, mount, fresh=fresh),

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import frames, inbox, registry_lock
+from sot_tui.comm import frames, inbox, lock_look
 from sot_tui.comm.home import Home
 from tests.e2e.box import COMMAND
 from tests.e2e.terminal import Terminal
@@ -107,18 +107,16 @@ def check_end(run: Run, number: signal.Signals) -> None:
 
 def test_lock_when_its_holder_died_then_the_others_rest_until_it_is_cleared(play: Callable[..., Run]) -> None:
     run = play("--lock-after", "1")
-    until(
-        lambda: (run.folder / "fallen").exists() and registry_lock.look(run.home).provable, "one has died with the lock"
-    )
-    until(lambda: registry_lock.look(run.home).age_s > 5, "it stands")
-    record = registry_lock.look(run.home).record
+    until(lambda: (run.folder / "fallen").exists() and lock_look.look(run.home).provable, "one has died with the lock")
+    until(lambda: lock_look.look(run.home).age_s > 5, "it stands")
+    record = lock_look.look(run.home).record
     assert record is not None
     assert record.name == "box"  # as its handle says, whatever this machine is called
     line = frames.frame("operator-box", "website-box", "", "hello", "2026-07-01T10:00:09Z")
     assert isinstance(inbox.file_lines(run.home, "website-box", line), inbox.Filed)
-    age = registry_lock.look(run.home).age_s
-    until(lambda: registry_lock.look(run.home).age_s > age + 2, "nobody clears it to read that")
-    assert registry_lock.look(run.home).record == record
+    age = lock_look.look(run.home).age_s
+    until(lambda: lock_look.look(run.home).age_s > age + 2, "nobody clears it to read that")
+    assert lock_look.look(run.home).record == record
     cleared = run.verb("lock-clear")
     assert (cleared.returncode, cleared.stderr) == (0, "")
     assert cleared.stdout.startswith("cleared registry lock ")

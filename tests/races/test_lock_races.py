@@ -12,7 +12,7 @@ import pytest
 from sot_tui.base.process_proof import SystemProcs, own_record
 from sot_tui.comm import registry_lock
 from sot_tui.comm.lock_files import LockIs
-from sot_tui.comm.registry_lock import look
+from sot_tui.comm.lock_look import look
 from tests.actors import Actor, proving_home
 
 if TYPE_CHECKING:

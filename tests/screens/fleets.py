@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, TypeVar, cast
 from sot_tui.base.clock import stamp
 from sot_tui.base.process_proof import Record
 from sot_tui.comm.lock_files import LockIs
-from sot_tui.comm.registry_lock import Marker, Markers
+from sot_tui.comm.lock_look import Marker, Markers
 from sot_tui.engine.client import (
     Broadcast,
     BroadcastDone,

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.registry_lock import Markers
+from sot_tui.comm.lock_look import Markers
 from sot_tui.engine.client import Locks
 from sot_tui.fleet.proc_locks import InboxLocks
 from sot_tui.fleet.values import LockCleared, Stance

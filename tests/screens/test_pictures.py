@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.comm.registry_lock import Markers
+from sot_tui.comm.lock_look import Markers
 from sot_tui.engine.client import Locks
 from sot_tui.fleet.proc_locks import InboxLocks
 from sot_tui.fleet.state import aside_of

@@ -21,7 +21,7 @@ import pytest
 
 from sot_tui.base.process_proof import Record, SystemProcs, own_record
 from sot_tui.comm.lock_files import LockIs
-from sot_tui.comm.registry_lock import look
+from sot_tui.comm.lock_look import look
 from tests.actors import NAMESPACE, Actor, proving_home
 from tests.stress.deaths import CROWD
 

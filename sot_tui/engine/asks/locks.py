@@ -10,7 +10,7 @@ from sot_tui.engine.asks.frozen_dataclass import frozen
 from sot_tui.fleet.values import LockState
 
 if TYPE_CHECKING:
-    from sot_tui.comm.registry_lock import Markers
+    from sot_tui.comm.lock_look import Markers
     from sot_tui.fleet.proc_locks import InboxLocks
 
 

@@ -15,7 +15,7 @@ from enum import Enum
 from functools import cache
 from typing import Any, ForwardRef, Union, get_args, get_origin, get_type_hints
 
-from sot_tui.comm.registry_lock import Markers
+from sot_tui.comm.lock_look import Markers
 from sot_tui.engine import client
 from sot_tui.engine.client import Command
 from sot_tui.fleet.proc_locks import InboxLocks

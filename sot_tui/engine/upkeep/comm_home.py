@@ -8,10 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import Unreadable
 from sot_tui.comm import mounts
 from sot_tui.comm.home import ensure_home
-from sot_tui.engine.next_fleet import (
-    AsideIs,
-    Faulted,
-)
+from sot_tui.engine.next_fleet import AsideIs, Faulted
 from sot_tui.fleet import former_names, set_aside
 from sot_tui.wire import topology
 

@@ -14,11 +14,7 @@ from sot_tui.comm import registry
 from sot_tui.engine import liveness, operator
 from sot_tui.engine.client import What
 from sot_tui.engine.duties import until
-from sot_tui.engine.next_fleet import (
-    Faulted,
-    Happened,
-    OperatorStands,
-)
+from sot_tui.engine.next_fleet import Faulted, Happened, OperatorStands
 from sot_tui.fleet import from_registry, look, notice_policy
 from sot_tui.fleet.values import Reading
 

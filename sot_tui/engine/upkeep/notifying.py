@@ -9,9 +9,7 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.client import What
 from sot_tui.engine.core import LEAVE_SECS
 from sot_tui.engine.duties import until
-from sot_tui.engine.next_fleet import (
-    Happened,
-)
+from sot_tui.engine.next_fleet import Happened
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 
     from sot_tui.base.process_proof import Record
     from sot_tui.comm.home import Home
+    from sot_tui.comm.lock_look import LockLook
     from sot_tui.comm.mounts import LockRecord
-    from sot_tui.comm.registry_lock import LockLook
 
 ROOM_BYTES = 1 << 20
 """Free bytes below which a file system is nearly full: the registry of a big fleet, twice, and a day's mail."""

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 from textual.widgets import Button
 
-from sot_tui.comm import registry, registry_lock
+from sot_tui.comm import lock_look, registry, registry_lock
 from sot_tui.screens.dialogs.recover import RecoverDialog
 from tests.screens.real import Opened, hold_lock, joined, kill, put
 
@@ -164,6 +164,6 @@ def test_write_of_a_moment_when_looked_at_twice_then_is_no_wedge(comm_home: Path
     held = registry_lock.take(home, registry_lock.Wait.RULED)
     assert isinstance(held, registry_lock.Held)
     try:
-        assert registry_lock.look(home).age_s < 2
+        assert lock_look.look(home).age_s < 2
     finally:
         registry_lock.release(home, held)

@@ -17,19 +17,8 @@ from sot_tui.base.race_points import listen
 from sot_tui.comm import lock_files, registry_lock
 from sot_tui.comm.home import Home
 from sot_tui.comm.lock_files import LockIs
-from sot_tui.comm.registry_lock import (
-    Cleared,
-    Free,
-    Held,
-    NotCleared,
-    NotTaken,
-    Wait,
-    clear,
-    look,
-    markers,
-    release,
-    take,
-)
+from sot_tui.comm.lock_look import look, markers
+from sot_tui.comm.registry_lock import Cleared, Free, Held, NotCleared, NotTaken, Wait, clear, release, take
 from tests.faults.disks import Counting, Step
 from tests.seams import STALE_MOUNT, JumpingClock, Machine, MountedDisk, Process
 

@@ -9,7 +9,8 @@ import pytest
 
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.comm.lock_files import LockIs
-from sot_tui.comm.registry_lock import Held, NotTaken, Wait, look, release, take
+from sot_tui.comm.lock_look import look
+from sot_tui.comm.registry_lock import Held, NotTaken, Wait, release, take
 
 
 def test_older_waiter_when_our_lock_stands_then_its_mkdir_fails_and_ours_stays(tmp_path: Path) -> None:

@@ -12,9 +12,9 @@ import pytest
 from sot_tui.base.process_proof import Record
 from sot_tui.comm.home import Home, ensure_home, open_entries
 from sot_tui.comm.lock_files import LockIs
+from sot_tui.comm.lock_look import LockLook
 from sot_tui.comm.mounts import LockRecord, Mount
 from sot_tui.comm.registry import Registry, Unread
-from sot_tui.comm.registry_lock import LockLook
 from sot_tui.setup.checks import box_checks, daemon_checks, finding, home_checks, notifier_checks, terminal_checks
 from sot_tui.setup.checks.box_checks import Hooks, Seen
 from sot_tui.setup.checks.finding import Entry, Fault, Finding, Level, Room
