@@ -407,6 +407,7 @@ def test_wakes_when_each_host_ends_in_its_own_way_then_none_is_missed_and_none_c
         windows.served_by(host)
         assert holder().what == {"window": "dashboard", "daemon": "daemon"}[way.heir]
         session.is_woken_once(2 * DEADLINE_S)
+        # A pass that finds the lock busy for a second is skipped, and the next comes a minute later (LIV-05).
         until(lambda: session.stamped() >= ended, "the next host stamps the row's handle", STAMP_SECS + DEADLINE_S)
         if way.slow:
             session.mail()
