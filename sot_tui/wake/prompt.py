@@ -134,9 +134,22 @@ def read_codex(screen: Screen) -> Prompt:
     return Prompt(Verdict.FREE)
 
 
+_last: list[tuple[Sequence[Sequence[Cell]], tuple[str, ...]]] = [((), ())]
+"""The rows that were read last, and their text: one look asks five times, and the next screen shares most rows."""
+
+
 def text_of(screen: Screen) -> tuple[str, ...]:
     """Return the rows' text, cut behind by plain spaces alone: Python takes the no-break space for a blank too."""
-    return tuple("".join(cell.data for cell in row).rstrip(" ") for row in screen.rows)
+    rows, texts = _last[0]
+    if screen.rows is not rows:
+        known = dict(zip(map(id, rows), texts, strict=True))
+        texts = tuple(known[id(row)] if id(row) in known else _row_text(row) for row in screen.rows)
+        _last[0] = (screen.rows, texts)
+    return texts
+
+
+def _row_text(row: Sequence[Cell]) -> str:
+    return "".join([cell.data for cell in row]).rstrip(" ")
 
 
 def undimmed(cells: Sequence[Cell]) -> str:
