@@ -108,10 +108,12 @@ def main(argv: list[str] | None = None) -> int:
 
     By default they are those of the process, which a light command then ends at once, as the verbs do.
     """
-    if argv is not None or sys.argv[1:2] == ["run"]:
-        return _answered(sys.argv[1:] if argv is None else argv)
-    gc.disable()
+    if argv is not None:
+        return _answered(argv)
+    gc.disable()  # the daemon turns it on again, once it has loaded what it keeps
     code = _answered(sys.argv[1:])
+    if sys.argv[1:2] == ["run"]:
+        return code
     for stream in (sys.stdout, sys.stderr):
         with suppress(AttributeError, OSError, ValueError):  # closed, or gone
             stream.flush()

@@ -8,6 +8,7 @@ where that manager listens. A signal lets what is under way come to its end, wit
 from __future__ import annotations
 
 import asyncio
+import gc
 import os
 import signal
 import socket as sockets
@@ -42,6 +43,8 @@ NEEDLESS_SECS = 60.0
 LOCK_SECS = 5.0
 """Seconds between two looks at whether the lock still keeps others out."""
 _SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
+_LOADED_SECS = 2.0
+"""Seconds in which the duties load their modules. Looking for garbage in those would be a seventh of the start."""
 
 
 def main(home: Home, socket: str = "", *, while_rows: bool = False) -> int:
@@ -81,6 +84,8 @@ async def _serve(home: Home, hosting: Hosting, manager: Manager, *, while_rows: 
     loop = asyncio.get_running_loop()
     for number in _SIGNALS:
         loop.add_signal_handler(number, told.set)
+    loop.call_later(_LOADED_SECS, gc.freeze)
+    loop.call_later(_LOADED_SECS, gc.enable)
     engine = Engine(home, dict(os.environ), hosting=hosting, window=False)
     log = _Log(home, engine)
     async with engine:

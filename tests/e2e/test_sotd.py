@@ -604,3 +604,23 @@ def test_command_when_asked_for_its_usage_then_says_it_and_does_nothing(
     code, out, err = sotd(box, *words, option)
     assert (code, err) == (0, "")
     assert f"Usage: sotd {words[0]}" in out
+
+
+_ENDS_WHEN_IT_COLLECTS = """
+import gc, os, signal, sys, threading, time
+from sot_tui import sotd
+
+def watch():
+    while not gc.isenabled():
+        time.sleep(0.05)
+    os.kill(os.getpid(), signal.SIGTERM)
+
+gc.disable()
+threading.Thread(target=watch, daemon=True).start()
+sys.exit(sotd.main())
+"""
+
+
+def test_daemon_when_it_has_loaded_then_it_collects_garbage_again():
+    command = [sys.executable, "-c", _ENDS_WHEN_IT_COLLECTS, "run"]
+    assert subprocess.run(command, capture_output=True, timeout=60, check=False).returncode == 0
