@@ -67,7 +67,7 @@ bench: $(STAMP) ## take the figures beside their peers, and write docs/bench.md 
 mutants: $(STAMP) ## weaken every guard of comm, wake and the claims, and list those that no test notices (an hour)
 	$(BIN)/python -m tools.mutants --write
 
-torture: $(STAMP) ## run the long forms of the stress tests (hours), or all of PART=mail|lock|disk|daemon|bytes|install|soak
+torture: $(STAMP) ## run the long forms of the stress tests (hours), or all of PART=mail|lock|disk|daemon|bytes|install|sizes|soak
 	-@$(BIN)/python -m pip install --quiet --disable-pip-version-check --only-binary :all: --group fuzz
 	$(BIN)/python -m pytest -rP -m "$(or $(PART),torture)"
 

@@ -50,13 +50,12 @@ def _in_memory():
 
 
 _MEMORY = _in_memory()
+gc.set_threshold(3_000_000, 2, 2)
 
 
 def pytest_collection_finish():
     """Keep the collector off ten thousand tests and their modules: a pass over them stalls a test for seconds."""
-    gc.collect()
     gc.freeze()
-    gc.set_threshold(3_000_000, 2, 2)
 
 
 def pytest_runtest_logfinish():

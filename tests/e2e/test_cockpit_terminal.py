@@ -43,8 +43,15 @@ def started(machine, *command):
     return InRow(machine, made["row"])
 
 
-@pytest.mark.parametrize("mouse", [False, True], ids=["keys", "mouse"])
-@pytest.mark.parametrize("size", PANES, ids="{0[0]}x{0[1]}".format)
+def walks():
+    """Return each size by keys and by mouse. `make test` takes each size once, and the two ways by turns."""
+    for at, size in enumerate(PANES):
+        for mouse in (False, True):
+            marks = () if mouse == bool(at % 2) else (pytest.mark.torture, pytest.mark.sizes)
+            yield pytest.param(size, mouse, marks=marks, id=f"{size[0]}x{size[1]}-{'mouse' if mouse else 'keys'}")
+
+
+@pytest.mark.parametrize(("size", "mouse"), walks())
 def test_tasks_when_walked_through_then_each_reaches_the_right_terminal(machine, comm_home, window, size, mouse):
     def do(key, words, from_width=0):
         terminal.click(words) if mouse and size[0] >= from_width else terminal.press(key)

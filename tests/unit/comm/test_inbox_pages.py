@@ -19,7 +19,8 @@ if TYPE_CHECKING:
 
 COUNT = 40_000
 """Lines of the big inbox: some chunks of a mebibyte."""
-LINES = [frames.frame("b", "a", "r", f"n{number}", TS)[:-1] for number in range(1, COUNT + 1)]
+_LINE = frames.frame("b", "a", "r", "n%d", TS)[:-1]
+LINES = [_LINE % number for number in range(1, COUNT + 1)]
 
 
 def put(path: Path, inbox: bytes, said: bytes = b"") -> Home:
