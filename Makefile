@@ -12,6 +12,9 @@ STAMP := $(VENV)/.made-from-pyproject
 # Tests wait for processes and terminals most of the time, and start thousands that would each compile the source.
 WORKERS ?= $(shell echo $$(( $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) * 4 )))
 unexport PYTHONDONTWRITEBYTECODE
+# A fresh clone's tests are compiled once, in two halves at a time, and not by each worker.
+COMPILE := $(BIN)/python -m pytest --collect-only > /dev/null
+HALF := tests/unit tests/contract tests/notify tests/faults
 
 .DEFAULT_GOAL := help
 .PHONY: help env run install uninstall dist demo test fast check bench mutants torture live snapshots pictures docs
@@ -45,7 +48,7 @@ demo: $(STAMP) ## open the dashboard on twelve pretend agents, in a folder of it
 	@$(BIN)/python tools/demo.py $(ARGS)
 
 test: $(STAMP) ## run every test but the torture ones, on all cores (minutes)
-	@test -d tests/screens/__pycache__ || $(BIN)/python -m pytest --collect-only > /dev/null || true # compiled once, not by each worker
+	@test -d tests/screens/__pycache__ || { $(COMPILE) $(HALF) & $(COMPILE) $(HALF:%=--ignore=%); wait; }
 	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
 fast: $(STAMP) ## run what one runs between edits: the unit tests and the contract's rules (under a minute)
 	$(BIN)/python -m pytest -n $$(( $(WORKERS) * 3 / 8 )) --dist worksteal -q tests/unit tests/contract
@@ -67,7 +70,7 @@ bench: $(STAMP) ## take the figures beside their peers, and write docs/bench.md 
 mutants: $(STAMP) ## weaken every guard of comm, wake and the claims, and list those that no test notices (an hour)
 	$(BIN)/python -m tools.mutants --write
 
-torture: $(STAMP) ## run the long forms of the stress tests (hours), or all of PART=mail|lock|disk|daemon|bytes|install|sizes|soak
+torture: $(STAMP) ## run the long forms of the stress tests (hours), or all of PART=mail|lock|disk|daemon|bytes|install|walks|soak
 	-@$(BIN)/python -m pip install --quiet --disable-pip-version-check --only-binary :all: --group fuzz
 	$(BIN)/python -m pytest -rP -m "$(or $(PART),torture)"
 

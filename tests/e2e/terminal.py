@@ -12,6 +12,7 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+import pytest
 from rich.cells import cell_len
 
 from sot_tui.base.process_proof import SystemProcs
@@ -31,6 +32,9 @@ LONGEST_LOOK_SECS = 0.4
 """A look at the terminal starts a process, so the pause between two grows to this."""
 APART_SECS = 1.0
 """Between two clicks that are no double click."""
+LONG_FORM = (pytest.mark.torture, pytest.mark.walks)
+WAYS = pytest.mark.parametrize("way", [pytest.param("keys", marks=LONG_FORM), "mouse"])
+"""`tests/screens` does each task both ways; what only a real terminal can tell is whether its clicks arrive."""
 _WRONG_SIZE = {"COLUMNS": "40", "LINES": "10"}
 """What some shells export, and what is not the terminal's size for long."""
 

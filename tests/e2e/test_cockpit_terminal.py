@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.e2e.terminal import LONG_FORM
 from tests.machine import InRow, until
 from tests.screens.real import put
 
@@ -47,7 +48,7 @@ def walks():
     """Return each size by keys and by mouse. `make test` takes each size once, and the two ways by turns."""
     for at, size in enumerate(PANES):
         for mouse in (False, True):
-            marks = () if mouse == bool(at % 2) else (pytest.mark.torture, pytest.mark.sizes)
+            marks = () if mouse == bool(at % 2) else LONG_FORM
             yield pytest.param(size, mouse, marks=marks, id=f"{size[0]}x{size[1]}-{'mouse' if mouse else 'keys'}")
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.e2e.terminal import WAYS
 from tests.rows.supervised import capsules_below
 
 if TYPE_CHECKING:
@@ -19,7 +20,6 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.e2e
 
-WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 ASKING = r"""#!/bin/sh
 sot-tui join >/dev/null
 sot-tui status dialog "Allow Bash?"

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.comm import inbox
+from tests.e2e.terminal import WAYS
 from tests.screens.mailing import ME, lines_of, mail_to
 from tests.screens.real import entry, hold_lock, kill, put
 
@@ -25,7 +26,6 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.e2e
 
-WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built the pages"}
 IDLE: dict[str, object] = {"state": "idle"}
 

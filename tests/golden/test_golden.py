@@ -30,8 +30,8 @@ NOT_OF_THIS_CLIENT = {
 
 pytestmark = pytest.mark.mail
 
-_ROWS = 17
-"""How many rows of a table the command gets; all rows of the longer ones are held by `test_tables_*`."""
+_ROWS = 5
+"""Rows of a table that the command gets. Every row goes to a unit test, and in `make torture` to the command."""
 
 _SHOWN = 8
 """How many differences of one case are printed; the runner's own `-v` shows all."""
