@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.comm import names
 from sot_tui.engine.rows.row import LATCHED, Phase, Refused, Row, Wanted
-from sot_tui.engine.rows.values import Snapshot
+from sot_tui.engine.rows.terminal_values import Snapshot
 from sot_tui.wake.terminal import Terminal
 
 if TYPE_CHECKING:

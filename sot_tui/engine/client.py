@@ -79,7 +79,7 @@ from sot_tui.engine.asks.rows import (
     ResumeRow as ResumeRow,
     RowDone as RowDone,
 )
-from sot_tui.engine.rows.values import History as History, Key as Key, Mouse as Mouse, Snapshot as Snapshot
+from sot_tui.engine.rows.terminal_values import History as History, Key as Key, Mouse as Mouse, Snapshot as Snapshot
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable

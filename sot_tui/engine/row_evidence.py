@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
     from sot_tui.engine.executors import InThread
     from sot_tui.engine.rows.supervisor import Rows
-    from sot_tui.engine.rows.values import Snapshot
+    from sot_tui.engine.rows.terminal_values import Snapshot
 
 READ_SECS = 5.0
 """Seconds between two reads of a screen that keeps changing."""

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.executors import InThread
     from sot_tui.engine.rows.row import Row
     from sot_tui.engine.rows.supervisor import Rows
-    from sot_tui.engine.rows.values import Snapshot
+    from sot_tui.engine.rows.terminal_values import Snapshot
     from sot_tui.wake.policy import Stretch
 
 TICK_SECS = 2.0

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.notify import event as events, generated_text, socket_lines as frames, text
 from sot_tui.notify.labels import Plan, Unavailable
-from sot_tui.notify.wording import BAD_CONFIGURATION, NO_HELPER, Words
+from sot_tui.notify.push_wording import BAD_CONFIGURATION, NO_HELPER, Words
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

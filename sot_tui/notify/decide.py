@@ -1,4 +1,4 @@
-"""Whether an event is worth a push, how urgent it is, and in which words.
+"""Whether an event is worth a push, and how urgent it is.
 
 A table, first match wins, decided by the event's kind alone: what a session wrote never makes it more or less urgent,
 and what is `ignored` never notifies. An agent within an agent, and a turn that a goal will follow up, stay silent: a
@@ -7,10 +7,8 @@ person away from the screen gets one push for a finished turn, never one per sub
 
 from __future__ import annotations
 
-import os
-
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.notify import event as events, text
+from sot_tui.notify import event as events
 
 if TYPE_CHECKING:
     from sot_tui.notify.event import Event
@@ -25,9 +23,6 @@ INFO = "info"
 """Neither; nothing that a hook says is."""
 WARNING = "warning"
 """A tap on a button did not work."""
-
-NOTHING_SAID = "turn complete"
-"""The body of a completion whose assistant said nothing that can be shown."""
 
 
 class Decision(NamedTuple):
@@ -70,33 +65,10 @@ def is_claimable(event: Event) -> bool:
     return is_named and event.kind == events.COMPLETION and decide(event).outcome == SEND
 
 
-def notice(event: Event, urgency: str, workspace: str, host: str, label: str = "", composed: str = "") -> Notice:
-    """Return the push for an event that is sent; `label` names the session, `composed` is a body made for it."""
-    where = host if event.notification_type == events.NEEDS_INPUT else workspace or host
-    return Notice(f"{label or project(event.cwd)} · {where}", _body(event, composed), urgency)
-
-
-def project(cwd: str) -> str:
-    """Return the name of the folder a session works in."""
-    bare = cwd.rstrip("/")
-    if not bare:
-        return "/" if cwd else "."
-    return os.path.basename(bare)
-
-
 def _asked(notification_type: str) -> str:
     if notification_type == events.PERMISSION:
         return "permission prompt"
     return "background session needs input" if notification_type == events.NEEDS_INPUT else "elicitation dialog"
-
-
-def _body(event: Event, composed: str) -> str:
-    if event.kind == events.INPUT:
-        asks = "needs permission" if event.notification_type == events.PERMISSION else "needs input"
-        return event.message or asks
-    if composed:
-        return text.head(composed, text.COMPOSED_BYTES)
-    return text.tail(text.plain(event.assistant), text.MESSAGE_BYTES) or NOTHING_SAID
 
 
 def _silent(reason: str) -> Decision:

@@ -12,7 +12,7 @@ from enum import Enum
 from sot_tui.base import jsonline
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.notify import decide, decision_log
-from sot_tui.notify.wording import NO_COMPOSER, NO_HELPER
+from sot_tui.notify.push_wording import NO_COMPOSER, NO_HELPER
 
 _WORDED = re.compile(r" \((?:enriched|enrichment \w+: ([^()]+))\)")
 """What the log says of a push's text: a program put the turn into a sentence, or the captured text went, and why."""

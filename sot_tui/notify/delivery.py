@@ -8,9 +8,9 @@ Silent events are logged too. What the composer says can change a title and a bo
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.notify import decide, decision_log, event as events
+from sot_tui.notify import decide, decision_log, event as events, push_wording
 from sot_tui.notify.decision_log import HELD_BACK, NOT_SENT, REHEARSAL, Entry
-from sot_tui.notify.wording import BAD_CONFIGURATION, NO_COMPOSER, Words
+from sot_tui.notify.push_wording import BAD_CONFIGURATION, NO_COMPOSER, Words
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -96,7 +96,7 @@ def deliver(channel: Channel, frame: Frame) -> bool:
         _log(channel, event, Entry(decision.outcome, decision.reason, dry_run=is_dry))
         return True
     words = _words(channel, event, is_dry=is_dry)
-    notice = decide.notice(event, decision.urgency, frame.workspace, channel.host, words.label, words.body)
+    notice = push_wording.notice(event, decision.urgency, frame.workspace, channel.host, words.label, words.body)
     if channel.send is None or is_dry:
         channel.say(f"DRY RUN: [{notice.urgency}] {notice.title} — {notice.body}\n")
         came = ""

@@ -22,21 +22,22 @@ from sot_tui.comm import cursor, lock_look, mounts, names, registry
 from sot_tui.comm.home import home_here, is_anothers, open_entries
 from sot_tui.comm.registry import Registry
 from sot_tui.fleet import former_names, from_registry, set_aside
-from sot_tui.hooks import disabled_hooks, hook_entries, settings as hook_settings, skills, targets
+from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, settings as hook_settings, skills
 from sot_tui.notify import settings as notifier
 from sot_tui.setup import libraries, scripts, services
 from sot_tui.setup.checks import (
     access_checks,
     box_checks,
     daemon_checks,
-    door_checks,
     finding,
     home_checks,
+    hook_checks,
     notifier_checks,
     terminal_checks,
 )
-from sot_tui.setup.checks.box_checks import Hooks, Seen
+from sot_tui.setup.checks.box_checks import Seen
 from sot_tui.setup.checks.finding import Finding, Level
+from sot_tui.setup.checks.hook_checks import Hooks
 from sot_tui.setup.checks.terminal_checks import Terminal
 from sot_tui.verbs.shared import setup_look
 from sot_tui.verbs.shared.console import misused, say, say_json, tell
@@ -46,7 +47,7 @@ if TYPE_CHECKING:
     from sot_tui.base.config import Config
     from sot_tui.comm.home import Home
     from sot_tui.comm.mounts import LockRecord
-    from sot_tui.hooks.targets import Target
+    from sot_tui.hooks.install_targets import Target
 
 USAGE = """\
 Examples:
@@ -307,19 +308,19 @@ def _agents(home: Home) -> list[Finding]:
     """Judge the hooks of each agent, and the doors of those that are here."""
     findings, engine = [], bool(endpoints.of_this_box(home, os.environ).endpoint)
     for table in SHIPPED.values():
-        each = [(target, _hooks(home, target)) for target in targets.of(table, os.environ) if table.hooks]
+        each = [(target, _hooks(home, target)) for target in install_targets.of(table, os.environ) if table.hooks]
         judged = [_of_hooks(home, target, hooks) for target, hooks in each if hooks.here or table in IN_CONTRACT]
         findings += [one for some in judged for one in some]
         if each[0][1].here if each else program.on_path(table.program, os.environ):
             rules = os.path.isfile(f"{table.folder_in(os.environ)}/{table.sandbox_rules}")
             run = not each or judged[0][0].level is Level.OK
-            findings.append(door_checks.of_doors(table, hooks=run, engine=engine, rules=rules))
+            findings.append(hook_checks.of_doors(table, hooks=run, engine=engine, rules=rules))
     return findings
 
 
 def _of_hooks(home: Home, target: Target, hooks: Hooks) -> list[Finding]:
     """Judge whether the hooks of one account run, and then the files that go with them."""
-    found = box_checks.of_hooks(hooks)._replace(what=f"hooks of {target.name}")
+    found = hook_checks.of_hooks(hooks)._replace(what=f"hooks of {target.name}")
     if not hooks.here:
         return [found]
     off = [Finding(Level.WARN, found.what, *one) for one in disabled_hooks.off(home, target.environ, target.table)]

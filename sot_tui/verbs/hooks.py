@@ -18,7 +18,7 @@ from sot_tui.base.errors import Exit, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import as_typed, own_command, refuse_cache
 from sot_tui.comm.home import home_here
-from sot_tui.hooks import disabled_hooks, hook_entries, settings as hook_settings, skills, status_line, targets
+from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, settings as hook_settings, skills, status_line
 from sot_tui.hooks.settings import Changed
 from sot_tui.hooks.skills import Skill
 from sot_tui.notify import settings
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.table import Entry
     from sot_tui.comm.home import Home
-    from sot_tui.hooks.targets import Target
+    from sot_tui.hooks.install_targets import Target
 
 USAGE = """\
 Examples:
@@ -78,7 +78,7 @@ def main(argv: list[str]) -> int:
     home = home_here()
     if words[0] == "install":
         refuse_cache(os.environ)
-    known = [target for agent in agents for target in targets.of(HOOKED[agent], os.environ)]
+    known = [target for agent in agents for target in install_targets.of(HOOKED[agent], os.environ)]
     here = [target for target in known if "--agent" in values or os.path.isdir(target.folder)]
     notify = notify or (words[0] != "uninstall" and settings.target(home, os.environ) is not None)
     if as_json:

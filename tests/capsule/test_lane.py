@@ -17,7 +17,7 @@ import pytest
 
 from sot_tui.engine.rows import lane_server, lane_wire
 from sot_tui.engine.rows.lane_client import Lane, LaneForeign, LaneGone
-from sot_tui.engine.rows.values import Key, Mouse
+from sot_tui.engine.rows.terminal_values import Key, Mouse
 from tests.capsule.process import Wire, alive, until
 
 if TYPE_CHECKING:

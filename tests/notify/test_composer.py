@@ -15,7 +15,7 @@ from sot_tui.notify import composer as composers
 from sot_tui.notify.composer import Composed, Composer, Model, answer, configured, request, words_by
 from sot_tui.notify.generated_text import is_body, is_label
 from sot_tui.notify.labels import Labels
-from sot_tui.notify.wording import Words
+from sot_tui.notify.push_wording import Words
 from tests.notify.pieces import ASKED, PI_TURN, program
 
 if TYPE_CHECKING:

@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.notify.decide import Notice, decide, is_claimable, notice, project
+from sot_tui.notify.decide import Notice, decide, is_claimable
+from sot_tui.notify.push_wording import notice, project
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP
 
 if TYPE_CHECKING:

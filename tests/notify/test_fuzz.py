@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.notify import decide, server as servers, socket_lines as frames
+from sot_tui.notify import decide, push_wording, server as servers, socket_lines as frames
 from sot_tui.notify.claims import key_of
 from tests.notify.pieces import ASKED, IDLE, PI_TURN, STOP, fields, line
 from tests.notify.running import ACCEPTED, ANSWERS, DUPLICATE, REJECTED, Notifyd, heard, say
@@ -346,7 +346,7 @@ class Fuzz:
             self.claimed.add(key_of(event))
         decision = decide.decide(event)
         if decision.outcome == decide.SEND:
-            self.due[decide.notice(event, decision.urgency, frame.workspace, "").body] += 1
+            self.due[push_wording.notice(event, decision.urgency, frame.workspace, "").body] += 1
         return ACCEPTED
 
 

@@ -18,8 +18,8 @@ from sot_tui.notify import delivery, labels
 from sot_tui.notify.composer import Composer, words_by
 from sot_tui.notify.delivery import Channel
 from sot_tui.notify.labels import Labels, Plan, Unavailable, digest
+from sot_tui.notify.push_wording import Words
 from sot_tui.notify.socket_lines import Frame
-from sot_tui.notify.wording import Words
 from tests.e2e.box import COMMAND
 from tests.faults.disks import Failing, steps_of
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP, program

@@ -16,10 +16,10 @@ from sot_tui.notify import decision_log, delivery, hook, sender as senders, sett
 from sot_tui.notify.decide import Notice
 from sot_tui.notify.decision_log import Entry
 from sot_tui.notify.delivery import Channel
+from sot_tui.notify.push_wording import Words
 from sot_tui.notify.sender import Sender, Sent
 from sot_tui.notify.settings import Target
 from sot_tui.notify.socket_lines import Frame
-from sot_tui.notify.wording import Words
 from tests.notify.pieces import ASKED, ENDED, PI_TURN, STOP
 from tests.seams import JumpingClock
 

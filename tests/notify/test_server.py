@@ -17,9 +17,9 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import Home, home_here
 from sot_tui.notify import client, server as servers, socket_lines as frames
 from sot_tui.notify.delivery import Channel
+from sot_tui.notify.push_wording import Words
 from sot_tui.notify.server import CannotListen, Server
 from sot_tui.notify.socket_lines import Frame
-from sot_tui.notify.wording import Words
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP, fields, line
 from tests.notify.running import say
 from tests.seams import JumpingClock

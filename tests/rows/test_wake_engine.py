@@ -17,7 +17,7 @@ from sot_tui.comm.home import Home
 from sot_tui.engine import waking
 from sot_tui.engine.client import Known, OpenMail, Send
 from sot_tui.engine.rows.row import Row, Wanted
-from sot_tui.engine.rows.values import Key
+from sot_tui.engine.rows.terminal_values import Key
 from sot_tui.engine.service import Engine
 from sot_tui.wake.prompt import WAKE_LINE
 from tests import machine

@@ -28,7 +28,7 @@ from sot_tui.comm.registry_lock import Wait
 from sot_tui.engine import waking
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.rows.row import Phase, Row, Wanted
-from sot_tui.engine.rows.values import Key
+from sot_tui.engine.rows.terminal_values import Key
 from sot_tui.engine.waking import Wakes
 from sot_tui.wake import policy
 from sot_tui.wake.prompt import WAKE_LINE

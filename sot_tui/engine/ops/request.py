@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.executors import InThread
     from sot_tui.engine.mail.filer import Filer
     from sot_tui.engine.rows.row import Refused, Row, Wanted
-    from sot_tui.engine.rows.values import Snapshot
+    from sot_tui.engine.rows.terminal_values import Snapshot
     from sot_tui.fleet.values import Fleet
     from sot_tui.wire.links import LinkStanding
 

@@ -19,7 +19,7 @@ from sot_tui.engine.client import AnswerDialog, Outcome, RowDialog
 from sot_tui.engine.rows import lane_wire
 from sot_tui.engine.rows.lane_client import Lane, LaneGone
 from sot_tui.engine.rows.row import Phase
-from sot_tui.engine.rows.values import Key
+from sot_tui.engine.rows.terminal_values import Key
 from sot_tui.wake import choices
 from sot_tui.wake.choices import Offer
 

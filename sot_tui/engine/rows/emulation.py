@@ -11,7 +11,7 @@ from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
-from sot_tui.engine.rows.values import Modes
+from sot_tui.engine.rows.terminal_values import Modes
 from sot_tui.wake.terminal import Terminal
 
 if TYPE_CHECKING:

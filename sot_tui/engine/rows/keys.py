@@ -11,7 +11,7 @@ import re
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from sot_tui.engine.rows.values import Key, Modes, Mouse
+    from sot_tui.engine.rows.terminal_values import Key, Modes, Mouse
 
 _LETTERED = {"up": "A", "down": "B", "right": "C", "left": "D", "end": "F", "home": "H"}
 """Keys that are `CSI letter`, and `SS3 letter` in application cursor mode."""

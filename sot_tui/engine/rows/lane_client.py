@@ -18,13 +18,13 @@ from sot_tui.base import peers
 from sot_tui.base.errors import SotError
 from sot_tui.engine.rows import lane_wire, last_screen
 from sot_tui.engine.rows.lane_wire import LANE, Malformed
-from sot_tui.engine.rows.values import History, Snapshot
+from sot_tui.engine.rows.terminal_values import History, Snapshot
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from sot_tui.base.clock import Clock
-    from sot_tui.engine.rows.values import Key, Mouse
+    from sot_tui.engine.rows.terminal_values import Key, Mouse
     from sot_tui.wake.terminal import Screen
 
 ANSWER_SECS = 2.0

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.base import jsonline
 from sot_tui.base.errors import Refused
 from sot_tui.engine.rows import keys
-from sot_tui.engine.rows.values import Key, Mouse
+from sot_tui.engine.rows.terminal_values import Key, Mouse
 from sot_tui.wake.cells import Cell
 
 if TYPE_CHECKING:

@@ -23,7 +23,7 @@ from sot_tui.base import paths, typed_values
 from sot_tui.base.program import folder as commands_folder
 from sot_tui.comm import names
 from sot_tui.engine.rows import foreign_environment
-from sot_tui.hooks import status_line, targets
+from sot_tui.hooks import install_targets, status_line
 from sot_tui.setup import scripts
 from sot_tui.work import project
 
@@ -184,7 +184,7 @@ def prepare(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, re
     if catalog.table_of(row.agent).status_line:
         paths.make_folder(home.disk, usage_folder(environ))
     if row.account:
-        targets.equip(home, catalog.table_of(row.agent), environ, row.account)
+        install_targets.equip(home, catalog.table_of(row.agent), environ, row.account)
     if row.agent != catalog.SHELL.key:
         conversations.keep(home, paths.row_folder(environ, row.id), row.agent, launch.conversation)
     if row.past:

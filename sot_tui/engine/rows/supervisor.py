@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
     from sot_tui.engine.executors import InThread
     from sot_tui.engine.rows.lane_client import LaneStatus
-    from sot_tui.engine.rows.values import Snapshot
+    from sot_tui.engine.rows.terminal_values import Snapshot
 
 OBSERVE_SECS = 2.0
 """Seconds between two looks at a row's capsule (docs/wire.md)."""

@@ -19,7 +19,7 @@ from sot_tui.engine.client import Outcome
 from sot_tui.fleet.own_marks import SCREEN
 from sot_tui.fleet.values import Stance
 from sot_tui.history import wording
-from sot_tui.hooks import disabled_hooks, targets
+from sot_tui.hooks import disabled_hooks, install_targets
 from sot_tui.notify import settings
 from sot_tui.screens import show
 from sot_tui.screens.dialogs.confirm import Confirm
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from textual.app import App
 
     from sot_tui.comm.home import Home
-    from sot_tui.hooks.targets import Target
+    from sot_tui.hooks.install_targets import Target
     from sot_tui.screens.desk import Desk
 
 SERVER = "https://ntfy.sh"
@@ -54,7 +54,7 @@ def _is_missing(home: Home, name: str) -> bool:
 
 
 def _lacking(home: Home, *, notify: bool) -> list[Target]:
-    return [one for one in targets.present(os.environ) if targets.lacks_hooks(home, one, notify=notify)]
+    return [one for one in install_targets.present(os.environ) if install_targets.lacks_hooks(home, one, notify=notify)]
 
 
 def _names(found: list[Target]) -> str:
@@ -66,7 +66,7 @@ async def hooks(app: App[object], desk: Desk, home: Home) -> None:
     notify = await to_thread(settings.target, home, os.environ) is not None
     lacking = await to_thread(_lacking, home, notify=notify)
     if not lacking:
-        if names := _names(await to_thread(targets.present, os.environ)):
+        if names := _names(await to_thread(install_targets.present, os.environ)):
             desk.tell(f"Hooks are already set up for {names}")
         else:
             desk.refuse("No agent has settings on this machine yet. Run one once, then press H")
@@ -92,7 +92,7 @@ def _install(home: Home, found: list[Target], *, notify: bool) -> Outcome:
     done, faults = [], []
     for one in found:
         try:
-            targets.install(home, one, notify=notify)
+            install_targets.install(home, one, notify=notify)
         except SotError as error:
             faults.append(f"{one.table.name}: {error.sentence}")
         else:

@@ -1,4 +1,4 @@
-"""Checks of this box: its clock, name, settings, commands and hooks."""
+"""Checks of this box: its clock, name, settings, commands and scripts."""
 
 from __future__ import annotations
 
@@ -133,32 +133,3 @@ def of_scripts(found: Standing) -> Finding:
             return Finding(Level.WARN, what, fact, f"{install} --force")
         case Stand.UNREAD:
             return Finding(Level.FAULT, what, f"{found.folder}: {found.fault}", f"ls -la {word(found.folder)}")
-
-
-class Hooks(NamedTuple):
-    """How an agent's settings stand to the hooks it is to run."""
-
-    agent: str
-    path: str
-    """Its settings file."""
-    here: bool
-    """Whether the agent has a folder here at all."""
-    missing: int = 0
-    """How many of our entries do not stand there as an install would put them."""
-    total: int = 0
-    fault: str = ""
-    """Why the settings say nothing."""
-
-
-def of_hooks(found: Hooks) -> Finding:
-    """Judge whether an agent runs our hooks; a session without them says nothing of its state by itself."""
-    what = f"hooks of {found.agent}"
-    if not found.here:
-        return Finding(Level.OK, what, f"{found.agent} is not here: there is no {os.path.dirname(found.path)}")
-    if found.fault:
-        return Finding(Level.FAULT, what, found.fault, f"${{EDITOR:-vi}} {word(found.path)}")
-    if not found.missing:
-        return Finding(Level.OK, what, f"all {found.total} are in {found.path}")
-    none = "none" if found.missing == found.total else f"only {found.total - found.missing}"
-    fact = f"{none} of {found.total} are in {found.path}, so its sessions may show no state"
-    return Finding(Level.WARN, what, fact, f"sot-tui hooks install --agent {found.agent}")

@@ -9,7 +9,7 @@ from hypothesis import given, strategies as st
 
 from sot_tui.engine.rows import lane_wire
 from sot_tui.engine.rows.lane_wire import Malformed
-from sot_tui.engine.rows.values import Key, Mouse
+from sot_tui.engine.rows.terminal_values import Key, Mouse
 from sot_tui.wake.cells import Cell
 from sot_tui.wake.terminal import Terminal
 from tests.properties.examples import drawn

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.engine.rows.keys import BUTTONS, NAMED, TEXT_LIMIT, key_bytes, mouse_bytes, paste_bytes
-from sot_tui.engine.rows.values import Key, Modes, Mouse
+from sot_tui.engine.rows.terminal_values import Key, Modes, Mouse
 
 PLAIN = Modes()
 APPLICATION = Modes(application_cursor=True)

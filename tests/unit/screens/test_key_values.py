@@ -10,7 +10,7 @@ from textual import events
 
 from sot_tui.engine.client import Key
 from sot_tui.engine.rows import keys
-from sot_tui.engine.rows.values import Modes
+from sot_tui.engine.rows.terminal_values import Modes
 from sot_tui.screens.terminal import key_values
 from sot_tui.screens.terminal_driver import KeyParser, pressed
 

@@ -15,9 +15,18 @@ from sot_tui.comm.lock_files import LockIs
 from sot_tui.comm.lock_look import LockLook
 from sot_tui.comm.mounts import LockRecord, Mount
 from sot_tui.comm.registry import Registry, Unread
-from sot_tui.setup.checks import box_checks, daemon_checks, finding, home_checks, notifier_checks, terminal_checks
-from sot_tui.setup.checks.box_checks import Hooks, Seen
+from sot_tui.setup.checks import (
+    box_checks,
+    daemon_checks,
+    finding,
+    home_checks,
+    hook_checks,
+    notifier_checks,
+    terminal_checks,
+)
+from sot_tui.setup.checks.box_checks import Seen
 from sot_tui.setup.checks.finding import Entry, Fault, Finding, Level, Room
+from sot_tui.setup.checks.hook_checks import Hooks
 from sot_tui.setup.checks.notifier_checks import Notifier, Unlike
 from sot_tui.setup.checks.terminal_checks import Terminal
 from sot_tui.setup.scripts import SCRIPTS, Stand, Standing
@@ -720,12 +729,12 @@ HOOKS = Hooks("claude", "/h/.claude/settings.json", here=True, total=6)
     ],
 )
 def test_hooks_when_they_stand_so_then_this(found: Hooks, expected: tuple[Level, str]) -> None:
-    assert of(box_checks.of_hooks(found)) == expected
+    assert of(hook_checks.of_hooks(found)) == expected
 
 
 @pytest.mark.parametrize(("missing", "stand"), [(6, "none of 6"), (5, "only 1 of 6"), (1, "only 5 of 6")])
 def test_hooks_when_some_are_missing_then_says_how_many_stand(missing: int, stand: str) -> None:
-    assert box_checks.of_hooks(HOOKS._replace(missing=missing)).fact.startswith(f"{stand} are in ")
+    assert hook_checks.of_hooks(HOOKS._replace(missing=missing)).fact.startswith(f"{stand} are in ")
 
 
 # -- the terminal -----------------------------------------------------------------------------------------------------
