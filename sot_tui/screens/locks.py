@@ -230,7 +230,7 @@ def _registry_row(lock: LockState, now: float) -> Row:
 
 
 def _marker_row(marker: Marker) -> Row:
-    by = f"{marker.by.name} pid {marker.by.pid} start {marker.by.start}" if marker.by else marker.state.value
+    by = f"{marker.by.name} pid {marker.by.pid} start {marker.by.start}" if marker.by else "an unknown process"
     detail = (
         ("of", f"{marker.of.name} pid {marker.of.pid} start {marker.of.start}, which it found dead"),
         ("made by", by),

@@ -118,13 +118,16 @@ async def test_registry_lock_when_its_reclaim_stands_then_the_marker_is_shown(co
         holder = await asyncio.to_thread(hold_lock, home)
         record = (comm_home / ".registry.lock").read_text().strip()
         kill(holder)
-        (comm_home / f".registry.lock.reclaim.{record.replace(':', '.')}").write_text("far:m2:b2:1:4242:77\n")
+        marker = comm_home / f".registry.lock.reclaim.{record.replace(':', '.')}"
+        marker.write_text("far:m2:b2:1:4242:77\n")
         lines = await open_locks(opened)
         await opened.until(lambda: "marker 0" in lines.keys)
         assert "└ clearing marker" in flat(opened)
         assert "made by far pid 4242" in flat(opened)
         await opened.click_in(lines, "marker 0")
         await opened.until(lambda: "cannot be proved from here: another machine" in flat(opened))
+        marker.write_text("garbage")
+        await opened.until(lambda: "made by an unknown process" in flat(opened))
         (comm_home / ".registry.lock").unlink()
         await opened.until(lambda: "● address book nobody" in flat(opened), "by hand, as the sentence says")
 
