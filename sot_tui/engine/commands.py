@@ -158,6 +158,9 @@ class Commands:
                 self._core.look_hint.set()
 
     async def _carried_out(self, command: object) -> object:
+        if isinstance(command, Send | Broadcast | Leave) or (isinstance(command, OpenMail) and command.poll):
+            async with self._core.joining:
+                pass
         match command:
             case LookElsewhere(handle, viewed):
                 return await self._far.look(self._core.fleet, handle, viewed=viewed)

@@ -44,6 +44,8 @@ class Core:
         self.may_write = asyncio.Event()
         """Set unless our own writes of the registry rest."""
         self.may_write.set()
+        self.joining = asyncio.Lock()
+        """Held while the person joins: the list may show their entry before the join is over."""
         self._resting = 0
         self._listeners: list[Callable[[], None]] = []
         self._executors = {name: Executor(name) for name in _EXECUTORS}

@@ -34,7 +34,7 @@ async def other_window(path: Path) -> AsyncIterator[Opened]:
         try:
             async with app.run_test(size=(120, 30)) as pilot:
                 opened = Opened(home, engine, app, pilot)
-                await opened.until(lambda: "operator-box" in client.fleet.agents, "the join")
+                await opened.until(lambda: client.fleet.operator in client.fleet.agents, "the join")
                 yield opened
         finally:
             await client.close()

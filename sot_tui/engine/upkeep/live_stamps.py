@@ -77,8 +77,9 @@ class Stamps:
             await self._wait_for_registry()
             await self._core.may_write.wait()
             join = partial(operator.join, self._home, self._environ, person)
-            handle = await self._core.written("our own write (join)", join)
-            self._mailroom.person = person
+            async with self._core.joining:
+                handle = await self._core.written("our own write (join)", join)
+                self._mailroom.person = person
             self._unlisted.clear()
             self._core.tell(OperatorStands(handle))
             self._core.tell(Happened(What.OPERATOR, f"joined as @{handle}"))

@@ -176,7 +176,7 @@ async def test_operator_when_the_registry_was_made_anew_then_joins_again(comm_ho
         await opened.until(lambda: opened.says("#registry-banner"))
         ensure_home(opened.home)
         await opened.until(lambda: not opened.says("#registry-banner"))
-        await opened.until(lambda: "operator-box" in opened.fleet.agents)
+        await opened.until(lambda: opened.fleet.operator in opened.fleet.agents)
 
 
 async def test_operator_while_a_dashboard_is_open_then_is_stamped_and_nothing_else_is(comm_home: Path) -> None:

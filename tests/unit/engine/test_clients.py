@@ -99,7 +99,7 @@ def pool() -> Pool:
 async def client_of(kind: str, home: Home, pool: Pool) -> AsyncIterator[At]:
     async with engine_at(home) as engine:
         client = engine if kind == "local" else await served(home, engine, pool)
-        await until(lambda: "operator-box" in client.fleet.agents, "the join")
+        await until(lambda: client.fleet.operator in client.fleet.agents, "the join")
         await until(lambda: set(client.fleet.mail) == set(client.fleet.agents), "the counts")
         try:
             yield At(home, engine, client)
@@ -272,7 +272,7 @@ async def test_operator_when_the_engine_has_no_window_of_its_own_then_is_there_w
     home = put(comm_home)
     async with engine_at(home, window=False) as engine:
         client = await served(home, engine, pool)
-        await until(lambda: "operator-box" in client.fleet.agents, "the join")
+        await until(lambda: client.fleet.operator in client.fleet.agents, "the join")
         assert engine.windows == 1
         other = await served(home, engine, pool)
         assert engine.windows == 2

@@ -42,7 +42,7 @@ async def watching(comm_home, *, remote=False):
             stack.callback(pool.close)
             window = await served(home, engine, pool)
             stack.push_async_callback(window.close)
-        await until(lambda: "operator-box" in window.fleet.agents and engine.rows, "the join")
+        await until(lambda: window.fleet.operator in window.fleet.agents and engine.rows, "the join")
         await engine.core.run("registry", lambda: dead.rename(home.lock))
         await until(lambda: window.fleet.lock.dead, "the dead lock")
         passes = []

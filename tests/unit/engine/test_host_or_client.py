@@ -45,7 +45,7 @@ async def test_seat_when_it_is_the_first_then_hosts_and_the_second_is_its_client
     home = put(comm_home, anna=DONE)
     async with seat(home) as first, seat(home) as second:
         assert (first.fleet.stance, second.fleet.stance) == (Stance.HOST, Stance.HOST)
-        await until(lambda: "operator-box" in second.fleet.agents, "the join")
+        await until(lambda: second.fleet.operator in second.fleet.agents, "the join")
         assert (await second.do(ClearDone("anna"))).good
         assert "done" not in entry(home, "anna")
         await until(lambda: next_fleet._seen(first.fleet) == next_fleet._seen(second.fleet), "the very same fleet")
@@ -82,7 +82,7 @@ async def test_seat_when_its_host_leaves_then_takes_over_and_what_was_asked_mean
     async with AsyncExitStack() as stack:
         first = await stack.enter_async_context(seat(home))
         async with seat(home) as second, seat(home) as third:
-            await until(lambda: "operator-box" in third.fleet.agents, "the join")
+            await until(lambda: third.fleet.operator in third.fleet.agents, "the join")
             leaving = asyncio.create_task(stack.aclose())
             await until(lambda: Stance.VIEWER in {second.fleet.stance, third.fleet.stance}, "they notice")
             assert (await second.do(ClearDone("anna"))).good
@@ -174,7 +174,7 @@ async def test_leaving_when_rows_run_then_a_daemon_has_the_duties_before_it_is_s
     if not ancestry.not_a_person(home, os.getpid()):  # the daemon asks who this test is
         async with seat(home) as again:
             await until(lambda: again.fleet.stance is Stance.HOST, "a window of the daemon's")
-            await until(lambda: "operator-box" in again.fleet.agents, "the person is back")
+            await until(lambda: again.fleet.operator in again.fleet.agents, "the person is back")
 
 
 async def test_leaving_when_another_window_is_open_then_that_one_takes_over_and_no_daemon_comes(
@@ -188,7 +188,7 @@ async def test_leaving_when_another_window_is_open_then_that_one_takes_over_and_
         first = await stack.enter_async_context(seat(home))
         second = seat(home)
         async with second:
-            await until(lambda: "operator-box" in second.fleet.agents, "the join")
+            await until(lambda: second.fleet.operator in second.fleet.agents, "the join")
             await stack.aclose()
             assert not first.leaving.sentence
             await until(lambda: second.fleet.stance is Stance.HOST, "it takes over")

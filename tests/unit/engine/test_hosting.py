@@ -6,6 +6,7 @@ import asyncio
 import os
 import subprocess
 import sys
+import threading
 from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -14,6 +15,7 @@ import pytest
 
 from sot_tui.base import about, paths
 from sot_tui.base.clock import stamp
+from sot_tui.base.disk import Disk
 from sot_tui.comm import frames, inbox, registry
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.engine import client, hosting
@@ -93,7 +95,7 @@ async def until(fact: Callable[[], object], what: str, secs: float = DEADLINE_SE
 
 
 def joined(one: Engine) -> Callable[[], bool]:
-    return lambda: "operator-box" in one.fleet.agents
+    return lambda: one.fleet.operator in one.fleet.agents
 
 
 def everything(*folders: Path) -> dict[str, tuple[int, int, bytes]]:
@@ -417,6 +419,21 @@ async def test_need_when_its_file_cannot_be_written_then_is_not_set_aside_and_sa
         assert outcome.sentence.startswith(f"@anna was not set aside: {path} could not be read: ")
         assert dict(one.fleet.aside) == {}
         assert path.read_text() == "{"
+
+
+async def test_send_when_the_list_shows_the_join_before_it_is_over_then_it_waits_and_is_filed(comm_home):
+    sent = threading.Event()
+
+    class SlowSelfFile(Disk):
+        def replace(self, draft, path, *more, **how):
+            if "/self/" in path:
+                sent.wait(DEADLINE_SECS)
+            return super().replace(draft, path, *more, **how)
+
+    async with engine(put(comm_home, anna=DONE)._replace(disk=SlowSelfFile())) as one:
+        await until(lambda: "operator-box" in one.fleet.agents, "the entry")
+        asyncio.get_running_loop().call_later(0.2, sent.set)
+        assert (await one.do(Send("anna", "hello"))).sentence == "filed -> @anna"
 
 
 async def test_leave_when_the_handle_is_stale_then_its_entry_goes_and_its_mail_stays(comm_home: Path) -> None:
