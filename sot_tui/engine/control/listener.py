@@ -108,6 +108,20 @@ async def opened(home: Home, in_thread: Awaitable[Listener]) -> Listener:
         raise
 
 
+async def accept(listener: socket.socket) -> socket.socket:
+    """Return the next connection. The loop's own `sock_accept` loses one that comes just as it is cancelled."""
+    loop, knocked = asyncio.get_running_loop(), asyncio.Event()
+    while True:
+        with suppress(BlockingIOError):
+            return listener.accept()[0]
+        knocked.clear()
+        loop.add_reader(listener, knocked.set)
+        try:
+            await knocked.wait()
+        finally:
+            loop.remove_reader(listener)
+
+
 def taken(path: str) -> str:
     """Return why nobody else may listen where a daemon does (docs/wire.md)."""
     return (

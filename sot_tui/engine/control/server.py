@@ -136,6 +136,8 @@ class Server:
         self._connections: dict[Connection, None] = {}
         self._kept_by: dict[asyncio.Task[None], tuple[int, socket.socket]] = {}
         """One for each connection from the moment it is accepted: many of them can come in one burst."""
+        self._not_begun: set[socket.socket] = set()
+        """Those whose task has not run yet; one that is cancelled before it has closes nothing."""
         self._admitted: dict[Connection, None] = {}
         self._somebody = asyncio.Event()
         self._gone: deque[tuple[str, float]] = deque(maxlen=GONE_LIMIT)
@@ -196,6 +198,8 @@ class Server:
             unhear_fleet()
             for connection in tuple(self._connections):
                 connection.drop("")
+            while self._not_begun:
+                self._not_begun.pop().close()
             self._group = None
             if self._listener is not None:
                 listeners.close(self._home, self._listener)
@@ -233,10 +237,9 @@ class Server:
         await self._pool.run(lambda: listeners.close(self._home, listener))
 
     async def _accept(self, listener: socket.socket) -> None:
-        loop = asyncio.get_running_loop()
         while True:
             try:
-                accepted, _ = await loop.sock_accept(listener)
+                accepted = await listeners.accept(listener)
             except OSError as error:
                 self._turned_away(f"a connection could not be accepted: {error.strerror}")
                 await asyncio.sleep(ACCEPT_PAUSE_SECS)
@@ -258,6 +261,7 @@ class Server:
         elif self._group is not None and not self._draining:
             task = self._group.create_task(self._kept(accepted, pid), name="sot-connection")
             self._kept_by[task] = (pid, accepted)
+            self._not_begun.add(accepted)
             task.add_done_callback(lambda done: self._kept_by.pop(done, None))
             return
         accepted.close()
@@ -284,6 +288,7 @@ class Server:
 
     async def _kept(self, accepted: socket.socket, pid: int) -> None:
         """Serve a connection until it ends; whatever goes wrong with it ends it alone."""
+        self._not_begun.discard(accepted)
         loop = asyncio.get_running_loop()
         reader = asyncio.StreamReader(limit=wire.FRAME_LIMIT)
         protocol = asyncio.StreamReaderProtocol(reader)

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import json
 import os
 import socket
 import stat
 import sys
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -592,6 +593,18 @@ async def test_socket_when_its_file_is_removed_then_the_daemon_says_so_and_takes
             other.bind(one.path)
             await until(lambda: not one.server.ready.is_set())
             assert os.path.exists(one.path)
+
+
+@pytest.mark.parametrize("rounds", range(8))
+async def test_daemon_when_it_ends_just_as_somebody_connects_then_no_connection_is_left_open(home, rounds):
+    with socket.socket(socket.AF_UNIX) as caller:
+        async with daemon(home) as one:
+            caller.connect(one.path)
+            for _ in range(rounds):
+                await asyncio.sleep(0)
+        gc.collect(0)  # a socket that is only dropped warns, and a warning fails the test
+        with suppress(ConnectionResetError):
+            assert caller.recv(1, socket.MSG_DONTWAIT) == b""
 
 
 async def test_drain_when_a_request_is_under_way_then_it_is_answered_and_no_other_one_begins(one: Daemon) -> None:
