@@ -46,7 +46,7 @@ class Core:
         self.may_write.set()
         self.joining = asyncio.Lock()
         """Held while the person joins: the list may show their entry before the join is over."""
-        self._resting = 0
+        self._resting = self._writing = 0
         self._listeners: list[Callable[[], None]] = []
         self._executors = {name: Executor(name) for name in _EXECUTORS}
 
@@ -97,13 +97,19 @@ class Core:
             finally:
                 cleared.extend(registry_lock.reclaimed(get_ident()))
 
+        self._writing += 1
         try:
             return await self.run("registry", work)
         finally:
-            self.tell_cleared(cleared, write)
+            self._writing -= 1
+            self._tell_cleared(cleared, write)
 
-    def tell_cleared(self, holders: list[Record], write: str) -> None:
-        """Tell whose locks a write has cleared."""
+    def tell_other_clearings(self) -> None:
+        """Tell whose locks any other write has cleared; not during one of `written`, which tells its own by name."""
+        if not self._writing:
+            self._tell_cleared(registry_lock.reclaimed(), "a write of our own")
+
+    def _tell_cleared(self, holders: list[Record], write: str) -> None:
         for holder in holders:
             words = f"the registry lock of {holder.name} pid {holder.pid} was cleared by {write}"
             self.tell(Happened(What.LOCK, words))

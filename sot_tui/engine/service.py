@@ -295,7 +295,7 @@ class Engine:
         while True:
             self.core.look_hint.clear()
             self.core.tell(await self.core.run("look", self._observer.registry))
-            self.core.tell_cleared(registry_lock.reclaimed(), "a write of our own")
+            self.core.tell_other_clearings()
             self.core.tell(await self.core.run("look", self._observer.lock))
             if not self._looked.is_set():
                 await asyncio.sleep(HEAD_START_SECS)

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import threading
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 
@@ -9,6 +10,7 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.clock import SystemClock
+from sot_tui.comm import registry
 from sot_tui.engine import liveness
 from sot_tui.engine.client import ClearDone, Recover
 from sot_tui.engine.executors import Pool
@@ -120,3 +122,20 @@ async def test_dead_lock_when_the_persons_stamp_is_due_then_it_is_skipped(comm_h
         engine._stamps._leaves_lock = crash_first
         await until(lambda: len(asked) > 2, "two stamps were due")
         assert not list(comm_home.glob(".registry.lock.reclaim.*"))
+
+
+async def test_write_when_the_engine_looks_while_it_runs_then_its_clearing_is_still_told_by_name(comm_home):
+    async with watching(comm_home) as (engine, _):
+        looked = threading.Event()
+
+        def write():
+            registry.touch(engine.core.home, "anna")
+            looked.wait(60)
+
+        writing = asyncio.create_task(engine.core.written("the slow write", write))
+        await until(lambda: not engine.fleet.lock.dead, "a look")
+        await asyncio.sleep(0.3)  # three more of them
+        looked.set()
+        await writing
+        told = [line.text for line in engine.core.journal.after(0) if "was cleared by" in line.text]
+        assert [text.partition(" was cleared by ")[2] for text in told] == ["the slow write"]
