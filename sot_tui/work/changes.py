@@ -95,7 +95,7 @@ def read(folder: str, bound: float = BOUND_S, store: str = "", last: Facts | Non
             began = time.monotonic()
             status = look.ask("status", "--porcelain=2", "-z", "-uall", "--no-renames", "--ignore-submodules=none")
             facts = facts._replace(clean=not status, status=status, took=time.monotonic() - began)
-        with tempfile.TemporaryDirectory(prefix="sot-changes-") as scratch:
+        with tempfile.TemporaryDirectory(prefix="sot-changes-", ignore_cleanup_errors=True) as scratch:
             use_store(look, facts.where, store or scratch)
             tree, unread = _snapshot(look, facts, f"{scratch}/index")
             return facts._replace(files=between(look, facts.fork, tree, unread), tree=tree, unread=unread)

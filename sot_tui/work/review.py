@@ -113,7 +113,7 @@ class Review:
         self._disk, self._folder, self._writes = Disk(), folder, writes
         self._own, self._objects = f"{root}/{digest(folder)}", f"{root}/objects"
         self._scratch: TemporaryDirectory[str] | None = None
-        self._store = self._objects
+        self._store, self._is_closed = self._objects, False
         self.seen = Seen()
         """What was seen before this review was opened."""
 
@@ -125,7 +125,7 @@ class Review:
             if self._writes:
                 paths.make_folder(self._disk, self._objects)
         if not (self._writes and os.access(self._objects, os.W_OK)):
-            self._scratch = tempfile.TemporaryDirectory(prefix="sot-changes-")
+            self._scratch = tempfile.TemporaryDirectory(prefix="sot-changes-", ignore_cleanup_errors=True)
             self._store = self._scratch.name
         self.seen = self._read("seen.json", Seen()) or Seen()
         return self._comments()
@@ -144,6 +144,7 @@ class Review:
 
     def close(self) -> None:
         """Remove the temporary folder, or else the objects that no look has used for a month."""
+        self._is_closed = True
         if self._scratch:
             self._scratch.cleanup()
         for folder, _, names in os.walk(self._objects) if self._writes else ():
@@ -154,7 +155,10 @@ class Review:
 
     def read(self, last: Facts | None = None) -> Facts:
         """Read the folder, and keep its tree."""
-        return changes.read(self._folder, store=self._store, last=last)
+        facts = changes.read(self._folder, store=self._store, last=last)
+        if self._scratch and self._is_closed:  # closing does not wait for git, which may have written since
+            self._scratch.cleanup()
+        return facts
 
     def compare(self, facts: Facts, view: int) -> Compared:
         """Return one of the three comparisons; raises Unreadable."""

@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import subprocess
+import tempfile
 
 import pytest
 
@@ -127,6 +128,24 @@ def test_last_look_when_work_goes_on_then_only_the_agents_new_lines_are_shown(re
     found = look(repo)
     assert "no longer stored" in found.note
     assert sizes(found) == {"new.py": ("added", "", 2, 0)}
+
+
+def test_review_when_closed_while_git_still_writes_then_it_ends_well_and_nothing_stays(repo, tmp_path, monkeypatch):
+    """A read-only dashboard that was left just then ended with "Directory not empty"."""
+    (scratch := tmp_path / "scratch").mkdir()
+    monkeypatch.setattr(tempfile, "tempdir", str(scratch))
+    kept, rmdir = review.Review(os.environ, str(repo), writes=False), os.rmdir
+    kept.open()
+
+    def too_late(folder, **how):
+        os.mkdir(f"{folder}/2b")
+        rmdir(folder, **how)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "rmdir", too_late)
+        kept.close()
+    kept.read()
+    assert not list(scratch.iterdir())
 
 
 def test_folds_when_all_are_opened_then_both_versions_are_whole(repo):
