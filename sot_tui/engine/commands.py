@@ -13,17 +13,15 @@ from sot_tui.base import paths
 from sot_tui.base.errors import Refused
 from sot_tui.comm import registry
 from sot_tui.engine import event_log, operator
+from sot_tui.engine.asks.command import AboutRows
 from sot_tui.engine.client import (
-    AnswerDialog,
     AnswerNeed,
     Broadcast,
     ChangeAccount,
     ClearDone,
     Command,
     ContinueLimited,
-    CreateRow,
     DropDraft,
-    EndRow,
     Events,
     KeepDraft,
     Known,
@@ -37,17 +35,13 @@ from sot_tui.engine.client import (
     LookElsewhere,
     MarkOpened,
     OpenMail,
-    OpenShell,
     Outcome,
     ReadDialog,
     ReadEvents,
     ReadLetter,
-    ReadScreens,
-    ReadWholeDialog,
     Recover,
     RestWrites,
     ResumeLine,
-    ResumeRow,
     Search,
     Send,
     SetAside,
@@ -83,19 +77,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-_ABOUT_ROWS = (
-    AnswerDialog,
-    CreateRow,
-    EndRow,
-    ListFolders,
-    OpenShell,
-    ReadDialog,
-    ReadScreens,
-    ReadWholeDialog,
-    ResumeLine,
-    ResumeRow,
-)
-"""Commands that concern the rows of this box."""
 _CHANGES_NOTHING = (
     DropDraft,
     KeepDraft,
@@ -182,7 +163,7 @@ class Commands:
                 return await self._limits.carry_out(command, self._running.rows())
             case SetAway():
                 return await away.say(self._core, away=command.away)
-            case _ if isinstance(command, _ABOUT_ROWS):
+            case AboutRows():
                 return await self._rowed(command)
             case _:
                 return await self._done(command)

@@ -15,6 +15,10 @@ class Command(Generic[T]):
     __slots__ = ()
 
 
+class AboutRows:
+    """Marks a command that concerns the rows of this box; `engine.row_commands` carries it out."""
+
+
 @frozen
 class Outcome:
     """What came of a command, in one sentence; an empty one has nothing to tell."""

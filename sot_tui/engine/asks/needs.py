@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from sot_tui.engine.asks.command import Command, Outcome
+from sot_tui.engine.asks.command import AboutRows, Command, Outcome
 from sot_tui.engine.asks.frozen_dataclass import frozen
 from sot_tui.engine.asks.limits import ChangeAccount, ContinueLimited
 from sot_tui.engine.asks.mail import Send
@@ -50,21 +50,21 @@ class RowDialog:
 
 
 @frozen
-class ReadWholeDialog(Command[RowDialog]):
+class ReadWholeDialog(AboutRows, Command[RowDialog]):
     """Bring all of a dialog that is cut: the row's terminal is made taller for a moment."""
 
     row: str
 
 
 @frozen
-class ReadDialog(Command[RowDialog]):
+class ReadDialog(AboutRows, Command[RowDialog]):
     """Read a row's screen, and bring the dialog on it."""
 
     row: str
 
 
 @frozen
-class AnswerDialog(Command[Outcome]):
+class AnswerDialog(AboutRows, Command[Outcome]):
     """Give an answer in a row, if its screen still shows the very dialog that a person has seen."""
 
     row: str
@@ -93,7 +93,7 @@ class OnScreens:
 
 
 @frozen
-class ReadScreens(Command[OnScreens]):
+class ReadScreens(AboutRows, Command[OnScreens]):
     """Read the screens of the rows that are blocked and ask at no door."""
 
 

@@ -6,7 +6,7 @@ from dataclasses import field
 
 from sot_tui.agents import catalog
 from sot_tui.agents.conversations import Past  # noqa: TC001  (the socket reads a command by its types)
-from sot_tui.engine.asks.command import Command, Outcome
+from sot_tui.engine.asks.command import AboutRows, Command, Outcome
 from sot_tui.engine.asks.frozen_dataclass import frozen
 
 
@@ -33,7 +33,7 @@ class FromProcess:
 
 
 @frozen
-class CreateRow(FromProcess, Command[RowDone]):
+class CreateRow(AboutRows, FromProcess, Command[RowDone]):
     """Make a row for the project in a folder, and start its agent."""
 
     label: str
@@ -57,7 +57,7 @@ class CreateRow(FromProcess, Command[RowDone]):
 
 
 @frozen
-class OpenShell(FromProcess, Command[RowDone]):
+class OpenShell(AboutRows, FromProcess, Command[RowDone]):
     """Start a shell in an agent's folder, or return the one that is there already."""
 
     beside: str
@@ -66,7 +66,7 @@ class OpenShell(FromProcess, Command[RowDone]):
 
 
 @frozen
-class EndRow(Command[Outcome]):
+class EndRow(AboutRows, Command[Outcome]):
     """End a row's run, and keep the row or remove it."""
 
     row: str
@@ -74,7 +74,7 @@ class EndRow(Command[Outcome]):
 
 
 @frozen
-class ResumeRow(FromProcess, Command[Outcome]):
+class ResumeRow(AboutRows, FromProcess, Command[Outcome]):
     """Start the agent of a row that is over again, in the conversation it had."""
 
     row: str
@@ -91,7 +91,7 @@ class Line:
 
 
 @frozen
-class ResumeLine(FromProcess, Command[Line]):
+class ResumeLine(AboutRows, FromProcess, Command[Line]):
     """Bring the command that `ResumeRow` would run."""
 
     row: str
@@ -117,7 +117,7 @@ class Folders:
 
 
 @frozen
-class ListFolders(FromProcess, Command[Folders]):
+class ListFolders(AboutRows, FromProcess, Command[Folders]):
     """Bring the folders whose path begins with what was typed, and the accounts; a `~` is the person's own folder."""
 
     prefix: str
