@@ -58,9 +58,7 @@ class Markers(NamedTuple):
 def look(home: Home) -> LockLook:
     """Look at the lock: its holder, its age and what this box can say about it."""
     at = read_afresh(home, home.lock)
-    if at.state is LockIs.FREE:
-        return LockLook(LockIs.FREE)
-    age = age_of_lock(home)
+    age = None if at.state is LockIs.FREE else age_of_lock(home)
     if age is None:
         return LockLook(LockIs.FREE)
     if at.record is None:

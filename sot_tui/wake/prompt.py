@@ -143,13 +143,10 @@ def text_of(screen: Screen) -> tuple[str, ...]:
     rows, texts = _last[0]
     if screen.rows is not rows:
         known = dict(zip(map(id, rows), texts, strict=True))
-        texts = tuple(known[id(row)] if id(row) in known else _row_text(row) for row in screen.rows)
+        known |= {id(row): "".join(one.data for one in row).rstrip(" ") for row in screen.rows if id(row) not in known}
+        texts = tuple(known[id(row)] for row in screen.rows)
         _last[0] = (screen.rows, texts)
     return texts
-
-
-def _row_text(row: Sequence[Cell]) -> str:
-    return "".join([cell.data for cell in row]).rstrip(" ")
 
 
 def undimmed(cells: Sequence[Cell]) -> str:

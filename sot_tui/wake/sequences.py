@@ -23,8 +23,6 @@ CURSOR_KEYS = 1
 """Mode: the arrow keys send their application form (DECCKM)."""
 KEYPAD = 66
 """Mode: so does the keypad (DECKPAM)."""
-MOUSE_CLICKS, MOUSE_DRAGS, MOUSE_MOVES = 1000, 1002, 1003
-"""Modes: what of the mouse is reported; at most one of them is set, or the older 9 and 1001."""
 FOCUS = 1004
 """Mode: the program wants to know when the person looks at it."""
 MOUSE_SGR = 1006

@@ -6,6 +6,7 @@ import asyncio
 import os
 import subprocess
 import sys
+import time
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -22,6 +23,7 @@ from sot_tui.screens.actions import spoken
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.show import Words
+from sot_tui.screens.widgets import lines as the_lines
 from sot_tui.screens.widgets.lines import Lines
 
 if TYPE_CHECKING:
@@ -47,6 +49,11 @@ def _holds(fact: Callable[[], object]) -> object:
         return fact()
     except NoMatches:  # a screen is there before its pieces are
         return False
+
+
+def is_still(lines):
+    """Tell whether a click is meant for the line that it hits."""
+    return not lines._stood or time.monotonic() - lines._stood[-1][0] >= the_lines.MOVED_SECS
 
 
 class Opened(NamedTuple):
@@ -101,7 +108,7 @@ class Opened(NamedTuple):
 
     async def click_in(self, lines: Lines, key: str, x: int = 10, times: int = 1) -> None:
         """Click a line, once it has stood where it stands for as long as a hand needs."""
-        await self.until(lambda: lines.is_still, "the lines rest")
+        await self.until(lambda: is_still(lines), "the lines rest")
         await self.pilot.click(lines, offset=(x, lines.row_of(key)), times=times)
 
     async def click_key(self, label: str) -> None:

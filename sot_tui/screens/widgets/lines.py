@@ -394,11 +394,6 @@ class Lines(ScrollView, can_focus=True):
             at = monotonic()
             self._stood = [one for one in self._stood if at - one[0] < MOVED_SECS] + [(at, was)]
 
-    @property
-    def is_still(self) -> bool:
-        """Tell whether a click is meant for the line that it hits."""
-        return not self._stood or monotonic() - self._stood[-1][0] >= MOVED_SECS
-
     def _has_just_come(self, y: int, key: str) -> bool:
         """Tell whether another line stood here a moment ago."""
         row, at = self.region.y + y, monotonic()

@@ -8,7 +8,7 @@ from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import RowSeen
 from sot_tui.screens.app import SotApp
 from tests.screens.fleets import NOW, FakeClient, agents, counted, entry, fleet
-from tests.screens.real import Opened
+from tests.screens.real import Opened, is_still
 from tests.screens.viewers import FakeViewer
 
 DAY = {
@@ -120,7 +120,7 @@ async def press(opened, *keys):
 
 
 async def click_words(one, words, times=1):
-    await one.until(lambda: one.lines.is_still)
+    await one.until(lambda: is_still(one.lines))
     y, line = next((y, line) for y, line in enumerate(one.screen_text().split("\n")) if words in line)
     await one.pilot.click(offset=(line.index(words), y), times=times)
     await press(one)

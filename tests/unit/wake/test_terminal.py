@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.wake.cells import BLANK, Cell
 from sot_tui.wake.grid import Grid
-from sot_tui.wake.sequences import KEYPAD, MOUSE_DRAGS, MOUSE_SGR, PASTE
+from sot_tui.wake.sequences import KEYPAD, MOUSE_SGR, PASTE
 from sot_tui.wake.terminal import Screen, Terminal
 
 COLUMNS, LINES = 20, 6
@@ -402,7 +402,7 @@ def test_answers_when_nobody_takes_them_then_they_are_bounded() -> None:
 
 def test_modes_when_set_then_a_writer_of_keys_can_see_them() -> None:
     screen = shown("\x1b[?1;1002;1006;2004h\x1b=\x1b[4h\x1b[5 q")
-    assert {1, MOUSE_DRAGS, MOUSE_SGR, PASTE, KEYPAD, -4} <= screen.modes
+    assert {1, 1002, MOUSE_SGR, PASTE, KEYPAD, -4} <= screen.modes
     assert screen.cursor_shape == 5
     screen = shown("\x1b[?1;1002;1006;2004h\x1b=\x1b[?1;1006;2004l\x1b>\x1b[?1003h")
     assert screen.modes == {7, 25, 1003}
