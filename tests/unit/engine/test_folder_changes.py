@@ -60,6 +60,17 @@ async def test_watcher_when_nothing_happens_then_it_takes_no_step_and_each_kind_
         os.fstat(steps[0].events)
 
 
+@linux
+async def test_watcher_when_watchfiles_hears_of_a_change_late_then_it_has_not_gone_to_rest_for_good(tmp_path):
+    """On a busy machine its other thread can stand still for longer than the steps that follow an event at once."""
+    stop = folder_changes._Stop([str(tmp_path)], 900)
+    (tmp_path / "made").touch()
+    try:
+        await asyncio.wait_for(asyncio.to_thread(lambda: [stop.is_set() for _ in range(8)]), 60)
+    finally:
+        stop.set()
+
+
 async def test_watcher_when_watchfiles_polls_then_it_never_rests(tmp_path, steps, monkeypatch):
     monkeypatch.setenv("WATCHFILES_FORCE_POLLING", "1")
     task, told = following(tmp_path)
