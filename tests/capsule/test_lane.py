@@ -354,9 +354,9 @@ async def test_client_when_rows_have_gone_up_then_history_brings_them(row: Capsu
 async def test_client_when_the_terminal_wraps_a_line_then_its_rows_are_told_on_the_screen_and_in_history(
     row: CapsuleRow,
 ) -> None:
-    row.up("sh", "-c", "stty -echo; seq -s ' ' 1 500; seq 1 40; seq -s ' ' 1 50; exec cat")
+    row.up("sh", "-c", "stty -echo; seq -s ' ' 1 500; seq 1 40; seq -s ' ' 1 50; echo over; exec cat")
     async with lane_to(row) as lane:
-        await see(lane, "49 50")
+        await see(lane, "over")
         history = await lane.history(0, 100)
         columns = len(history.rows[0])
         long = history.wrapped.index(0) + 1
