@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 os.environ["TEXTUAL_ANIMATIONS"] = "none"
 os.environ.pop("TEXTUAL_THEME", None)
 
+pytest.register_assert_rewrite("tests.screens.pictures")  # so that a picture that differs is shown
+
 # A flush takes as long as the disk needs, so no example has a deadline. In CI the same examples come each time.
 # How long it takes to draw one says how busy the machine is, and fails no test.
 settings.register_profile("here", deadline=None, suppress_health_check=[HealthCheck.too_slow])
