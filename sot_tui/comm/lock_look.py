@@ -8,7 +8,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import Record, is_own, judge
 from sot_tui.comm.lock_files import MARKER_PREFIX, LockIs, age_of_lock, marker_path, read_afresh, taker_on
 from sot_tui.comm.lock_sentences import Blocked, End, failed_line, marker_of_nobody, recovery_for, stopped_by_lock
-from sot_tui.comm.registry_lock import somebody_is_inside
+from sot_tui.comm.registry_lock import turn_is_taken
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
@@ -73,7 +73,7 @@ def look(home: Home) -> LockLook:
     me = taker_on(home).record
     judged = judge(at.record, me, home.procs.start_of)
     blocked = Blocked(End.HELD, judged.why, at.record, at.record, judged.proof)
-    left = is_own(at.record, me) and not somebody_is_inside()
+    left = is_own(at.record, me) and not turn_is_taken()
     return LockLook(
         LockIs.HELD,
         at.record,

@@ -187,7 +187,7 @@ def release(home: Home, held: Held) -> None:
     reach("lock.released")
 
 
-def somebody_is_inside() -> bool:
+def turn_is_taken() -> bool:
     """Tell whether a thread of this process has the turn."""
     return _turn.locked()
 

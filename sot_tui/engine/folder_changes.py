@@ -22,6 +22,8 @@ STEP_MS = 10
 """Milliseconds without a further change after which the changes are told, where the thread can rest."""
 _AWAKE_STEPS = 5
 """Steps without a rest after an event; then rests grow. `watchfiles` hears of it in a thread that may be late."""
+_GROWTHS = 10
+"""How often a rest grows fourfold at most; that is longer than any watch asks for."""
 _WRITES = 0xFC6
 """inotify(7): a file is modified, moved, made or deleted, or its attributes change; the folder itself goes."""
 
@@ -30,7 +32,7 @@ class _Stop:
     """The `stop_event` of a watch. `is_set` waits for an event in the folders, for `set`, or for so many seconds."""
 
     def __init__(self, folders: Collection[str], secs: float) -> None:
-        self._secs, self._is_set, self._awake = secs, False, -10
+        self._secs, self._is_set, self._awake = secs, False, -_GROWTHS
         self._waiting, self._poll = threading.Lock(), select.poll()
         self._told, self._tell = os.pipe()
         self.events = _inotify(folders)
@@ -50,7 +52,7 @@ class _Stop:
         with self._waiting:
             if self.events is not None and not self._is_set:
                 self._awake -= 1
-                rest_ms = min(self._secs * 1000, STEP_MS * 4 ** min(1 - self._awake, 10))
+                rest_ms = min(self._secs * 1000, STEP_MS * 4 ** min(1 - self._awake, _GROWTHS))
                 if self._poll.poll(0 if self._awake > 0 else rest_ms):
                     self._awake = _AWAKE_STEPS
                     with suppress(BlockingIOError):
