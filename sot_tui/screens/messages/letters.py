@@ -119,11 +119,7 @@ class LettersScreen(Place[None]):
         yield MailTitle(id="mail-title")
         yield LockBanner(self.desk)
         yield from self.above()
-        with Split(id="mail"):
-            yield Lines(self._paint, id="index")
-            with Vertical(id="letter"):
-                yield show.Words(id="letter-head")
-                yield Reader(id="letter-text")
+        yield with_letter(Lines(self._paint, id="index"))
         yield MessageLine(self.desk)
         yield KeyLine(Where.MAIL)
 
@@ -403,6 +399,11 @@ class MailTitle(show.Words):
 
 _ABOUT_ONE = frozenset({"open_letter", "pane_right", "reply", "copy", "open_outside"})
 """The actions on the selected message."""
+
+
+def with_letter(index: Lines) -> Split:
+    """Return an index beside or above the place where its selected message is read."""
+    return Split(index, Vertical(show.Words(id="letter-head"), Reader(id="letter-text"), id="letter"), id="mail")
 
 
 def _why_no_reply(letter: Letter, me: str) -> str:

@@ -8,17 +8,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from textual import on, work
-from textual.containers import Vertical
 from textual.content import Content
 
 from sot_tui.base.clock import seconds_of
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.base_screen import Place
-from sot_tui.screens.messages import compose
+from sot_tui.screens.messages import compose, letters
 from sot_tui.screens.widgets.lines import Lines, Piece
 from sot_tui.screens.widgets.reader import Reader
-from sot_tui.screens.widgets.split_view import Split
 from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
 
 if TYPE_CHECKING:
@@ -46,11 +44,7 @@ class UnsentScreen(Place[None]):
         """Lay out the title, the list beside or above the text, and the two lines at the foot."""
         yield show.Words(id="mail-title")
         yield LockBanner(self.desk)
-        with Split(id="mail"):
-            yield Lines(self._paint, id="index")
-            with Vertical(id="letter"):
-                yield show.Words(id="letter-head")
-                yield Reader(id="letter-text")
+        yield letters.with_letter(Lines(self._paint, id="index"))
         yield MessageLine(self.desk)
         yield KeyLine(Where.UNSENT)
 
