@@ -38,6 +38,7 @@ from sot_tui.screens.messages.mail import MailScreen
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import NOW
 from tests.screens.list.scenes import DAY, Scene
+from tests.screens.pilot import strips
 from tests.seams import JumpingClock, MountedDisk
 
 if TYPE_CHECKING:
@@ -210,8 +211,7 @@ class Shot:
     @property
     def text(self) -> str:
         """The whole screen as text."""
-        strips = self.pilot.app.screen._compositor.render_strips()  # noqa: SLF001  (Textual has no other way)
-        return "\n".join(strip.text.rstrip() for strip in strips) + "\n"
+        return "\n".join(strip.text.rstrip() for strip in strips(self.pilot.app)) + "\n"
 
     def piece(self, selector: str) -> Widget:
         """Return a piece of the open screen."""

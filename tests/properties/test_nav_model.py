@@ -38,7 +38,7 @@ from sot_tui.screens.widgets import lines
 from sot_tui.screens.widgets.lines import Lines
 from tests.properties import nav_model as model
 from tests.properties.nav_model import Lock, World, stamp
-from tests.screens.pilot import patient_pilot  # noqa: F401  (a fixture)
+from tests.screens.pilot import patient_pilot, strips  # noqa: F401  (a fixture)
 from tests.screens.real import DEADLINE_SECS
 
 if TYPE_CHECKING:
@@ -616,7 +616,7 @@ class Play:
 
     def story(self, wrong: str) -> str:
         last = "\n".join(f"  {told}" for told in self.told[-12:])
-        shown = "\n".join(line.text.rstrip() for line in self.app.screen._compositor.render_strips())
+        shown = "\n".join(line.text.rstrip() for line in strips(self.app))
         when = f"seed {self.seed}, after {len(self.told)} events, of which the last are"
         return f"{wrong}\n{when}\n{last}\nthe screen:\n{shown}"
 

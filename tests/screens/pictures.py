@@ -11,7 +11,7 @@ from textual.widgets import Input, TextArea
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.glyphs import AsciiSigns
 from tests.screens.fleets import FakeClient
-from tests.screens.pilot import settle
+from tests.screens.pilot import settle, strips
 from tests.screens.real import Opened
 
 if TYPE_CHECKING:
@@ -60,7 +60,7 @@ def check(pilot: Pilot[None], svg: SnapshotAssertion, txt: SnapshotAssertion) ->
         blinking.cursor_blink = False
         if isinstance(blinking, TextArea):
             blinking._line_cache.clear()  # it takes a line that was painted without the cursor for one that needs none
-    lines = (strip.text.rstrip() for strip in pilot.app.screen._compositor.render_strips())
+    lines = (strip.text.rstrip() for strip in strips(pilot.app))
     assert "\n".join(lines) + "\n" == txt
     assert pilot.app.export_screenshot(simplify=True) == svg
 
@@ -85,7 +85,7 @@ def _has_stray_amber(app):
     if app.screen is app.nav or app.screen.is_modal:
         return False
     amber = app.get_css_variables()["state-blocked"].lower()
-    return any(amber in str(part.style).lower() for row in app.screen._compositor.render_strips()[1:] for part in row)
+    return any(amber in str(part.style).lower() for row in strips(app)[1:] for part in row)
 
 
 async def check_when(fact, pilot, svg, txt):

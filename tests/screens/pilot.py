@@ -15,7 +15,7 @@ import pytest
 import textual.app
 import textual.pilot
 from textual._compositor import Compositor
-from textual._context import active_app
+from textual._context import active_app, visible_screen_stack
 from textual.command import CommandPalette
 from textual.css.model import RuleSet
 from textual.css.stylesheet import Stylesheet
@@ -49,6 +49,12 @@ def patient_pilot(monkeypatch, request):
     monkeypatch.setattr(Button, "_start_active_affect", lambda _: None)  # meanwhile it would take no second click
     for threads in (Executor, Pool):
         monkeypatch.setattr(threads, "run", _watched(threads.run))
+
+
+def strips(app):
+    """Return the screen's lines. Unless Textual is told what lies below a dialog, it keeps the wrong screen there."""
+    visible_screen_stack.set(app._background_screens)
+    return app.screen._compositor.render_strips()
 
 
 def _paint_later(compositor, full=False, **how):

@@ -25,6 +25,7 @@ from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.show import Words
 from sot_tui.screens.widgets import lines as the_lines
 from sot_tui.screens.widgets.lines import Lines
+from tests.screens.pilot import strips
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Mapping
@@ -85,7 +86,7 @@ class Opened(NamedTuple):
 
     def screen_text(self) -> str:
         """Return the whole screen as text."""
-        return "\n".join(line.text for line in self.app.screen._compositor.render_strips())
+        return "\n".join(line.text for line in strips(self.app))
 
     def line_of(self, handle: str) -> str:
         """Return the line of a handle as it is painted."""

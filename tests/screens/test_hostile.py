@@ -45,6 +45,7 @@ from sot_tui.screens.messages.mail_search import SearchScreen
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import NOW, FakeClient, agents, entry, fleet
 from tests.screens.list.scenes import Scene, cockpit, press, terminal
+from tests.screens.pilot import strips
 from tests.unit.screens.test_show import HOSTILE
 
 if TYPE_CHECKING:
@@ -78,7 +79,7 @@ def hostile_fleet() -> Fleet:
 
 def painted(pilot: Pilot[None]) -> list[str]:
     """Return the screen's lines as they go to the terminal, after checking that nothing in them acts on it."""
-    lines = [strip.text for strip in pilot.app.screen._compositor.render_strips()]
+    lines = [strip.text for strip in strips(pilot.app)]
     for line in lines:
         for char in line:
             assert unicodedata.category(char) not in {"Cc", "Cf", "Cs", "Cn", "Co", "Zl", "Zp"}, repr(line)
@@ -171,7 +172,7 @@ async def test_drafts_when_everything_is_hostile_then_nothing_acts(text: str) ->
         for keys in (("escape", "enter"), ("escape", "k", "enter")):
             await pilot.press(*keys)
             await pilot.pause()
-            written = "".join(strip.text for strip in app.screen._compositor.render_strips())
+            written = "".join(strip.text for strip in strips(app))
             assert ACTING.isdisjoint(map(ord, written))
         assert app.is_running
 

@@ -18,6 +18,7 @@ from sot_tui.screens.widgets.lines import Lines
 from sot_tui.screens.widgets.status_lines import CLEARED_SECS
 from tests.screens.fleets import ALIEN, DEAD, FREE, NOW, FakeClient, fleet
 from tests.screens.list.scenes import cockpit
+from tests.screens.pilot import strips
 from tests.screens.real import Opened, hold_lock, joined, kill, put
 from tests.unit.fleet.test_proc_locks import _READER, _WRITER, Locker
 
@@ -170,7 +171,7 @@ async def test_locks_when_something_is_not_known_then_that_is_said(
         await pilot.press("l")
         await pilot.pause()
         await pilot.pause()
-        text = " ".join("\n".join(line.text for line in app.screen._compositor.render_strips()).split())
+        text = " ".join("\n".join(line.text for line in strips(app)).split())
         assert words in text
 
 

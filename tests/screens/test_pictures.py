@@ -9,6 +9,7 @@ from sot_tui.fleet.state import aside_of
 from sot_tui.fleet.values import Fault, Fleet, LockCleared, Reading, RegistryState, Stance
 from tests.screens.fleets import ALIEN, DEAD, ENTRIES, FREE, NOW, agents, counted, fleet
 from tests.screens.pictures import check_when, opened, states
+from tests.screens.pilot import strips
 
 pytestmark = pytest.mark.usefixtures("one_time_zone")
 
@@ -66,3 +67,13 @@ async def test_picture(size, look, keys, state, svg, txt):
         for later in state[1:]:
             app.desk.client.show(later)
         await check_when(lambda _: not any(one.node is app.screen for one in app.workers), pilot, svg, txt)
+
+
+async def test_picture_when_a_dialog_is_read_before_it_is_painted_then_the_right_screen_lies_below():
+    async with opened((50, 20), PLAIN, "b", "h", "i", "ctrl+s") as pilot:
+        pilot.app.screen.refresh()
+        await pilot.pause()
+        painted = [line.text for line in strips(pilot.app)]
+        pilot.app.screen.refresh()
+        assert [line.text for line in strips(pilot.app)] == painted
+        assert "Write to all agents" in painted[1]

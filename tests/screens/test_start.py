@@ -16,6 +16,7 @@ from sot_tui.fleet.values import Fleet, Reading
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.early_client import EarlyClient
 from tests.screens.fleets import FakeClient, fleet
+from tests.screens.pilot import strips
 from tests.screens.real import put
 
 BEHIND = ("sot_tui.engine.service", "sot_tui.screens.messages.mail", "sot_tui.screens.messages.compose", "watchfiles")
@@ -74,10 +75,10 @@ async def test_frame_when_no_engine_has_come_then_says_that_it_is_reading(coming
     async with app.run_test(size=(100, 30)) as pilot:
         await pilot.pause()
         await app.shown.wait()
-        assert "Loading …" in "".join(line.text for line in app.screen._compositor.render_strips())
+        assert "Loading …" in "".join(line.text for line in strips(app))
         coming.come(FakeClient(fleet()))
         await pilot.pause()
-        assert "MyRepo" in "".join(line.text for line in app.screen._compositor.render_strips())
+        assert "MyRepo" in "".join(line.text for line in strips(app))
 
 
 async def test_command_when_no_engine_has_come_then_waits_for_it(coming: EarlyClient) -> None:

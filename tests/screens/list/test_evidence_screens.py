@@ -13,6 +13,7 @@ from sot_tui.screens.terminal import question
 from tests.screens.fleets import NOW, fleet, with_rows
 from tests.screens.list.test_nav_row_pictures import no_second_try, select
 from tests.screens.pictures import SIZES, check, opened
+from tests.screens.pilot import strips
 
 __all__ = ["no_second_try"]
 
@@ -26,7 +27,7 @@ WIDE = RowDialog(
 
 
 def text(pilot):
-    return "\n".join(strip.text for strip in pilot.app.screen._compositor.render_strips())
+    return "\n".join(strip.text for strip in strips(pilot.app))
 
 
 def asking(dialog):

@@ -9,6 +9,7 @@ from sot_tui.engine.client import Key, Mouse
 from sot_tui.fleet.values import Stance
 from sot_tui.screens.terminal.view import TerminalView
 from tests.screens.list.scenes import Scene, cockpit, press
+from tests.screens.pilot import strips
 from tests.screens.viewers import FakeViewer
 
 
@@ -91,7 +92,7 @@ async def test_cells_when_an_agent_draws_anything_then_no_control_of_it_is_paint
     hostile = "\x1b]0;title \u202e\x07a\u202eb\u2066c\x9b31md\u200be\ufeff\x1b[8;1Hz\u0301\u0301\u0301\u0301\u0301"
     viewer = FakeViewer(hostile.encode())
     async with entered(viewer, "enter") as (one, _):
-        whole = "".join(strip.text for strip in one.app.screen._compositor.render_strips())
+        whole = "".join(strip.text for strip in strips(one.app))
         assert not set(whole) & {chr(code) for code in (*range(0x20), *range(0x7F, 0xA0))}
         assert not set(whole) & set("\u202e\u2066\u200b\ufeff")
         assert whole.count("\u0301") == 2
