@@ -23,7 +23,7 @@ tty.setraw(0)
 sys.stdout.write(sys.argv[1].encode().decode('unicode_escape'))
 def told(*_):
     size = os.get_terminal_size()
-    print('size', size.columns, size.lines, end='\\r\\n', flush=True)
+    os.write(1, b'size %d %d\\r\\n' % size)  # not print: the signal may come inside one
 signal.signal(signal.SIGWINCH, told)
 with open(sys.argv[2], 'ab', buffering=0) as file:
     print('up', end='\\r\\n', flush=True)
