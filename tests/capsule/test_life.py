@@ -483,3 +483,23 @@ def test_screen_when_the_agent_has_ended_then_its_last_one_lies_in_the_runs_fold
     assert "the last words" in text
     assert "and more" in text, "what it wrote at the very end is on it"
     assert screen.rows[0][0].fg == "red"
+
+
+SLOW_STARTER = """\
+import os, select
+from ptyprocess import PtyProcess
+from sot_tui.engine.rows.agent_process import Child
+def late(*given, spawn=PtyProcess.spawn, **named):
+    process = spawn(*given, **named)
+    select.select([process.fd], [], [])
+    return process
+PtyProcess.spawn = late
+child = Child(["sh", "-c", 'stty -a | grep -o "[-]*iutf8"; exec cat'], os.environ, 80, 24)
+print(child.read().decode())
+"""
+
+
+def test_agent_when_it_is_quicker_than_its_capsule_then_its_terminal_is_set_up_already():
+    """A mode that is set after the start comes too late, and may undo what the agent has just set."""
+    done = subprocess.run([sys.executable, "-c", SLOW_STARTER], capture_output=True, check=True, timeout=60)
+    assert done.stdout.split() == [b"iutf8"]

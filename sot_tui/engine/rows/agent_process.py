@@ -78,10 +78,6 @@ class Child:
         """Input that its terminal has not taken yet."""
         self._signals = list(_STEPS)
         os.set_blocking(self.fd, False)
-        with suppress(termios.error):
-            modes = termios.tcgetattr(self.fd)
-            modes[0] |= _IUTF8
-            termios.tcsetattr(self.fd, termios.TCSANOW, modes)
 
     def read(self, *, once: bool = False) -> bytes | None:
         """Return what it wrote, nothing when there is nothing now, None when nobody has its terminal open."""
@@ -189,7 +185,11 @@ def _adopt_orphans() -> None:
 
 
 def _as_at_login() -> None:
-    """Give every signal its default, and block none."""
+    """Set the terminal to UTF-8 before the agent can look at it; give every signal its default, and block none."""
+    with suppress(termios.error):
+        modes = termios.tcgetattr(0)
+        modes[0] |= _IUTF8
+        termios.tcsetattr(0, termios.TCSANOW, modes)
     for number in signal.valid_signals():
         if number not in {signal.SIGKILL, signal.SIGSTOP}:
             with suppress(OSError, ValueError):
