@@ -108,5 +108,6 @@ TABLE = Table(
     doors="answers by its hook and mail by its bell, in any terminal",
     closed_doors="answers and mail by keys, in rows only",
     trial=("--permission-mode", "default", "--settings", '{"permissions":{"ask":["Bash"]}}'),
+    prompts_by="plugin",
     woken=True,
 )

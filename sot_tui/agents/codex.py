@@ -54,6 +54,7 @@ TABLE = Table(
         ("ask --agent codex", "permission --agent codex"),
         ("after-tool --agent codex", "heartbeat --agent codex"),
     ),
+    prompts_by="server",
     hook_hides_dialog=True,
     sandbox_rules="rules/sot-tui.rules",
     doors="answers and mail by its server, in any terminal; without a server, answers while you are away",

@@ -131,6 +131,8 @@ class Table(NamedTuple):
     """The same without hooks."""
     trial: Words = ()
     """Arguments with which `doctor --try` makes it ask for a permission."""
+    prompts_by: str = "keys"
+    """How the user's prompts reach it: by our `plugin`, by its `server`, or as `keys` in a terminal of ours."""
     woken: bool = False
     """The contract lets the daemon type the wake line into it, and has the daemon stamp its dialogs."""
 

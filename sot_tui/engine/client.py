@@ -64,6 +64,16 @@ from sot_tui.engine.asks.needs import (
     SetAway as SetAway,
     is_answer as is_answer,
 )
+from sot_tui.engine.asks.prompts import (
+    PROMPT_CHARS as PROMPT_CHARS,
+    UNSENT_PROMPT as UNSENT_PROMPT,
+    EditPrompt as EditPrompt,
+    MovePrompt as MovePrompt,
+    PauseQueue as PauseQueue,
+    PromptOutcome as PromptOutcome,
+    RemovePrompt as RemovePrompt,
+    SendPrompt as SendPrompt,
+)
 from sot_tui.engine.asks.rows import (
     FOLDERS_LIMIT as FOLDERS_LIMIT,
     CreateRow as CreateRow,

@@ -21,6 +21,7 @@ from sot_tui.fleet.values import (
     LockState,
     Mail,
     MailCount,
+    PromptQueue,
     Reading,
     RegistryState,
     Request,
@@ -164,10 +165,19 @@ class AwayIs:
     away: bool
 
 
+@frozen
+class QueuesAre:
+    """A prompt queue has changed."""
+
+    queues: Mapping[str, PromptQueue]
+
+
 _Replacing: TypeAlias = (
     OperatorStands | Logged | StanceIs | AsideIs | RowsAre | WakesAre | SessionsAre | RequestsAre | AwayIs
 )
-Event: TypeAlias = RegistryRead | RegistryUnread | MailCounted | LockLooked | Faulted | Mended | Happened | _Replacing
+Event: TypeAlias = (
+    RegistryRead | RegistryUnread | MailCounted | LockLooked | Faulted | Mended | Happened | QueuesAre | _Replacing
+)
 
 
 def fold(fleet: Fleet, event: Event) -> Fleet:
@@ -186,6 +196,8 @@ def fold(fleet: Fleet, event: Event) -> Fleet:
             after = _faulted(fleet, duty, sentence, at)
         case Mended(duty):
             after = fleet._replace(faults=tuple(fault for fault in fleet.faults if fault.duty != duty))
+        case QueuesAre(queues):
+            after = fleet._replace(queues=MappingProxyType(dict(queues)))
         case Happened():
             after = fleet
         case _:
@@ -254,7 +266,7 @@ def _seen(fleet: Fleet) -> tuple[object, ...]:
         fleet.mail,
         fleet.aside,
         fleet.rows,
-        (fleet.unwoken, fleet.sessions, fleet.links, fleet.requests, fleet.away),
+        (fleet.unwoken, fleet.sessions, fleet.links, fleet.requests, fleet.away, fleet.queues),
         (fleet.stance, fleet.stance_why, fleet.events),
     )
 

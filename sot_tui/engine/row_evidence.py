@@ -83,10 +83,10 @@ class RowEvidence:
         agent = os.path.basename(row.command[0]) if row.command else row.agent
         what = (row.id, row.slug, row.label, row.root, agent, row.phase.value, self._rows.handle_of(row))
         how = (row.ended, row.activation_error, row.crashed)
-        run = self._followed.get(row.id)
+        run, is_agent = self._followed.get(row.id), row.agent != catalog.SHELL.key
         if run is None or (row.phase not in RUNS and row.phase is not Phase.ENDING):
-            return RowSeen(*what, *how, row.ended_at, folder=row.folder, beside=row.beside)
-        return RowSeen(*what, *how, run.since, run.running, run.report, run.screen, row.folder, row.beside)
+            return RowSeen(*what, *how, row.ended_at, folder=row.folder, beside=row.beside, is_agent=is_agent)
+        return RowSeen(*what, *how, run.since, run.running, run.report, run.screen, row.folder, row.beside, is_agent)
 
     def _opened(self, row_id: str, lane: Lane) -> None:
         run = self._followed[row_id] = _Followed()

@@ -125,6 +125,28 @@ class RowSeen(NamedTuple):
     """Where its agent works, if that is below the root."""
     beside: str = ""
     """For a side shell, the id of its agent's row, or the folder of a session that has no row."""
+    is_agent: bool = False
+    """It was started as an agent, and not as a shell or a command."""
+
+
+class QueuedPrompt(NamedTuple):
+    """A prompt from the user that its agent has not taken yet."""
+
+    id: str
+    text: str
+    queued_at: float = 0.0
+    sending: bool = False
+    """Delivery has begun, so it can no longer be changed."""
+
+
+class PromptQueue(NamedTuple):
+    """The prompts that wait for one agent, the next one first."""
+
+    prompts: tuple[QueuedPrompt, ...] = ()
+    paused: str = ""
+    """Why nothing is sent until the user acts, such as "you pressed Esc"; empty if the queue runs."""
+    waiting: str = ""
+    """What delays the next prompt although the agent is idle, such as a draft in its input box."""
 
 
 class Request(NamedTuple):
@@ -359,6 +381,8 @@ class Fleet(NamedTuple):
     """The person has said so: hooks that hide their dialog wait for an answer from here."""
     lock_cleared: LockCleared | None = None
     """Who cleared the last dead lock that this engine saw."""
+    queues: Mapping[str, PromptQueue] = MappingProxyType({})
+    """The queues that are not empty, by `fleet.prompts.target_of`."""
 
     def mail_of(self, handle: str) -> Mail:
         """Return what is known of a handle's mail."""

@@ -8,6 +8,7 @@ from sot_tui.engine.asks.command import AboutRows, Command, Outcome
 from sot_tui.engine.asks.frozen_dataclass import frozen
 from sot_tui.engine.asks.limits import ChangeAccount, ContinueLimited
 from sot_tui.engine.asks.mail import Send
+from sot_tui.engine.asks.prompts import AboutPrompts
 from sot_tui.fleet.values import Request  # noqa: TC001  (the wire reads field types at run time)
 
 
@@ -104,7 +105,7 @@ class SetAway(Command[Outcome]):
     away: bool
 
 
-ANSWERS = (AnswerDialog, AnswerNeed, SetAway, ChangeAccount, ContinueLimited)
+ANSWERS = (AnswerDialog, AnswerNeed, SetAway, ChangeAccount, ContinueLimited, AboutPrompts)
 """The commands that are done only for a process that `session.person` lets answer."""
 
 

@@ -1,0 +1,69 @@
+"""Commands that give an agent a prompt from the user, and manage its queue."""
+
+from __future__ import annotations
+
+from sot_tui.engine.asks.command import Command, Outcome
+from sot_tui.engine.asks.frozen_dataclass import frozen
+
+PROMPT_CHARS = 100_000
+"""The longest prompt that is accepted."""
+
+UNSENT_PROMPT = "unsent-prompt:"
+"""Slot prefix of the drafts that the engine makes from the queue of an agent that is gone."""
+
+
+class AboutPrompts:
+    """Marks a command that `engine.prompts` carries out. Only the user may give one."""
+
+
+@frozen
+class PromptOutcome:
+    """The result of `SendPrompt`. If it is good, the prompt is delivered or safely queued."""
+
+    good: bool
+    sentence: str = ""
+    id: str = ""
+    delivered: bool = False
+
+
+@frozen
+class SendPrompt(AboutPrompts, Command[PromptOutcome]):
+    """Add a prompt to an agent's queue. An idle agent gets it at once."""
+
+    to: str
+    """The key of the agent's line, or `row:<id>`."""
+    text: str
+    id: str = ""
+    """Chosen by the sender, so that repeating a command whose reply was lost does not send the prompt twice."""
+
+
+@frozen
+class EditPrompt(AboutPrompts, Command[Outcome]):
+    """Replace the text of a queued prompt. Refused once delivery has begun."""
+
+    id: str
+    text: str
+
+
+@frozen
+class MovePrompt(AboutPrompts, Command[Outcome]):
+    """Move a queued prompt within its queue."""
+
+    id: str
+    position: int
+    """Its new place, counted from 0."""
+
+
+@frozen
+class RemovePrompt(AboutPrompts, Command[Outcome]):
+    """Delete a queued prompt. Refused once delivery has begun."""
+
+    id: str
+
+
+@frozen
+class PauseQueue(AboutPrompts, Command[Outcome]):
+    """Pause an agent's queue, or resume it whatever had paused it."""
+
+    to: str
+    paused: bool = True

@@ -1,0 +1,1 @@
+"""The user's prompts: their queues, and the ways in which they reach each agent."""

@@ -1,0 +1,47 @@
+"""Which lines take prompts, and which queue belongs to each. Pure."""
+
+from __future__ import annotations
+
+from sot_tui.agents import catalog
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.values import PromptQueue
+
+if TYPE_CHECKING:
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.fleet.values import Agent, Fleet
+
+PLUGIN, SERVER, KEYS = "plugin", "server", "keys"
+"""The values of `Table.prompts_by`."""
+
+NO_QUEUE = PromptQueue()
+
+
+def target_of(fleet: Fleet, agent: Agent) -> str:
+    """Return the key of a line's queue, or an empty string for a line that only takes mail.
+
+    The key outlives the line's own, which changes when the agent joins or clears its conversation.
+    """
+    row, session = rules.row_of(fleet, agent), rules.session_of(fleet, agent)
+    if row is not None:
+        is_agent = row.is_agent or session is not None or (row.running is None and bool(row.report.state))
+        return rules.row_key(row.id) if is_agent else ""
+    return session_target(session) if session else ""
+
+
+def session_target(session: Session) -> str:
+    """Return the queue key of a session in another terminal, or an empty string if prompts cannot reach it."""
+    route = "" if session.elsewhere else catalog.table_of(session.agent).prompts_by
+    if route == PLUGIN:
+        return f"process:{session.agent}:{session.pid}"
+    return f"thread:{session.agent}:{session.id}" if route == SERVER else ""
+
+
+def takes_prompts(fleet: Fleet, agent: Agent) -> bool:
+    """Tell an agent from a shell, the user's own line, or a peer that only has an inbox."""
+    return bool(target_of(fleet, agent))
+
+
+def queue_of(fleet: Fleet, agent: Agent) -> PromptQueue:
+    """Return the prompts that wait for a line."""
+    return fleet.queues.get(target_of(fleet, agent), NO_QUEUE) if fleet.queues else NO_QUEUE
