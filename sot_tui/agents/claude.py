@@ -10,11 +10,9 @@ TABLE = Table(
     name="Claude Code",
     program="claude",
     search=("~/.local/bin", "~/.claude/local"),
-    start=("--permission-mode", "auto"),
     new=("--session-id", "{id}"),
     resume=("--resume", "{id}"),
     fork=("--resume", "{id}", "--fork-session"),
-    first_prompt="/sot-session-start",
     # The survey could pass for a dialog, and one key in the agent view carries the conversation out of its row.
     environment=(("CLAUDE_CODE_DISABLE_FEEDBACK_SURVEY", "1"), ("CLAUDE_CODE_DISABLE_AGENT_VIEW", "1")),
     folder="~/.claude",

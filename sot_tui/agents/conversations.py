@@ -23,6 +23,9 @@ FILE = "conversation"
 _HEAD_BYTES = 1 << 17
 """Bytes at the beginning of a conversation's file in which its folder and its first prompt stand."""
 
+_FORMAT_1_PROMPT = b"/sot-session-start"
+"""The first prompt of every row of stored format 1."""
+
 
 class Past(NamedTuple):
     """A conversation that a row is to start in."""
@@ -108,7 +111,7 @@ def point_at(table: Table, environ: dict[str, str], folder: str) -> None:
 def of_older_row(table: Table, folder: str, root: str, created: float) -> str:
     """Return the conversation of a row of stored format 1, which kept no id; empty when there is none.
 
-    That is the newest one in the row's folder, written since the row was made, that began as a row's does.
+    That is the newest one in the row's folder, written since the row was made, that began with that format's prompt.
     """
     places = [f'"cwd":{jsonline.encode(path).rstrip()}'.encode() for path in (root, os.path.realpath(root))]
     found = []
@@ -118,6 +121,6 @@ def of_older_row(table: Table, folder: str, root: str, created: float) -> str:
             if named and os.path.isfile(path) and (written := os.stat(path).st_mtime) >= created:
                 with open(path, "rb") as file:
                     head = file.read(_HEAD_BYTES)
-                if table.first_prompt.encode() in head and any(place in head for place in places):
+                if _FORMAT_1_PROMPT in head and any(place in head for place in places):
                     found.append((written, named[1]))
     return max(found)[1] if found else ""

@@ -144,7 +144,7 @@ def test_row_when_a_hook_reports_another_conversation_then_that_one_is_taken_up(
     do(row, hook("session-start"), hook("session-start", session_id="two", source="clear"), "comm-poll.sh && echo read")
     row.shows("read\n")
     row.again()
-    row.shows("started with: --permission-mode auto --resume two")
+    row.shows("started with: --resume two")
 
 
 def test_agent_when_a_file_alone_describes_it_then_it_starts_shows_its_state_and_resumes(machine):

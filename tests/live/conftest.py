@@ -40,7 +40,7 @@ def session(machine, set_up):
             one.shows("Do you trust")
             one.type("\r")
             one.shows("/ commands")
-        one.becomes("done" if (agent, place) == ("claude", "row") else "idle")
+        one.becomes("idle")
         until(lambda: (one.line() or {}).get("session"), one.text)
         one.api = api
         return one

@@ -35,7 +35,7 @@ def ready(machine, set_up):
         if agent == "codex":
             row.becomes("blocked", "Hooks need review", needs_you="blocked")
             row.answer("2")
-        row.becomes("idle" if agent == "codex" else "done", evidence="report")
+        row.becomes("idle", evidence="report")
         return row
 
     return start

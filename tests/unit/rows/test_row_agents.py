@@ -47,14 +47,13 @@ def conversation(config, name, text=""):
 
 def test_claude_when_run_again_then_takes_up_its_own_conversation_and_no_other(programs):
     first = launch.prepare(HOME, ROW, programs, HERE, resumes=False)
-    assert first.words[5::2] == ("--settings", "/sot-session-start")
-    assert first.own[1:] == ("--permission-mode", "auto", "--session-id", first.conversation, "/sot-session-start")
+    assert first.own[1:] == ("--session-id", first.conversation), "no permission mode and no prompt of ours"
     conversation(f"{programs['HOME']}/.claude", OTHER)
     anew = argv(ROW, programs, resumes=True)
-    assert anew[3] == "--session-id", "nothing was said in its own"
-    assert anew[4] not in {first.conversation, OTHER}
+    assert anew[1] == "--session-id", "nothing was said in its own"
+    assert anew[2] not in {first.conversation, OTHER}
     conversation(f"{programs['HOME']}/.claude", first.conversation)
-    assert argv(ROW, programs, resumes=True)[3:5] == ("--resume", first.conversation)
+    assert argv(ROW, programs, resumes=True)[1:3] == ("--resume", first.conversation)
 
 
 @pytest.mark.parametrize("reported", ["--help", "../x", "*", "a b", ""])
@@ -81,7 +80,7 @@ def test_row_when_of_stored_format_1_then_it_takes_up_the_conversation_that_bega
     conversation(config, OTHER, '{"cwd":"/src/api","content":"by claude -p"}')
     assert "--resume" not in argv(ROW, programs, resumes=True)
     conversation(config, MINE, '{"cwd":"/src/api","content":"/sot-session-start"}')
-    assert argv(ROW, programs, resumes=True)[3:5] == ("--resume", MINE)
+    assert argv(ROW, programs, resumes=True)[1:3] == ("--resume", MINE)
     assert "--resume" not in argv(replace(ROW, root="/src/web"), programs, resumes=True)
     assert "--resume" not in argv(replace(ROW, created=1 << 40), programs, resumes=True)
 
