@@ -14,6 +14,7 @@ from contextlib import suppress
 VERBS = {
     "join": "register this session so it can send and receive messages",
     "send": "send a message to one agent, or to all",
+    "prompt": "give an agent a prompt, or queue it",
     "poll": "show new messages and mark them as read",
     "list": "list the agents and what they are doing",
     "explain": "show the evidence for an agent's status",
@@ -33,6 +34,7 @@ VERBS = {
     "probe": "start a shell in a scratch folder",
     "session-start": "join at the start of a session",
     "hook": "handle an agent's event (agents run this themselves)",
+    "prompt-channel": "carry prompts to Claude Code (its plugin runs this)",
     "hooks": "install, check or remove the agents' hooks",
     "context": "show this session's name, project and files",
     "self-audit": "find identity files that name the wrong project",

@@ -47,13 +47,18 @@ def place(environ: Mapping[str, str], agent: str, name: str) -> str:
     return f"{HOOKED[agent].folder_in(environ)}/{f'skills/{name}/SKILL.md' if name in SKILLS else name}"
 
 
+def source(name: str) -> bytes:
+    """Return one of `agents/files`, with `PATHS` replaced by a JSON list of this program's paths."""
+    own = program.lasting_path(os.environ)
+    found = json.dumps(list(dict.fromkeys((own, os.path.realpath(own)))), ensure_ascii=False)
+    with open(f"{_PACKAGE}/agents/files/{os.path.basename(name)}", "rb") as file:
+        return file.read().replace(b"PATHS", os.fsencode(found))
+
+
 def text(name: str) -> bytes:
     """Return a skill, or one of `agents/files`, as it is written, its seal included."""
     if name not in SKILLS:
-        own = program.lasting_path(os.environ)
-        found = json.dumps(list(dict.fromkeys((own, os.path.realpath(own)))), ensure_ascii=False)
-        with open(f"{_PACKAGE}/agents/files/{os.path.basename(name)}", "rb") as file:  # it ends in an open comment
-            return _sealed(file.read().rstrip().replace(b"PATHS", os.fsencode(found)) + b" ")
+        return _sealed(source(name).rstrip() + b" ")  # the file ends in an open comment
     path = f"{_PACKAGE}/skills/{name}/SKILL.md"
     with open(path, "rb") as file:
         return _sealed(file.read())
