@@ -1,0 +1,246 @@
+"""Finds an agent's input box on a screen and says what it holds. Pure; `agents/input_boxes.py` has the patterns.
+
+The box is always looked for around the cursor, so a picture of one in the conversation does not count. What is not
+clearly an empty box is refused.
+"""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from typing import TYPE_CHECKING, NamedTuple
+
+from sot_tui.agents import input_boxes
+from sot_tui.agents.input_boxes import BARRED, BORDERED
+from sot_tui.wake import dialog
+from sot_tui.wake.prompt import text_of
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.agents.input_boxes import BoxStyle
+    from sot_tui.wake.cells import Cell
+    from sot_tui.wake.terminal import Screen
+
+DIALOG = "it is waiting for an answer"
+NO_BOX = "its input box is not on the screen"
+SHELL_MODE = "its input box is in shell mode"
+DRAFT = "there is a draft in its input box"
+WORKING = "it is working"
+
+_BORDER = re.compile(r"─+(?: \S.* ─+)?|[╻╹]?(?:▄+|▀+)")
+_DIALOG_KEYS = re.compile(r"(?i)\benter (?:to )?(?:submit|confirm|select)|\besc\S* (?:to )?(?:cancel|go back)")
+_GREY = re.compile(r"(..)\1\1|brightblack")
+_BAR, _BAR_END = "┃", "╹"
+_PADDING = 2
+"""Blank columns that may lie between a box's mark and the cursor of an empty box."""
+
+
+class InputBox(NamedTuple):
+    """Where the text of an input box is."""
+
+    first: int
+    """The row of its first line."""
+    last: int
+    left: int
+    """The column behind the mark of its first line."""
+    right: int
+    """The column behind its last one."""
+    shell: bool = False
+
+
+def find(screen: Screen, style: BoxStyle) -> InputBox | None:
+    """Return the input box that the cursor is in."""
+    if style.shape == BARRED:
+        return _beside_bar(screen)
+    return _between_borders(screen, style) if style.shape == BORDERED else _behind_mark(screen, style)
+
+
+def why_not_empty(screen: Screen, style: BoxStyle) -> str:
+    """Return why a prompt must not be typed on this screen, or "" if it shows an idle agent's empty input box."""
+    box = find(screen, style)
+    if box is None:
+        return DIALOG if dialog.read(screen) else NO_BOX
+    if mode := _other_mode(screen, style, box):
+        return mode
+    if is_working(screen, style, box):
+        return WORKING
+    return "" if _is_empty(screen, style, box) else DRAFT
+
+
+def is_working(screen: Screen, style: BoxStyle, box: InputBox) -> bool:
+    """Tell whether the agent shows around its box that it is at work."""
+    lines = text_of(screen)
+    return re.search(style.busy, "\n".join((*lines[box.first - 1 : box.first], *lines[box.last + 1 :]))) is not None
+
+
+def holds(screen: Screen, style: BoxStyle, text: str) -> bool:
+    """Tell whether the box holds this text alone, with the cursor behind it, as far as the box shows it.
+
+    A long text may be scrolled, so that only its end is visible, or be replaced by placeholders.
+    """
+    box = find(screen, style)
+    if box is None or _other_mode(screen, style, box, with_hint=False):
+        return False
+    shown = "".join("".join(_lines(screen, style, box, to_cursor=True)).split())
+    if not shown:
+        return False
+    wanted, parts = _comparable(text), [_comparable(part) for part in re.split(style.collapsed, shown)]
+    may_scroll = "\n" in text or 2 * len(text) > box.right - box.left
+    if len(parts) == 1:
+        return wanted == parts[0] or (may_scroll and bool(parts[0]) and wanted.endswith(parts[0]))
+    at = 0
+    for part in parts[:-1]:
+        if (found := wanted.find(part, at)) < 0:
+            return False
+        at = found + len(part)
+    return wanted[at:].endswith(parts[-1])
+
+
+def has_gone(screen: Screen, style: BoxStyle, text: str) -> bool:
+    """Tell whether a text that stood in the box has left it. The user may have begun another one."""
+    box = find(screen, style)
+    if box is None or _is_empty(screen, style, box):
+        return True
+    shown = "".join("".join(_lines(screen, style, box)).split())
+    start = _comparable(shown)[:20]
+    is_ours = len(start) >= min(20, len(_comparable(text))) and start in _comparable(text)
+    return not (is_ours or holds(screen, style, text) or re.search(style.collapsed, shown))
+
+
+def menu_choice(screen: Screen, style: BoxStyle, before: Screen) -> str:
+    """Return the command that Enter would pick from a menu that has opened since `before`, or "" if none has."""
+    box, old = find(screen, style), set(text_of(before))
+    if box is None or not style.menu_entry:
+        return ""
+    new = (line for row, line in enumerate(text_of(screen)) if line not in old and not box.first <= row <= box.last)
+    return next((entry[1] for line in new if (entry := re.match(style.menu_entry, line))), "")
+
+
+def stopped_by(screen: Screen, agent: str) -> str:
+    """Return "esc" or "error" if the screen shows that the last turn ended that way, else ""."""
+    style = input_boxes.style_of(agent)
+    box = find(screen, style) if style else None
+    if style is None or box is None:
+        return ""
+    rows = screen.rows[: max(box.first - (style.shape != input_boxes.OPEN), 0)]
+    above = "\n".join(line for row in rows if (line := _text(row[: box.right]).rstrip()))
+    return next((how for how, pattern in style.stops if re.search(pattern, above)), "")
+
+
+def _between_borders(screen: Screen, style: BoxStyle) -> InputBox | None:
+    lines, cursor = text_of(screen), screen.cursor_y
+    borders = [row for row, line in enumerate(lines) if _is_border(screen, row, line)]
+    top = max((row for row in borders if row < cursor), default=None)
+    bottom = min((row for row in borders if row > cursor), default=None)
+    if top is None or bottom is None or cursor in borders:
+        return None
+    line = lines[top + 1]
+    if shell := re.match(style.shell_mark, line):
+        return InputBox(top + 1, bottom - 1, shell.end(), screen.columns, shell=True)
+    if mark := re.match(style.mark, line):
+        return InputBox(top + 1, bottom - 1, mark.end(), screen.columns)
+    # A scrolled box has lost its mark. The margin, and the cursor behind the text, tell it from a dialog.
+    is_scrolled = (
+        bottom - top > 2 and cursor == bottom - 1 and all(not row[:2].strip() for row in lines[top + 1 : bottom])
+    )
+    return InputBox(top + 1, bottom - 1, 0, screen.columns) if is_scrolled else None
+
+
+def _is_border(screen: Screen, row: int, line: str) -> bool:
+    return screen.rows[row][-1].data.strip() != "" and _BORDER.fullmatch(line) is not None
+
+
+def _behind_mark(screen: Screen, style: BoxStyle) -> InputBox | None:
+    lines = text_of(screen)
+    if not screen.cursor_visible:
+        return None
+    for row in range(screen.cursor_y, -1, -1):
+        shell = re.match(style.shell_mark, lines[row])
+        if mark := shell or re.match(style.mark, lines[row]):
+            return InputBox(row, screen.cursor_y, mark.end(), screen.columns, shell is not None)
+        if not re.match(style.margin, lines[row]):
+            break
+    return None
+
+
+def _beside_bar(screen: Screen) -> InputBox | None:
+    """Find a box made of an empty line, the text, an empty line and the model's name."""
+    rows, cursor = screen.rows, screen.cursor_y
+    bar = text_of(screen)[cursor].find(_BAR)
+    if not screen.cursor_visible or not 0 <= bar < screen.cursor_x or _text(rows[cursor][:bar]).strip():
+        return None
+    top = end = cursor
+    while end < screen.lines and rows[end][bar].data == _BAR:
+        end += 1
+    if end < screen.lines and rows[end][bar].data != _BAR_END:
+        return None
+    edge = re.match(f"{_BAR_END}▀+", _text(rows[end][bar:])) if end < screen.lines else None
+    right = bar + edge.end() if edge else screen.columns  # a wide screen has a sidebar
+    while top > 0 and rows[top - 1][bar].data == _BAR and rows[top - 1][right - 1].data != _BAR:  # else a menu
+        top -= 1
+    filled = [row for row in range(cursor + 1, end) if _text(rows[row][bar + 1 : right]).strip()]
+    name = max((row for row in filled if row - 1 not in filled), default=end + 1)
+    is_padded = top < cursor and not _text(rows[top][bar + 1 : right]).strip()
+    return InputBox(top + is_padded, max(cursor, min(name - 2, end - 1)), bar + 1, right)
+
+
+def _other_mode(screen: Screen, style: BoxStyle, box: InputBox, *, with_hint: bool = True) -> str:
+    if box.shell:
+        return SHELL_MODE
+    below = "\n".join(_text(row[: box.right]) for row in screen.rows[box.last + 1 :])
+    if with_hint and _DIALOG_KEYS.search(below):
+        return DIALOG
+    hint = _text(screen.rows[box.first][box.left : box.right]).strip() if with_hint else ""
+    return next((reason for reason, pattern in style.modes if re.search(pattern, f"{hint}\n{below}")), "")
+
+
+def _is_empty(screen: Screen, style: BoxStyle, box: InputBox) -> bool:
+    if screen.cursor_y != box.first or screen.cursor_x > box.left + _PADDING:
+        return False
+    if _text(screen.rows[box.first][box.left : screen.cursor_x]).strip():
+        return False
+    shown = " ".join(_lines(screen, style, box)).strip()
+    if not shown:
+        # Without a bottom border, only the hint proves that no text follows an empty first line.
+        return box.first == box.last and style.shape != input_boxes.OPEN
+    if re.search(style.collapsed, "".join(shown.split())):
+        return False
+    if re.match(style.hint, shown):
+        return True
+    cells = [cell for row in screen.rows[box.first : box.last + 1] for cell in row[box.left : box.right]]
+    letters = [cell for cell in cells if cell.data.strip()]
+    if len(letters) > 1 and letters[0].reverse:  # the agent's own cursor hides the first letter's style
+        del letters[0]
+    return all(cell.dim or (style.grey_hints and _GREY.fullmatch(cell.fg)) for cell in letters)
+
+
+def _lines(screen: Screen, style: BoxStyle, box: InputBox, *, to_cursor: bool = False) -> list[str]:
+    """Return the text in the box, or the part of it before the cursor."""
+    lines = []
+    for row in range(box.first, (screen.cursor_y if to_cursor else box.last) + 1):
+        right = _cursor_column(screen) if to_cursor and row == screen.cursor_y else box.right
+        if row == box.first or style.shape == BARRED:
+            lines.append(_text(screen.rows[row][box.left : right]))
+        else:
+            lines.append(re.sub(f"^(?:{style.margin})", "", _text(screen.rows[row][:right])))
+    return lines
+
+
+def _cursor_column(screen: Screen) -> int:
+    """Prefer the cursor that the agent draws itself: behind emoji, it parks the hidden one in the wrong column."""
+    drawn = [column for column, cell in enumerate(screen.rows[screen.cursor_y]) if cell.reverse]
+    return drawn[-1] if drawn and not screen.cursor_visible else screen.cursor_x
+
+
+def _text(cells: Sequence[Cell]) -> str:
+    return "".join(cell.data for cell in cells)
+
+
+def _comparable(text: str) -> str:
+    """Keep what every agent draws faithfully: no spaces, emoji, accents or right-to-left scripts."""
+    return "".join(
+        char
+        for char in unicodedata.normalize("NFKD", text)
+        if "!" <= char <= "~" or (char.isalnum() and unicodedata.bidirectional(char) == "L")
+    )
