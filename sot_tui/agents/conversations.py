@@ -23,9 +23,6 @@ FILE = "conversation"
 _HEAD_BYTES = 1 << 17
 """Bytes at the beginning of a conversation's file in which its folder and its first prompt stand."""
 
-_FORMAT_1_PROMPT = b"/sot-session-start"
-"""The first prompt of every row of stored format 1."""
-
 
 class Past(NamedTuple):
     """A conversation that a row is to start in."""
@@ -121,6 +118,6 @@ def of_older_row(table: Table, folder: str, root: str, created: float) -> str:
             if named and os.path.isfile(path) and (written := os.stat(path).st_mtime) >= created:
                 with open(path, "rb") as file:
                     head = file.read(_HEAD_BYTES)
-                if _FORMAT_1_PROMPT in head and any(place in head for place in places):
+                if table.format_1_prompt.encode() in head and any(place in head for place in places):
                     found.append((written, named[1]))
     return max(found)[1] if found else ""

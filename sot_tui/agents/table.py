@@ -70,6 +70,8 @@ class Table(NamedTuple):
     # A person's file sets nothing from here on.
     app: str = ""
     """What it calls itself in its reports (OSC 7501)."""
+    format_1_prompt: str = ""
+    """The first prompt that rows of stored format 1 gave it, by which their conversations are found."""
     turn_over: str = ""
     """A pattern of the words with which it reports `working` although only background commands still run."""
     command_part: str = ""

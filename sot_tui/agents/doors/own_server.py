@@ -16,7 +16,7 @@ import socket
 import sys
 import time
 
-from sot_tui.agents import catalog
+from sot_tui.agents import catalog, codex
 
 START_SECS, LEAVE_SECS = 10.0, 3.0
 _KEEPER = """
@@ -41,7 +41,8 @@ def main(agent: str, path: str, program: str, *arguments: str) -> None:
     while _listens(path) and time.monotonic() < deadline:  # that of the row's last run
         time.sleep(0.05)
     theirs, ours = os.pipe()
-    words = ["/bin/sh", "-c", _KEEPER, "sh", program, *(word.format(socket=path) for word in table.server)]
+    server = [program, *(word.format(socket=path) for word in table.server), *_settings(arguments)]
+    words = ["/bin/sh", "-c", _KEEPER, "sh", *server]
     keeper = subprocess.Popen(
         words, stdin=theirs, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True
     )
@@ -55,6 +56,20 @@ def main(agent: str, path: str, program: str, *arguments: str) -> None:
     for ignored_by_python in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(ignored_by_python, signal.SIG_DFL)
     os.execvp(program, [program, *first, *arguments])  # noqa: S606  (the row's own program)
+
+
+def _settings(arguments: tuple[str, ...]) -> list[str]:
+    """Return the options that override settings. The server needs them too: it loads hooks and providers itself."""
+    found: list[str] = []
+    words = iter(arguments)
+    for word in words:
+        if word == "--":
+            break
+        if word in codex.SETTINGS:
+            found += (word, next(words, ""))
+        elif word.partition("=")[0] in codex.SETTINGS:
+            found.append(word)
+    return found
 
 
 def _listens(path: str) -> bool:

@@ -17,13 +17,12 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, conversations, custom_agents
 from sot_tui.agents.doors import own_server
-from sot_tui.agents.sessions.claude_files import usage_folder
 from sot_tui.agents.table import Table, expanded
 from sot_tui.base import paths, typed_values
 from sot_tui.base.program import folder as commands_folder
 from sot_tui.comm import names
 from sot_tui.engine.rows import foreign_environment
-from sot_tui.hooks import install_targets, status_line
+from sot_tui.hooks import install_targets, row_setup
 from sot_tui.setup import scripts
 from sot_tui.work import project
 
@@ -162,7 +161,8 @@ def plan(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resum
         for word in (*table.start, *(table.fork if forks else table.resume if old or needs_no_id else table.new))
     )
     head, first = (_found(table.program, environ, *table.search), *said), [*filter(None, [table.first_prompt])]
-    own, words = (*head, *first), (*head, *status_line.arguments(home, table, given, row.cwd, conversation), *first)
+    given |= row_setup.variables(home, table, given)
+    own, words = (*head, *first), (*head, *row_setup.arguments(home, table, given, row.cwd, conversation), *first)
     if table.server and {*table.serverless, table.client[0]}.isdisjoint(own):
         door = paths.door_socket(paths.row_folder(environ, row.id))
         words = (*own_server.launcher(table.key, door), *words)
@@ -181,8 +181,7 @@ def prepare(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, re
     """Return how a row is started, having written what it needs; raises NotFound and OSError."""
     launch = plan(home, row, environ, here, resumes=resumes)
     scripts.provide(home, _scripts_folder(environ))
-    if catalog.table_of(row.agent).status_line:
-        paths.make_folder(home.disk, usage_folder(environ))
+    row_setup.prepare(home, catalog.table_of(row.agent), launch.environ)
     if row.account:
         install_targets.equip(home, catalog.table_of(row.agent), environ, row.account)
     if row.agent != catalog.SHELL.key:
