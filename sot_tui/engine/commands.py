@@ -14,6 +14,7 @@ from sot_tui.base.errors import Refused
 from sot_tui.comm import registry
 from sot_tui.engine import event_log, operator
 from sot_tui.engine.asks.command import AboutRows
+from sot_tui.engine.asks.prompts import AboutPrompts
 from sot_tui.engine.client import (
     AnswerNeed,
     Broadcast,
@@ -21,7 +22,9 @@ from sot_tui.engine.client import (
     ClearDone,
     Command,
     ContinueLimited,
+    CreateRow,
     DropDraft,
+    EndRow,
     Events,
     KeepDraft,
     Known,
@@ -42,8 +45,10 @@ from sot_tui.engine.client import (
     Recover,
     RestWrites,
     ResumeLine,
+    RowDone,
     Search,
     Send,
+    SendPrompt,
     SetAside,
     SetAway,
     TakeUp,
@@ -68,10 +73,10 @@ if TYPE_CHECKING:
     from sot_tui.engine.executors import InThread
     from sot_tui.engine.limits.continuing import Limits
     from sot_tui.engine.mail.mailroom import Mailroom
+    from sot_tui.engine.prompts.dispatcher import Dispatcher
     from sot_tui.engine.registry_observer import Observer
     from sot_tui.engine.row_commands import RowCommands
     from sot_tui.engine.rows.supervisor import Rows
-    from sot_tui.engine.session_watch import SessionWatch
     from sot_tui.engine.waking import Wakes
     from sot_tui.fleet.values import RowSeen
 
@@ -101,7 +106,9 @@ class Running(NamedTuple):
     rows: Callable[[], Rows | None]
     wakes: Callable[[], Wakes | None]
     requests: Requests
-    sessions: SessionWatch
+    prompts: Callable[[], Dispatcher]
+    forget_turn: Callable[[str], None]
+    """Counts a row's turn as over, where the user has ended it on purpose."""
 
 
 class Commands:
@@ -120,8 +127,6 @@ class Commands:
     def close(self) -> None:
         """Let the threads go that ask other boxes."""
         self._far.close()
-        if self._limits:
-            self._limits.close()
 
     async def do(self, command: Command[T]) -> T:
         """Carry out a command and return its outcome; what it changed is looked at at once."""
@@ -129,6 +134,8 @@ class Commands:
             outcome = None
             if self._core.fleet.stance is not Stance.HOST:
                 outcome = refusal(command, self._core.fleet.stance_why)
+            if outcome is None and isinstance(command, AboutPrompts):
+                outcome = await self._running.prompts().carry_out(command)
             if outcome is None:
                 outcome = await self._carried_out(command)
             for said in event_log.of_command(command, outcome):
@@ -159,14 +166,23 @@ class Commands:
             case ContinueLimited() | ChangeAccount():
                 from sot_tui.engine.limits.continuing import Limits  # noqa: PLC0415  (only a limit needs it)
 
-                self._limits = self._limits or Limits(self._core, self._running.sessions, self._row_work)
+                self._limits = self._limits or Limits(self._core, self._running.prompts(), self._row_work)
                 return await self._limits.carry_out(command, self._running.rows())
             case SetAway():
                 return await away.say(self._core, away=command.away)
             case AboutRows():
-                return await self._rowed(command)
+                return await self._after_row_command(command, await self._rowed(command))
             case _:
                 return await self._done(command)
+
+    async def _after_row_command(self, command: object, outcome: object) -> object:
+        """Queue a new agent's first task; a turn that the user has ended on purpose needs them no more."""
+        match command, outcome:
+            case (EndRow(row=row), Outcome(good=True)) | (CreateRow(), RowDone(good=True, row=row)):
+                self._running.forget_turn(row)
+        if isinstance(command, CreateRow) and isinstance(outcome, RowDone) and outcome.good and command.task.strip():
+            await self._running.prompts().send_or_keep(SendPrompt(rules.row_key(outcome.row), command.task))
+        return outcome
 
     async def _answer_by_mail(self, given: AnswerNeed) -> Outcome | None:
         from sot_tui.engine.doors import mail_door  # noqa: PLC0415  (behind the first frame)

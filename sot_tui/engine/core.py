@@ -28,7 +28,7 @@ T = TypeVar("T")
 
 LEAVE_SECS = 3.0
 """Seconds that the end of the engine waits for a write under way."""
-_EXECUTORS = ("registry", "look", "count", "inbox", "send", "search", "desk", "watch", "log", "sessions")
+_EXECUTORS = ("registry", "look", "count", "inbox", "send", "search", "desk", "watch", "log", "sessions", "prompts")
 
 
 class Core:

@@ -13,6 +13,7 @@ from sot_tui.base import machine_name, paths, stored_format
 from sot_tui.base.errors import Refused, SotError
 from sot_tui.base.text import visible
 from sot_tui.comm import names
+from sot_tui.engine.asks.prompts import AboutPrompts, PromptOutcome, SendPrompt
 from sot_tui.engine.client import (
     AnswerDialog,
     AnswerNeed,
@@ -203,7 +204,9 @@ def refusal(command: object, why: str) -> object | None:
         case Broadcast():
             sentence = f"FAILED -> --broadcast: {why}; nothing was sent"
             return BroadcastDone(good=False, sentence=sentence, left=command.only)
-        case ClearDone() | Leave() | SetAside() | SetAway() | KeepDraft() | DropDraft():
+        case SendPrompt():
+            return PromptOutcome(good=False, sentence=f"Not sent: {why}")
+        case AboutPrompts() | ClearDone() | Leave() | SetAside() | SetAway() | KeepDraft() | DropDraft():
             return Outcome(good=False, sentence=f"{why}; nothing was written")
         case (
             CreateRow()

@@ -19,6 +19,7 @@ from sot_tui.agents.terminal_signs import ANY_AGENT, NO_SIGNS, Signs
 from sot_tui.engine.duties import give_up, until
 from sot_tui.engine.rows.lane_client import Lane, LaneGone
 from sot_tui.engine.rows.row import RUNS, Phase, Row
+from sot_tui.engine.unfinished_turns import UnfinishedTurns
 from sot_tui.fleet.values import RowSeen
 from sot_tui.wake import dialog, prompt
 from sot_tui.wake.dialog import AGAIN_SECS, Looks
@@ -42,6 +43,7 @@ _NO_DIALOG = Report(source=SCREEN)
 class _Followed:
     """One run, as far as it has spoken."""
 
+    id: str
     table: Table = ANY_AGENT
     signs: Signs = NO_SIGNS
     running: str | None = None
@@ -66,18 +68,22 @@ class RowEvidence:
         self._tables = custom_agents.Known().tables
         self._followed: dict[str, _Followed] = {}
         self._tasks: set[asyncio.Task[None]] = set()
+        self.turns = UnfinishedTurns(home, environ, blocking)
         rows.on_lane = self._opened
 
     async def close(self) -> None:
         """Follow no more."""
         await give_up(*self._tasks)
+        await self.turns.close()
 
     def seen(self) -> tuple[RowSeen, ...]:
         """Return the rows as the fleet holds them."""
         rows = self._rows.listed()
         for gone in self._followed.keys() - {row.id for row in rows if not row.ended}:
             del self._followed[gone]
-        return tuple(map(self._seen, rows))
+        if self._rows.began:
+            self.turns.keep_only({row.id for row in rows})
+        return tuple(self._seen(row)._replace(interrupted=self.turns.cut_off_at(row)) for row in rows)
 
     def _seen(self, row: Row) -> RowSeen:
         agent = os.path.basename(row.command[0]) if row.command else row.agent
@@ -86,10 +92,15 @@ class RowEvidence:
         run, is_agent = self._followed.get(row.id), row.agent != catalog.SHELL.key
         if run is None or (row.phase not in RUNS and row.phase is not Phase.ENDING):
             return RowSeen(*what, *how, row.ended_at, folder=row.folder, beside=row.beside, is_agent=is_agent)
-        return RowSeen(*what, *how, run.since, run.running, run.report, run.screen, row.folder, row.beside, is_agent)
+        if is_agent and run.id == row.run:
+            self.turns.observe(row, run.report.state or run.screen.state)
+        runs = "" if run.table is ANY_AGENT or run.running is not None else run.table.key
+        seen = RowSeen(*what, *how, run.since, run.running, run.report, run.screen, row.folder, row.beside)
+        return seen._replace(is_agent=is_agent, runs=runs)
 
     def _opened(self, row_id: str, lane: Lane) -> None:
-        run = self._followed[row_id] = _Followed()
+        row = self._rows.find(row_id)
+        run = self._followed[row_id] = _Followed(row.run if row else "")
         task = asyncio.create_task(self._follow(row_id, lane, run), name=f"sot-evidence-{row_id}")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)

@@ -49,6 +49,8 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import NotLive, Viewer
     from sot_tui.engine.control.server import Server
     from sot_tui.engine.mail.links import Link
+    from sot_tui.engine.prompts.dispatcher import Dispatcher
+    from sot_tui.engine.row_evidence import RowEvidence
     from sot_tui.engine.rows.supervisor import Rows
     from sot_tui.engine.waking import Wakes
 
@@ -64,7 +66,7 @@ HEAD_START_SECS = 0.05
 """Seconds between the first look and whatever else takes the interpreter: what was read is to be drawn first."""
 ROW_THREADS = 8
 """Threads for what the rows do on the disk: a wait for the registry lock in one of them delays no other row."""
-_LISTED = ("revision", "operator", "agents", "mail", "registry", "rows", "aside", "sessions", "links")
+_LISTED = ("revision", "operator", "agents", "mail", "registry", "rows", "aside", "sessions", "links", "queues")
 """What an engine takes from the one before it."""
 WAKE_THREADS = 4
 """Threads in which mail is counted for the wake: a busy inbox delays no other row."""
@@ -126,7 +128,9 @@ class Engine:
         self._mailroom = Mailroom(home, environ, self._store)
         self._requests = Requests(self.core)
         self._sessions = SessionWatch(self.core, self._requests, self.config.of("agent_folders"), tick_s)
-        running = Running(lambda: self.rows, lambda: self._wakes, self._requests, self._sessions)
+        self._prompts: Dispatcher | None = None
+        self._evidence: RowEvidence | None = None
+        running = Running(lambda: self.rows, lambda: self._wakes, self._requests, self._dispatcher, self._forget_turn)
         self._commands = Commands(self.core, self._observer, self._mailroom, self._store, running, self._row_work.run)
         self._keeper = HomeKeeper(self.core, self._store, self._made, tick_s)
         self._stamps = Stamps(self.core, self.config, self._mailroom, self._made, stamp_s)
@@ -226,6 +230,7 @@ class Engine:
             self._duties.start("wake", self._wake)
             self._duties.start("dialogs", self._stamp_dialogs)
             self._duties.start("doors", self._hear_hooks)
+            self._duties.start("prompts", self._deliver_prompts)
             self._duties.start("notices", self._tell_of_mail)
             if any(map(self.config.of, config.ON_CHANGE)):
                 self._duties.start("your commands", self._run_on_change)
@@ -362,8 +367,9 @@ class Engine:
                 self.core.tell(RowsAre(evidence.seen()))
 
         rows.listen(changed)
-        evidence = RowEvidence(self._home, self._environ, rows, self._row_work.run, changed)
+        evidence = self._evidence = RowEvidence(self._home, self._environ, rows, self._row_work.run, changed)
         try:
+            await evidence.turns.load()
             await rows.load()
             self.rows = rows
             self._rows_are.set()
@@ -422,7 +428,26 @@ class Engine:
         await self._rows_are.wait()
         from sot_tui.engine.doors.hook_door import HookDoor  # noqa: PLC0415  (behind the first handles on the screen)
 
-        await HookDoor(self.core, self._requests, self._sessions).run(well)
+        await HookDoor(self.core, self._requests, self._sessions, self._dispatcher().plugins).run(well)
+
+    def _dispatcher(self) -> Dispatcher:
+        if self._prompts is None:
+            from sot_tui.engine.prompts.dispatcher import Dispatcher  # noqa: PLC0415  (as above)
+
+            self._prompts = Dispatcher(self.core, self._sessions, self._store, self._row_work.run)
+        return self._prompts
+
+    async def _deliver_prompts(self, well: Callable[[], None]) -> None:
+        """Hand the user's prompts to their agents."""
+        await self._rows_are.wait()
+        if self.rows is None:
+            raise Unreadable("the rows are not known yet")
+        await self._dispatcher().run(self.rows, well)
+
+    def _forget_turn(self, row: str) -> None:
+        if self._evidence is not None:
+            self._evidence.turns.forget(row)
+            self.core.tell(RowsAre(self._evidence.seen()))
 
     async def _tell_of_mail(self, well: Callable[[], None]) -> None:
         """Tell the sessions that nobody types into."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from sot_tui.base.clock import stamp
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet import explanation, state as rules, usage
+from sot_tui.fleet import explanation, prompts, state as rules, usage
 from sot_tui.fleet.values import LockPhase, MailCount
 
 if TYPE_CHECKING:
@@ -55,7 +55,7 @@ def agent_object(fleet: Fleet, one: Agent, now: float) -> dict[str, Any]:
     """Return one line of the nav as JSON has it; a row without an entry has no handle."""
     row = rules.row_of(fleet, one)
     shown, found, session = rules.derive(fleet, one, now), rules.verdict(fleet, one, now), rules.session_of(fleet, one)
-    wanted = rules.need(fleet, one, now)
+    wanted, queue = rules.need(fleet, one, now), prompts.queue_of(fleet, one)
     return {
         "handle": None if one.label else one.handle,
         "host": one.host or None,
@@ -75,6 +75,7 @@ def agent_object(fleet: Fleet, one: Agent, now: float) -> dict[str, Any]:
         "fact": found.fact or (one.fact if one.state is found.state else "") or None,
         "turn_by": one.by or None,
         "mail": _mail_object(fleet.mail_of(one.handle)),
+        "queue": {"count": len(queue.prompts), "paused": queue.paused or None},
         "row": one.workspace_id or (row.id if row else None),
         "run": _run_object(row),
         "session": session and _session_object(session),

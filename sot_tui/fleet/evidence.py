@@ -1,9 +1,9 @@
 """A state is evidence, not a memory: `weigh` is the one function that says what a line's state is, and what spoke.
 
-The first of these that fits decides: the run is over; a dialog; a failure; work; an ended turn, of which the registry's
-facts say the rest; the registry's facts alone; a shell; nothing. What an agent tells its terminal comes before what it
-writes down, and that before the hints on its screen. A failure or a dialog that is a plan's limit reads `limited`.
-Pure: the moment is an argument.
+The first of these that fits decides: the run is over; a dialog; a failure; work; a turn that was cut off; an ended
+turn, of which the registry's facts say the rest; the registry's facts alone; a shell; nothing. What an agent tells its
+terminal comes before what it writes down, and that before the hints on its screen. A failure or a dialog that is a
+plan's limit reads `limited`. Pure: the moment is an argument.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ PROCESS, REGISTRY, NONE = "process", "registry", "none"
 
 NO_STATUS = "no status reported yet"
 NO_REASON = "its turn failed; its terminal says why"
+CUT_OFF = "its turn was cut off when its terminal ended"
 NO_LINK = Link()
 
 _ASKS = {"permission": "asks for a permission", "question": "asks a question"}
@@ -45,6 +46,7 @@ class Evidence(NamedTuple):
     since: float = 0.0
     in_row: bool = False
     usage: Usage = NO_USAGE
+    interrupted: float = 0.0
 
     @property
     def spoken(self) -> Report:
@@ -94,7 +96,8 @@ def weigh(known: Evidence, now: float) -> Verdict:
 def _weigh(known: Evidence, now: float) -> Verdict:
     entry, said = known.entry, known.spoken
     if known.ended:
-        return Verdict(State.ENDED, known.ended, PROCESS, known.since or None)
+        words = f"{known.ended}, in the middle of a turn" if known.interrupted else known.ended
+        return Verdict(State.ENDED, words, PROCESS, known.since or None)
     if said.asks or known.screen.asks:
         return _blocked(said, known.screen, entry)
     if said.state == ERROR:
@@ -103,6 +106,8 @@ def _weigh(known: Evidence, now: float) -> Verdict:
     # Where the agent's file cannot tell work from a permission, its hook can.
     if (said.state == WORKING and not (said.unsure and entry.fact == "dialog")) or busy:
         return _working(said, busy, entry)
+    if known.interrupted:
+        return Verdict(State.INTERRUPTED, CUT_OFF, PROCESS, known.interrupted)
     if said.state and said.state != WORKING:
         return _over(known, said)
     if known.link.gone:

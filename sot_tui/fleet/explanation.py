@@ -48,6 +48,7 @@ _THAT = {
     State.BLOCKED: "that it waits for you",
     State.ERROR: "that its turn failed",
     State.LIMITED: "that a limit has stopped it",
+    State.INTERRUPTED: "that its turn was cut off",
     State.WORKING: "that it is at work",
     State.DONE: "that its turn is over",
     State.IDLE: "that no turn runs",

@@ -27,6 +27,7 @@ WORDS = {
     State.BLOCKED: "Asking",
     State.ERROR: "Failed",
     State.LIMITED: "Limited",
+    State.INTERRUPTED: "Interrupted",
     State.DONE: "Finished",
     State.WORKING: "Working",
     State.WAITING: "Waiting",
@@ -39,7 +40,8 @@ WORDS = {
     State.STALE: "Offline",
 }
 """What the screen calls each state."""
-_URGENCY = {Why.BLOCKED: 0, Why.ERROR: 1, Why.CRASHED: 1, Why.LIMITED: 1, Why.DONE: 2, Why.DEAF: 3, Why.MAIL: 4}
+_STOPPED = (Why.ERROR, Why.CRASHED, Why.LIMITED, Why.INTERRUPTED, Why.UNDELIVERED)
+_URGENCY = {Why.BLOCKED: 0, **dict.fromkeys(_STOPPED, 1), Why.DONE: 2, Why.DEAF: 3, Why.MAIL: 4}
 _REASONS = {
     Why.BLOCKED: "it is waiting for your answer",
     Why.DONE: "it has finished",
@@ -90,7 +92,7 @@ def identity(fleet: Fleet, one: Agent) -> str:
 
 def at(fleet: Fleet, marks: Marks, now: float) -> Glance:
     """Return the list at a moment."""
-    named = [(one, _short_name(fleet, one), marks.of(identity(fleet, one))) for one in rules.lines(fleet)]
+    named = [(one, short_name(fleet, one), marks.of(identity(fleet, one))) for one in rules.lines(fleet)]
     taken = Counter(mark.name or short for _, short, mark in named)
     taken.update([_with_parent(one, short) for one, short, mark in named if taken[short] > 1 and not mark.name])
     lines = []
@@ -121,7 +123,8 @@ def reason(why: Why) -> str:
     return _REASONS.get(why, why.value)
 
 
-def _short_name(fleet: Fleet, one: Agent) -> str:
+def short_name(fleet: Fleet, one: Agent) -> str:
+    """Return a line's name, before the user's own names and clashes are considered."""
     if one.handle == fleet.operator:
         return WORDS[State.YOU]
     if not rules.is_here(fleet, one):
@@ -129,7 +132,7 @@ def _short_name(fleet: Fleet, one: Agent) -> str:
     row = rules.row_of(fleet, one) if fleet.rows else None
     if row and row.beside:
         agent = rules.line_of(fleet, rules.row_key(row.beside))
-        return f"{_short_name(fleet, agent) if agent else os.path.basename(row.beside)}/shell"
+        return f"{short_name(fleet, agent) if agent else os.path.basename(row.beside)}/shell"
     return _shortened(rules.called(one), fleet.host, row.label if row else one.label, one.root)
 
 

@@ -107,7 +107,7 @@ def fleet(home: Home, environ: Mapping[str, str], settings: Config) -> Fleet | U
 
 def states(home: Home, environ: Mapping[str, str], settings: Config, book: Registry) -> Fleet:
     """Read as much of the fleet as says what each line does: entries, rows and sessions. Raises as `fleet` does."""
-    from sot_tui.fleet import open_questions  # noqa: PLC0415  (behind the first frame)
+    from sot_tui.fleet import open_questions, prompts, queue_file, state as rules  # noqa: PLC0415  (as above)
 
     seen = from_registry.fleet(home, environ, settings, book)
     if seen.operator in seen.agents:
@@ -117,14 +117,21 @@ def states(home: Home, environ: Mapping[str, str], settings: Config, book: Regis
         sessions, linked = machine.look(), handle_links.read(home, environ, seen.agents)
     finally:
         machine.close()
+    try:
+        queues, queue_fault = queue_file.read(home, environ).queues, ""
+    except OSError as error:
+        queues, queue_fault = {}, f"the queued prompts could not be read: {error.strerror}"
     unseen = {
+        "prompts": queue_fault,
         "rows": "the daemon did not list its rows, so they are missing here" if found is None else "",
         "sessions": machine.fault,
         "daemon": _NO_DAEMON if found == () and _has_rows(environ, seen) else "",
     }
     faults = tuple(Fault(duty, words, home.clock.now()) for duty, words in unseen.items() if words)
     seen = seen._replace(rows={row.id: row for row in found or ()}, links=linked, faults=faults)
-    return seen._replace(sessions=session_lines.by_line(seen, sessions, linked, home.clock.now()))
+    seen = seen._replace(sessions=session_lines.by_line(seen, sessions, linked, home.clock.now()))
+    lines = {prompts.target_of(seen, one): one.handle for one in rules.lines(seen)} if queues else {}
+    return seen._replace(queues={key: queue.shown(line=lines.get(key, "")) for key, queue in queues.items()})
 
 
 def rows(home: Home, environ: Mapping[str, str], host: str) -> tuple[RowSeen, ...] | None:

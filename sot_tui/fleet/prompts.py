@@ -9,7 +9,7 @@ from sot_tui.fleet.values import PromptQueue
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.values import Agent, Fleet, RowSeen
 
 PLUGIN, SERVER, KEYS = "plugin", "server", "keys"
 """The values of `Table.prompts_by`."""
@@ -24,9 +24,16 @@ def target_of(fleet: Fleet, agent: Agent) -> str:
     """
     row, session = rules.row_of(fleet, agent), rules.session_of(fleet, agent)
     if row is not None:
-        is_agent = row.is_agent or session is not None or (row.running is None and bool(row.report.state))
-        return rules.row_key(row.id) if is_agent else ""
+        return rules.row_key(row.id) if session or agent_in(row) else ""
     return session_target(session) if session else ""
+
+
+def agent_in(row: RowSeen | None) -> str:
+    """Return the key of the agent in a terminal of ours, or an empty string if there is none."""
+    if row is None:
+        return ""
+    reporting = catalog.reporting(row.report.app) if row.running != "" else None
+    return row.agent if row.is_agent else row.runs or (reporting.key if reporting else "")
 
 
 def session_target(session: Session) -> str:

@@ -38,7 +38,7 @@ OTHER_BOX = "done, its box clears it"
 
 
 _MOST_ENTRIES = 4096
-_ORDER = "BLOCKED ERROR LIMITED WORKING WAITING DONE IDLE SHELL SILENT YOU ELSEWHERE ENDED STALE"
+_ORDER = "BLOCKED ERROR LIMITED INTERRUPTED WORKING WAITING DONE IDLE SHELL SILENT YOU ELSEWHERE ENDED STALE"
 _RANK = {State[name]: rank for rank, name in enumerate(_ORDER.split())}
 
 _OVER = {"stopped": "it is not running", "ended_no_respawn": "its run has ended", "terminal": "it was given up"}
@@ -66,6 +66,8 @@ class Why(Enum):
     ERROR = "its turn failed"
     LIMITED = "a limit has stopped it"
     CRASHED = "it crashed"
+    INTERRUPTED = "its turn was cut off"
+    UNDELIVERED = "a queued prompt could not be delivered"
     DONE = "it is done and nobody has viewed it"
     MAIL = "there is mail for you"
     DEAF = "it is stale and has unread mail"
@@ -267,7 +269,8 @@ def evidence_of(fleet: Fleet, one: Agent) -> Evidence:
         report = NOTHING if hidden and not report.asks else report
     if row is None:
         return Evidence(one, link, written, NOTHING, NOTHING, "", None, 0.0, False, usage)
-    return Evidence(one, link, written, report, row.screen, end_of(row), row.running, row.since, True, usage)
+    run = (end_of(row), row.running, row.since)
+    return Evidence(one, link, written, report, row.screen, *run, True, usage, row.interrupted)
 
 
 def verdict(fleet: Fleet, one: Agent, now: float) -> Verdict:
@@ -393,14 +396,14 @@ def need_or_aside(fleet: Fleet, one: Agent, now: float) -> Need | None:
     if one.handle == fleet.operator:
         return Need(one.handle, Why.MAIL, seconds_of(mail.first)) if mail.for_person else None
     found = verdict(fleet, one, now)
-    if (
-        found.state is State.BLOCKED
-        or found.state is State.ERROR
-        or (found.state is State.LIMITED and _leads(fleet, one, now))
+    if found.state in {State.BLOCKED, State.ERROR, State.INTERRUPTED} or (
+        found.state is State.LIMITED and _leads(fleet, one, now)
     ):
         return Need(one.handle, Why[found.state.name], found.since)
-    if found.state is State.ENDED and (row := row_of(fleet, one)) is not None and row.crashed:
-        return Need(one.handle, Why.CRASHED, found.since)
+    if found.state is State.ENDED and (row := row_of(fleet, one)) is not None and (row.crashed or row.interrupted):
+        return Need(one.handle, Why.CRASHED if row.crashed else Why.INTERRUPTED, found.since)
+    if stuck := next((queue for queue in fleet.queues.values() if queue.stuck_line == one.handle), None):
+        return Need(one.handle, Why.UNDELIVERED, stuck.prompts[0].queued_at)
     if found.state is State.DONE and has_done(fleet, one, now) and is_here(fleet, one):
         return Need(one.handle, Why.DONE, found.since)
     if mail.unread and not is_live(fleet, one, now):
@@ -430,6 +433,13 @@ def limited(fleet: Fleet, now: float) -> Mapping[Plan, list[tuple[Agent, Verdict
 def limited_here(fleet: Fleet, now: float) -> list[tuple[Agent, Verdict]]:
     """Return those of this box, whatever their plan."""
     return [pair for plan, stopped in limited(fleet, now).items() if not plan.host for pair in stopped]
+
+
+def interrupted_here(fleet: Fleet, now: float) -> list[tuple[Agent, Verdict]]:
+    """Return the agents whose turn was cut off, whether they run again or are still ended."""
+    agents = (line_of(fleet, row_key(row.id)) for row in fleet.rows.values() if row.interrupted)
+    verdicts = ((one, verdict(fleet, one, now)) for one in agents if one)
+    return [(one, found) for one, found in verdicts if found.state in {State.INTERRUPTED, State.ENDED}]
 
 
 def limited_with(fleet: Fleet, one: Agent, now: float) -> list[Agent]:

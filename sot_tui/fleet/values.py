@@ -34,6 +34,8 @@ class State(Enum):
     """Its turn failed."""
     LIMITED = "limited"
     """A plan's limit has stopped its turn."""
+    INTERRUPTED = "interrupted"
+    """A reboot or a killed terminal has cut its turn off, and it runs again without having continued."""
     DONE = "done"
     """A turn that a user started has ended, and nobody has viewed it."""
     WORKING = "working"
@@ -127,6 +129,10 @@ class RowSeen(NamedTuple):
     """For a side shell, the id of its agent's row, or the folder of a session that has no row."""
     is_agent: bool = False
     """It was started as an agent, and not as a shell or a command."""
+    runs: str = ""
+    """The key of the agent that has its terminal, also where the user started that in a shell; empty for none."""
+    interrupted: float = 0.0
+    """When the turn began that the end of a run has cut off; 0 if there is none."""
 
 
 class QueuedPrompt(NamedTuple):
@@ -147,6 +153,8 @@ class PromptQueue(NamedTuple):
     """Why nothing is sent until the user acts, such as "you pressed Esc"; empty if the queue runs."""
     waiting: str = ""
     """What delays the next prompt although the agent is idle, such as a draft in its input box."""
+    stuck_line: str = ""
+    """The key of its agent's line if a prompt could not be delivered, which needs the user."""
 
 
 class Request(NamedTuple):

@@ -96,4 +96,4 @@ def _is_untold(fleet: Fleet, one: Agent, need: Need, now: float, hooks_push: Cal
             bool(known.spoken.says or (known.written.state == ERROR and known.written.says))
             or now - since >= DIALOG_SECS
         )
-    return need.why is Why.CRASHED
+    return need.why in {Why.CRASHED, Why.INTERRUPTED, Why.UNDELIVERED}

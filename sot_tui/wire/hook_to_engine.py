@@ -22,6 +22,8 @@ LINE_BYTES = 1 << 21
 """Bytes of the one line that each side sends: the request, and what the hook is to print."""
 TAKEN = b"taken\n"
 """What the hook says when its dialog was still open, and it has printed the answer."""
+PROMPT_CHANNEL = b'{"channel":"prompts"}\n'
+"""The first line of a connection that waits for the user's prompts, and asks nothing."""
 CONNECT_SECS = 2.0
 
 

@@ -1,2 +1,130 @@
-// Hands the user's prompts from sot-tui to this session.
-export function register() {}
+// Hands the user's prompts from the sot-tui engine to this Claude Code session.
+//
+// `sot-tui prompt-channel` runs as a child of the session and relays JSON lines in both directions. The queue stays in
+// the engine, because Claude Code drops a waiting prompt when the user presses Esc. A prompt is therefore accepted
+// only while the session is idle, and reported as delivered only when its turn has begun.
+
+const [program] = PATHS;
+const START_TIMEOUT_MS = 10_000;
+const REMEMBERED_RESULTS = 64;
+
+const instance = Math.random().toString(36).slice(2); // tells the engine whose memory `results` is
+const results = new Map();
+let token;
+let status = "idle";
+let turnRuns = false;
+let pending; // the prompt or command that is on its way in
+let commandRuns = false;
+let lastTurn = { number: 0, reason: "", ending: "" };
+
+async function send($, message) {
+  if (token !== undefined) await $.process.send({ token, text: `${JSON.stringify(message)}\n` }).catch(() => {});
+}
+
+function currentStatus() {
+  return status === "idle" && (turnRuns || commandRuns || pending) ? "busy" : status;
+}
+
+function report($) {
+  void send($, { type: "state", instance, status: currentStatus(), turn: lastTurn });
+}
+
+function settle($, id, result, reason = "") {
+  if (pending?.id !== id) return;
+  pending = undefined;
+  if (result === "delivered" || result === "unknown") results.set(id, { result, reason });
+  if (results.size > REMEMBERED_RESULTS) results.delete(results.keys().next().value);
+  report($);
+  void send($, { type: "result", id, result, reason });
+}
+
+async function runCommand($, id, command, args) {
+  pending.command = command;
+  commandRuns = true;
+  try {
+    await $.command.run({ command, args });
+    settle($, id, "delivered");
+  } finally {
+    commandRuns = false;
+    report($);
+  }
+}
+
+async function submit($, id, text) {
+  const entered = await $.prompt.submit({ text, asUser: true });
+  if (entered.drop !== undefined) return settle($, id, pending?.stopped ? "not_now" : "failed", entered.drop);
+  if (pending?.id !== id) return;
+  pending.entered = true; // another plugin may have rewritten the text, so the next turn is ours
+  await $.clock.sleep(START_TIMEOUT_MS);
+  settle($, id, "unknown", "Claude Code took it but began no turn");
+}
+
+async function handle($, { type, id, text }) {
+  if (pending?.id === id) return; // its result follows
+  if (results.has(id)) return send($, { type: "result", id, ...results.get(id) });
+  if (type !== "prompt" || currentStatus() !== "idle") return send($, { type: "result", id, result: "not_now" });
+  pending = { id, text };
+  const slash = /^\/([\w:-]+)(?:\s+([\s\S]*))?$/.exec(text.trim());
+  try {
+    await (slash ? runCommand($, id, slash[1], slash[2] ?? "") : submit($, id, text));
+  } catch (error) {
+    if (!(error instanceof TypeError)) return settle($, id, "failed", String(error?.message ?? error));
+    // The API has changed. Without the channel the engine types instead, and `sot-tui doctor` says so.
+    settle($, id, "not_now");
+    await $.process.end({ token });
+  }
+}
+
+async function listen($) {
+  ({ token } = await $.process.open({ argv: [program, "prompt-channel"] }));
+  report($);
+  let buffer = "";
+  for (let piece = await $.process.read({ token }); !piece.exit; piece = await $.process.read({ token })) {
+    if (piece.stream !== "stdout") continue;
+    const lines = (buffer + piece.text).split("\n");
+    buffer = lines.pop();
+    for (const line of lines) void handle($, JSON.parse(line)).catch(() => {});
+  }
+}
+
+export function register(on) {
+  on("session.start", async ($, event, next) => {
+    const started = await next(event);
+    if (event.isInteractive) void listen($).catch(() => {}).finally(() => (token = undefined));
+    return started;
+  });
+
+  on("session.state", ($, event, next) => {
+    status = event.status;
+    report($);
+    return next(event);
+  });
+
+  on("session.stop", ($, event, next) => {
+    if (pending) pending.stopped = true;
+    return next(event);
+  });
+
+  on("command.run", ($, event, next) => {
+    if (pending?.command && event.origin?.kind === "plugin") settle($, pending.id, "delivered");
+    return next(event);
+  });
+
+  on("turn.start", ($, event, next) => {
+    if (!event.agentId) {
+      turnRuns = true;
+      if (pending && (pending.entered || event.text.trim() === pending.text.trim())) settle($, pending.id, "delivered");
+      else report($);
+    }
+    return next(event);
+  });
+
+  on("turn.complete", ($, event, next) => {
+    if (!event.agentId) {
+      turnRuns = false;
+      lastTurn = { number: lastTurn.number + 1, reason: event.reason, ending: event.answer.trimEnd().slice(-40) };
+      report($);
+    }
+    return next(event);
+  });
+}

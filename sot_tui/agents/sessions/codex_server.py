@@ -1,8 +1,8 @@
 """A second client of a Codex server, the shared one or a row's: it tells which threads it has, and what they ask.
 
-That socket can run any command. So this client says only what stands in this file: it lists and reads, answers a
-request that is open, and queues a notice. It follows a thread only while that waits, for a thread with a follower is
-never closed.
+That socket can run any command. So this client says only what stands in this file and in `codex_turns`: it lists
+and reads, answers a request that is open, queues a notice, and starts a turn with the user's prompt. It follows a
+thread only while that waits, for a thread with a follower is never closed.
 """
 
 from __future__ import annotations
@@ -141,13 +141,24 @@ class Server:
         while self._line.has_news():
             self._receive()
 
+    def call(self, method: str, **params: object) -> Any:
+        """Return the result of a request; raises Refused with the server's words for an error."""
+        self._line.allow(ATTEND_SECS)
+        reply = self._request(method, params)
+        if "error" in reply:
+            raise Refused(f"Codex says: {text(reply, 'error', 'message')}")
+        return reply.get("result")
+
     def _ask(self, method: str, **params: object) -> Any:
+        return self._request(method, params).get("result")
+
+    def _request(self, method: str, params: dict[str, object]) -> dict[str, Any]:
         self._number += 1
         self._line.send(id=self._number, method=method, params=params)
         while True:
             said = self._receive()
             if "method" not in said and said.get("id") == self._number:
-                return said.get("result")
+                return said
 
     def _receive(self) -> dict[str, Any]:
         """Return the next message, having noted what it says has changed."""

@@ -1,4 +1,4 @@
-"""Commands for agents that a plan's limit has stopped."""
+"""Commands for agents that a plan's limit, a reboot or a kill has stopped."""
 
 from __future__ import annotations
 
@@ -8,11 +8,13 @@ from sot_tui.engine.asks.rows import FromProcess
 
 
 @frozen
-class ContinueLimited(Command[Outcome]):
-    """Tell every limited agent of this box to continue, unless its reset is known to lie ahead."""
+class ContinueLimited(FromProcess, Command[Outcome]):
+    """Prompt every interrupted or limited agent of this machine to continue, unless its limit still holds."""
 
     early: bool = False
     """Those too."""
+    only: str = ""
+    """The key of the one line to continue; empty for all."""
 
 
 @frozen

@@ -9,6 +9,7 @@ from sot_tui.engine.asks.frozen_dataclass import frozen
 from sot_tui.engine.asks.limits import ChangeAccount, ContinueLimited
 from sot_tui.engine.asks.mail import Send
 from sot_tui.engine.asks.prompts import AboutPrompts
+from sot_tui.engine.asks.rows import CreateRow
 from sot_tui.fleet.values import Request  # noqa: TC001  (the wire reads field types at run time)
 
 
@@ -113,4 +114,6 @@ def is_answer(command: object) -> bool:
     """Tell whether a command is one of these, or a message that can count as the answer to a question."""
     if isinstance(command, Send):
         return bool(re.search(r"\[(question|answer) [0-9a-f]{8}", command.text))
+    if isinstance(command, CreateRow):
+        return bool(command.task.strip())  # its first task is a prompt
     return isinstance(command, ANSWERS)

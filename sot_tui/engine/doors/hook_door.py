@@ -1,7 +1,7 @@
-"""The socket at which hooks wait for answers (docs/doors.md).
+"""The socket at which hooks wait for answers (docs/doors.md), and Claude Code's plugin waits for prompts.
 
 A request is taken only from a process below the agent of the session that it names, lives as long as its connection,
-and is answered on that connection alone. Nothing that is sent here answers anything.
+and is answered on that connection alone. Nothing that is sent here answers or prompts anything.
 """
 
 from __future__ import annotations
@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.doors.request_form import Reply
     from sot_tui.engine.core import Core
     from sot_tui.engine.doors.requests import Requests
+    from sot_tui.engine.prompts.plugin_route import PluginChannels
     from sot_tui.engine.session_watch import SessionWatch
 
 SAY_SECS = 10.0
@@ -43,8 +44,8 @@ MOST_OF_ONE = 32
 class HookDoor:
     """The duty."""
 
-    def __init__(self, core: Core, requests: Requests, sessions: SessionWatch) -> None:
-        self._core, self._requests, self._sessions = core, requests, sessions
+    def __init__(self, core: Core, requests: Requests, sessions: SessionWatch, plugins: PluginChannels) -> None:
+        self._core, self._requests, self._sessions, self._plugins = core, requests, sessions, plugins
         self._tasks: set[asyncio.Task[None]] = set()
         self._open = Counter[str]()
 
@@ -86,8 +87,13 @@ class HookDoor:
         with suppress(OSError, ValueError, RecursionError, jsonline.NotStrict):
             if peers.is_own(writer.get_extra_info("socket")):
                 async with asyncio.timeout(SAY_SECS):
-                    said = Input(jsonline.decode_object(await reader.readline()))
-                await self._offer(said, reader, writer)
+                    line = await reader.readline()
+                if line == hook_to_engine.PROMPT_CHANNEL:
+                    pid = peers.process_of(writer.get_extra_info("socket"))
+                    parent = await self._core.run("desk", lambda: next(processes.above(pid), 0))
+                    await self._plugins.serve(parent, reader, writer)
+                    return
+                await self._offer(Input(jsonline.decode_object(line)), reader, writer)
                 writer.write(b"\n")  # there is no answer to be had here; a connection that just ends is tried again
 
     async def _offer(self, said: Input, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -16,7 +16,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import visible
 from sot_tui.comm import inbox, names, questions, registry
 from sot_tui.comm.home import Home, home_here
-from sot_tui.fleet import from_registry, look, notice_policy, state as rules
+from sot_tui.fleet import from_registry, look, notice_policy, prompts, state as rules
 from sot_tui.fleet.values import State
 from sot_tui.session import handle_spelling
 from sot_tui.verbs.shared.console import answer, misused, say_json, who_am_i
@@ -142,7 +142,9 @@ class Wait:
         fleet = look.states(home, os.environ, self._settings, book)
         one = fleet.agents[self._handle]
         is_woken = unread and (notice_policy.is_typed(fleet, one) or one.handle in notice_policy.reachable(fleet))
-        return self._weighed(fleet, one, turn_is_due=bool(is_woken))
+        queue = prompts.queue_of(fleet, one)
+        end = self._weighed(fleet, one, turn_is_due=bool(is_woken))
+        return None if end and end.outcome == "done" and queue.prompts and not queue.paused else end
 
     def _weighed(self, fleet: Fleet, one: Agent, *, turn_is_due: bool) -> End | None:
         now = self._home.clock.now()
@@ -159,5 +161,5 @@ class Wait:
             return End("ended", "its session has ended")
         if turn_is_due and not (known.spoken.asks or known.screen.asks):
             return None
-        outcome = {State.BLOCKED: "blocked", State.ERROR: "failed"}.get(shown.state)
+        outcome = {State.BLOCKED: "blocked", State.ERROR: "failed", State.INTERRUPTED: "failed"}.get(shown.state)
         return End(outcome, shown.summary) if outcome else None

@@ -11,6 +11,7 @@ from sot_tui.fleet import state as rules
 from sot_tui.verbs.shared.console import tell
 
 if TYPE_CHECKING:
+    from sot_tui.comm.home import Home
     from sot_tui.fleet.values import Agent, Fleet
 
 
@@ -32,6 +33,19 @@ def named(fleet: Fleet, word: str, *, first: bool = False) -> Agent:
 
     close = "".join(f", perhaps @{near} is meant" for near in get_close_matches(name, fleet.agents, n=1))
     raise Refused(f"the registry lists no @{name}{close}")
+
+
+def as_listed(home: Home, fleet: Fleet, word: str) -> Agent:
+    """Return the one agent that the dashboard shows under a name, or else what `named` finds; raises Refused."""
+    from sot_tui.fleet import glance, own_marks  # noqa: PLC0415  (only this needs the user's own names)
+
+    name, marks = word.strip().removeprefix("@"), own_marks.MarksFile(home, os.environ).read()
+    lines = glance.at(fleet, marks, home.clock.now()).lines.values()
+    matches = [line.one for line in lines if line.name == name and name not in fleet.agents]
+    matches = matches or [line.one for line in lines if line.one.label == name and name not in fleet.agents]
+    if len(matches) > 1:
+        raise Refused(f"several agents are called {name}; give the address or the ID of one (sot-tui list --json)")
+    return matches[0] if matches else named(fleet, word)
 
 
 def folder(fleet: Fleet, one: Agent) -> str:

@@ -1,0 +1,313 @@
+"""The service behind the prompt commands: it keeps a worker on each queue, and turns an orphaned queue into drafts."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER
+from sot_tui.base.errors import Refused
+from sot_tui.engine.client import (
+    PROMPT_CHARS,
+    UNSENT_PROMPT,
+    EditPrompt,
+    KeptDraft,
+    MovePrompt,
+    Outcome,
+    PauseQueue,
+    PromptOutcome,
+    RemovePrompt,
+    SendPrompt,
+    What,
+)
+from sot_tui.engine.duties import give_up, until
+from sot_tui.engine.next_fleet import Happened
+from sot_tui.engine.prompts.plugin_route import PluginChannels
+from sot_tui.engine.prompts.queues import Queues
+from sot_tui.engine.prompts.routes import Routes
+from sot_tui.engine.prompts.worker import RETRY_SECS, TICK_SECS, Worker
+from sot_tui.fleet import glance, prompts, state as rules
+from sot_tui.fleet.queue_file import BY_USER, Prompt, Queue
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.engine.core import Core
+    from sot_tui.engine.desk_store import DeskStore
+    from sot_tui.engine.executors import InThread
+    from sot_tui.engine.rows.supervisor import Rows
+    from sot_tui.engine.session_watch import SessionWatch
+    from sot_tui.fleet.values import Agent
+
+REPLY_SECS = 3.0
+"""How long a sender waits to hear whether an idle agent took the prompt."""
+START_SECS = 10.0
+GONE_SECS = 15.0
+"""How long an agent may be missing from the list before its queue becomes drafts."""
+SCAN_SECS = 0.05
+
+
+@dataclass(slots=True)
+class _Lane:
+    """A worker, and the events around its steps."""
+
+    worker: Worker
+    task: asyncio.Task[None] | None = None
+    wake: asyncio.Event = field(default_factory=asyncio.Event)
+    stepped: asyncio.Event = field(default_factory=asyncio.Event)
+    """Set after the next step that begins."""
+    agent: Agent | None = None
+    evidence: object = None
+
+
+class Dispatcher:
+    """The prompts of one engine."""
+
+    def __init__(self, core: Core, sessions: SessionWatch, drafts: DeskStore, work: InThread) -> None:
+        self._core, self._clock, self._sessions, self._drafts, self._work = (
+            core,
+            core.home.clock,
+            sessions,
+            drafts,
+            work,
+        )
+        self._queues = Queues(core)
+        self._changed, self._running = asyncio.Event(), asyncio.Event()
+        self.plugins = PluginChannels(self._changed.set)
+        self._lanes: dict[str, _Lane] = {}
+        self._rows: Rows
+        self._routes: Routes
+
+    async def run(self, rows: Rows, well: Callable[[], None]) -> None:
+        """Serve the queues until cancelled."""
+        await self._queues.load()
+        self._rows, self._routes = rows, Routes(self._core, rows, self._sessions, self.plugins, self._work)
+        stop_listening = self._core.listen(self._changed.set)
+        try:
+            self._running.set()
+            while True:
+                self._changed.clear()
+                self._scan()
+                well()
+                await asyncio.sleep(SCAN_SECS)
+                await self._changed.wait()
+        finally:
+            self._running.clear()
+            stop_listening()
+            lanes, self._lanes = self._lanes, {}
+            await give_up(*(lane.task for lane in lanes.values() if lane.task))
+
+    # -- commands ----------------------------------------------------------------------------------------------------
+
+    async def carry_out(self, command: object, *, wait: bool = True, first: bool = False) -> Outcome | PromptOutcome:
+        """Return the outcome of a prompt command."""
+        try:
+            if not await until(self._running, START_SECS):
+                raise Refused("the queues are not available; sot-tui doctor says why")  # noqa: TRY301
+            if isinstance(command, SendPrompt):
+                return await self._send(command, wait=wait, first=first)
+            return await self._edit(command)
+        except Refused as refused:
+            if isinstance(command, SendPrompt):
+                return PromptOutcome(good=False, sentence=f"Not sent: {refused.sentence}")
+            return Outcome(good=False, sentence=f"Not changed: {refused.sentence}")
+
+    async def _send(self, command: SendPrompt, *, wait: bool, first: bool) -> PromptOutcome:
+        """Queue a prompt, and wait a moment for an idle agent to take it; raises Refused."""
+        if not re.fullmatch(r"[\w-]{0,64}", command.id, re.ASCII):
+            raise Refused("a prompt's id has up to 64 letters, digits, dashes and underscores")
+        text, (agent, key) = _checked(command.text), await self._target(command.to)
+        name, owner = glance.short_name(self._core.fleet, agent), await self._owner(agent)
+        if rules.end_of(rules.row_of(self._core.fleet, agent)):
+            raise Refused(f"{name} has ended; run it again first")
+        await self._release_if_replaced(key, owner)
+        lane, before = self._lane(key), self._queues.all.get(key, Queue())
+        skips_pause = first or (bool(before.paused) and not await self._is_busy(lane))
+        prompt = Prompt(command.id or os.urandom(16).hex(), text, self._clock.now(), skips_pause=skips_pause)
+        if wait:
+            lane.worker.refusals[prompt.id] = ""
+        try:
+            await self._queues.add(key, prompt, name, owner)
+            self._scan()
+            if wait:
+                await self._await_delivery(key, lane, prompt.id)
+        finally:
+            refusal = lane.worker.refusals.pop(prompt.id, "")
+        if refusal:
+            raise Refused(refusal)
+        delivered = self._queues.was_delivered(prompt.id)
+        return PromptOutcome(True, self._summary(key, name, delivered=delivered), prompt.id, delivered)
+
+    async def send_or_keep(self, command: SendPrompt) -> None:
+        """Queue a prompt whose sender no longer holds the text. If that fails, it becomes a draft."""
+        outcome = await self.carry_out(command, wait=False)
+        if not outcome.good:
+            fault = await self._keep_as_draft(command.text, "a new agent", outcome.sentence)
+            words = fault or f"{outcome.sentence}. The task is kept as a draft; u shows it"
+            self._core.tell(Happened(What.NOTICE, words, good=False))
+
+    async def _keep_as_draft(self, text: str, name: str, why: str, prompt_id: str = "") -> str:
+        """Save a prompt among the drafts; return what went wrong, or nothing."""
+        slot = UNSENT_PROMPT + (prompt_id or os.urandom(16).hex())
+        draft = KeptDraft(slot, "", text, f"Prompt for {name}", why)
+        return await self._core.run("desk", lambda: self._drafts.keep(draft))
+
+    async def _is_busy(self, lane: _Lane) -> bool:
+        lane.wake.set()
+        await until(lane.stepped, REPLY_SECS)
+        return lane.worker.readiness.busy
+
+    async def _await_delivery(self, key: str, lane: _Lane, prompt_id: str) -> None:
+        deadline = self._clock.monotonic() + REPLY_SECS
+        lane.wake.set()
+        while await until(lane.stepped, deadline - self._clock.monotonic()):
+            queue, seen = self._queues.all.get(key), lane.worker.readiness
+            if queue is None or queue.prompts[0].id != prompt_id or seen.busy:
+                return
+            if queue.paused and not queue.prompts[0].skips_pause:
+                return
+
+    def _summary(self, key: str, name: str, *, delivered: bool) -> str:
+        queue = self._core.fleet.queues.get(key, prompts.NO_QUEUE)
+        count = len(queue.prompts)
+        if delivered:
+            return f"Sent to {name}" + (f", ahead of {count} queued" if count else "")
+        why = f"paused: {queue.paused}" if queue.paused else queue.waiting
+        return f"Queued for {name} ({count} waiting{f'; {why}' if why else ''})"
+
+    async def _edit(self, command: object) -> Outcome:
+        match command:
+            case EditPrompt(prompt_id, text):
+                await self._queues.rearrange(prompt_id, text=_checked(text))
+                return Outcome(good=True, sentence="Changed the queued prompt")
+            case MovePrompt(prompt_id, position):
+                await self._queues.rearrange(prompt_id, position=position)
+                return Outcome(good=True)
+            case RemovePrompt(prompt_id):
+                await self._queues.rearrange(prompt_id)
+                return Outcome(good=True, sentence="Removed the queued prompt")
+            case PauseQueue(to, paused):
+                return await self._pause(to, paused=paused)
+            case _:
+                raise TypeError(f"no such command: {command!r}")
+
+    async def _pause(self, to: str, *, paused: bool) -> Outcome:
+        agent, key = await self._target(to)
+        name = glance.short_name(self._core.fleet, agent)
+        if key not in self._queues.all:
+            raise Refused(f"nothing is queued for {name}")
+        if not paused and rules.end_of(rules.row_of(self._core.fleet, agent)):
+            raise Refused(f"{name} has ended; run it again first")
+
+        def change(queue: Queue) -> Queue:
+            if not paused:
+                return queue._replace(hold="", paused="", acknowledged=None)
+            waiting = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)
+            return queue._replace(prompts=waiting, hold=BY_USER, paused="you paused it")
+
+        await self._queues.update(key, change)
+        self._lane(key).wake.set()
+        return Outcome(good=True, sentence=f"{'Paused' if paused else 'Resumed'} the queue of {name}")
+
+    async def _target(self, to: str) -> tuple[Agent, str]:
+        """Return the line that a command names, and the key of its queue; raises Refused."""
+        agent = rules.line_of(self._core.fleet, to)
+        if agent is None or not prompts.takes_prompts(self._core.fleet, agent):
+            await self._sessions.look_again()  # it may be newer than the last look
+            agent = rules.line_of(self._core.fleet, to)
+        if agent is None:
+            raise Refused("that agent is no longer listed")
+        if key := prompts.target_of(self._core.fleet, agent):
+            return agent, key
+        raise Refused(f"{glance.short_name(self._core.fleet, agent)} takes no prompts; write it a message instead")
+
+    # -- workers -----------------------------------------------------------------------------------------------------
+
+    def _lane(self, key: str) -> _Lane:
+        if key not in self._lanes:
+            self._lanes[key] = _Lane(Worker(self._core, self._queues, self._routes, key))
+        return self._lanes[key]
+
+    def _scan(self) -> None:
+        """Start a task for each queue, and wake those whose agent or queue has changed."""
+        fleet = self._core.fleet
+        agents = {prompts.target_of(fleet, one): one for one in rules.lines(fleet)} if self._queues.all else {}
+        for key, queue in self._queues.all.items():
+            lane, agent = self._lane(key), agents.get(key)
+            session = agent and rules.session_of(fleet, agent)
+            plugin = self.plugins.of(session.pid) if session else None
+            evidence = (queue, agent and rules.evidence_of(fleet, agent), session, plugin and plugin.state)
+            lane.agent = agent
+            if evidence != lane.evidence:
+                lane.evidence = evidence
+                lane.wake.set()
+            if lane.task is None or lane.task.done():
+                if lane.task:
+                    lane.task.result()  # the supervisor reports a failure
+                lane.task = asyncio.create_task(self._drive(key, lane), name="sot-prompts")
+                lane.task.add_done_callback(lambda _: self._changed.set())
+
+    async def _drive(self, key: str, lane: _Lane) -> None:
+        last_seen = self._clock.monotonic()
+        while key in self._queues.all:
+            lane.wake.clear()
+            stepped, lane.stepped, pause = lane.stepped, asyncio.Event(), RETRY_SECS
+            try:
+                if lane.agent and self._rows.began:
+                    last_seen = self._clock.monotonic()
+                    await self._release_if_replaced(key, await self._owner(lane.agent))
+                    pause = await lane.worker.step(lane.agent)
+                elif self._rows.began and (self._is_removed(key) or self._clock.monotonic() > last_seen + GONE_SECS):
+                    await self._release(key)
+            except Refused as refused:
+                self._queues.note(key, refused.sentence, "")
+                pause = TICK_SECS
+            finally:
+                stepped.set()
+            await until(lane.wake, pause)
+        lane.stepped.set()
+        lane.stepped = asyncio.Event()
+
+    # -- queues without an agent -------------------------------------------------------------------------------------
+
+    def _is_removed(self, key: str) -> bool:
+        return key.startswith(rules.row_key("")) and self._rows.find(key.removeprefix(rules.row_key(""))) is None
+
+    async def _owner(self, agent: Agent) -> str:
+        """Identify an agent: one that we started by its row, any other by its process."""
+        seen, session = rules.row_of(self._core.fleet, agent), rules.session_of(self._core.fleet, agent)
+        if seen and seen.is_agent:
+            row = self._rows.find(seen.id)
+            return f"created {row.created}" if row else ""
+        if session is None or not session.pid or (seen is None and session.door in {BY_SERVER, BY_QUEUE}):
+            return ""  # a thread's id is its own
+        start = await self._work(lambda: self._core.home.procs.start_of(session.pid))
+        return f"{session.pid} {start}" if start else ""
+
+    async def _release_if_replaced(self, key: str, owner: str) -> None:
+        if owner and self._queues.all.get(key, Queue()).owner not in {"", owner}:
+            await self._release(key)
+
+    async def _release(self, key: str) -> None:
+        """Turn a queue into drafts. They are saved first, under the prompts' ids, so that a crash loses nothing."""
+        queue = self._queues.all[key]
+        for prompt in queue.prompts:
+            why = "It may have been sent" if prompt.attempt else "Not sent"
+            if fault := await self._keep_as_draft(prompt.text, queue.name, f"{why}: {queue.name} is gone", prompt.id):
+                raise Refused(fault)
+        saved = {prompt.id for prompt in queue.prompts}
+        await self._queues.update(key, lambda now: Queue(tuple(one for one in now.prompts if one.id not in saved)))
+        count = "prompt is now a draft" if len(saved) == 1 else f"{len(saved)} prompts are now drafts"
+        self._core.tell(Happened(What.NOTICE, f"{queue.name} is gone. Its queued {count}; u shows them"))
+
+
+def _checked(text: str) -> str:
+    """Return a prompt with plain line ends; raises Refused."""
+    if not text.strip():
+        raise Refused("the prompt is empty")
+    if len(text) > PROMPT_CHARS:
+        raise Refused(f"a prompt has up to {PROMPT_CHARS:,} characters; name a file in it instead")
+    return text.replace("\r\n", "\n").strip("\n").encode("utf-8", "replace").decode()

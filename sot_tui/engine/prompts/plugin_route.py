@@ -1,0 +1,120 @@
+"""Prompts for Claude Code, through the module of our plugin (`agents/files/bridge.ts`).
+
+Prompts only travel outwards here. A connection speaks for its own parent process and for no other, so a command that
+an agent runs can neither send a prompt nor receive another agent's.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any
+
+from sot_tui.agents.sessions.session import at, object_in, text
+from sot_tui.engine.prompts import route
+from sot_tui.engine.prompts.delivery import Delivery, Status
+from sot_tui.engine.prompts.route import Readiness
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.fleet.queue_file import Prompt
+
+ATTEMPT = "plugin:"
+RESULT_SECS = 60.0
+"""The user's own hooks run before a turn begins, and may be slow."""
+
+_STOPS = {"aborted": route.ESC, "error": route.ERROR, "refusal": route.ERROR}
+_STATUSES = {status.name.lower(): status for status in Status}
+
+
+class PluginRoute:
+    """The connection of one session."""
+
+    def __init__(self, writer: asyncio.StreamWriter) -> None:
+        self._writer = writer
+        self.state: dict[str, Any] = {}
+        """The module's newest report; empty before the first."""
+        self._results: dict[str, asyncio.Future[Delivery]] = {}
+
+    @property
+    def attempt(self) -> str:
+        """Name this load of the module, which remembers the prompts that it has taken."""
+        return ATTEMPT + text(self.state, "instance")
+
+    async def look(self) -> Readiness:
+        """Return what the module reported last."""
+        status, turn = text(self.state, "status"), self.state.get("turn")
+        if status != "idle":
+            return Readiness(status != "waiting", "a dialog is open in its terminal" * (status == "waiting"))
+        stop = _STOPS.get(text(turn, "reason")) or route.stop_in(text(turn, "ending"))
+        return Readiness(stop=stop, turn=f"{self.attempt}:{at(turn, 'number')}")
+
+    async def deliver(self, prompt: Prompt) -> Delivery:
+        """Submit a prompt, or run a slash command."""
+        return await self._request({"type": "prompt", "id": prompt.id, "text": prompt.text})
+
+    async def recover(self, prompt: Prompt) -> Delivery:
+        """Ask how an earlier attempt ended."""
+        return await self._request({"type": "result", "id": prompt.id})
+
+    async def _request(self, message: dict[str, str]) -> Delivery:
+        result = self._results[message["id"]] = asyncio.get_running_loop().create_future()
+        try:
+            self._writer.write(json.dumps(message).encode() + b"\n")
+            return await asyncio.wait_for(result, RESULT_SECS)
+        except TimeoutError:
+            return Delivery(Status.UNKNOWN, "Claude Code did not confirm it")
+        finally:
+            del self._results[message["id"]]
+
+    async def listen(self, reader: asyncio.StreamReader, changed: Callable[[], None]) -> None:
+        """Read the module's messages until the connection ends."""
+        try:
+            with suppress(OSError, ValueError):
+                while line := await reader.readline():
+                    message = object_in(line)
+                    if text(message, "type") == "state":
+                        self.state = message
+                        changed()
+                    else:
+                        status = _STATUSES.get(text(message, "result"), Status.UNKNOWN)
+                        self._settle(text(message, "id"), Delivery(status, _reason(text(message, "reason"))))
+        finally:
+            self.state = {}
+            for prompt_id in self._results:
+                self._settle(prompt_id, Delivery(Status.UNKNOWN, "Claude Code went away before it confirmed it"))
+
+    def _settle(self, prompt_id: str, delivery: Delivery) -> None:
+        if (result := self._results.get(prompt_id)) and not result.done():
+            result.set_result(delivery)
+
+
+def _reason(message: str) -> str:
+    """Return an error of the plugin API without the name of the call that raised it."""
+    return " ".join(message.split()).rpartition("$.command.run: ")[2][:200]
+
+
+class PluginChannels:
+    """The connected sessions, by the pid of their process."""
+
+    def __init__(self, changed: Callable[[], None]) -> None:
+        self._changed = changed
+        self._routes: dict[int, PluginRoute] = {}
+
+    def of(self, pid: int) -> PluginRoute | None:
+        """Return the route to a session whose module has reported."""
+        found = self._routes.get(pid)
+        return found if found and found.state else None
+
+    async def serve(self, parent: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Keep a connection until it ends. A process has one at most: the first, which its module opens at start."""
+        if not parent or parent in self._routes:
+            return
+        self._routes[parent] = PluginRoute(writer)
+        try:
+            await self._routes[parent].listen(reader, self._changed)
+        finally:
+            del self._routes[parent]
+            self._changed()

@@ -1,0 +1,52 @@
+"""What every way to an agent has to offer, and how an agent's last turn ended."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Protocol
+
+if TYPE_CHECKING:
+    from sot_tui.engine.prompts.delivery import Delivery
+    from sot_tui.fleet.queue_file import Prompt
+
+ESC = "you stopped its turn"
+ERROR = "its turn failed"
+LIMIT = "a usage limit has stopped it"
+QUESTION = "it has asked you a question"
+CUT_OFF = "its turn was cut off"
+"""The reasons for which a turn pauses the queue."""
+
+
+@dataclass(frozen=True, slots=True)
+class Readiness:
+    """Whether an agent can take a prompt now."""
+
+    busy: bool = False
+    obstacle: str = ""
+    """What is in the way although no turn runs, such as a draft."""
+    stop: str = ""
+    """Why its last turn pauses the queue; empty if it finished normally."""
+    turn: str = ""
+    """Identifies that turn; empty if the route cannot."""
+
+
+class Route(Protocol):
+    """One way to one agent."""
+
+    @property
+    def attempt(self) -> str:
+        """Return what is saved with a prompt before it takes this way."""
+        ...
+
+    async def look(self) -> Readiness:
+        """Return the agent's state now, without changing anything."""
+        ...
+
+    async def deliver(self, prompt: Prompt) -> Delivery:
+        """Hand a prompt over."""
+        ...
+
+
+def stop_in(answer: str) -> str:
+    """Return QUESTION for an answer that ends with one: the agent would take the next prompt as the reply."""
+    return QUESTION if answer.rstrip("*_`\"')” \n").endswith(("?", "？", "؟")) else ""

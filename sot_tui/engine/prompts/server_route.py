@@ -1,0 +1,105 @@
+"""Prompts for Codex: through its server, or through `codex queue` where it runs without one."""
+
+from __future__ import annotations
+
+import subprocess
+from functools import partial
+from typing import TYPE_CHECKING, TypeVar
+
+from sot_tui.agents.report import IDLE
+from sot_tui.agents.sessions import codex_turns
+from sot_tui.agents.sessions.session import INTERRUPTED
+from sot_tui.base.errors import Refused
+from sot_tui.engine.doors.notices import by_command
+from sot_tui.engine.prompts import route
+from sot_tui.engine.prompts.delivery import Delivery, Status
+from sot_tui.engine.prompts.route import Readiness
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.agents.sessions.codex_server import Server
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.engine.executors import InThread
+    from sot_tui.engine.session_watch import SessionWatch
+    from sot_tui.fleet.queue_file import Prompt
+
+T = TypeVar("T")
+
+ATTEMPT = "server:"
+
+_STOPS = {"interrupted": route.ESC, "failed": route.ERROR}
+_NO_SERVER = "its server does not answer"
+
+
+class ServerRoute:
+    """One thread on a server."""
+
+    def __init__(self, sessions: SessionWatch, thread: str) -> None:
+        self._sessions, self._thread = sessions, thread
+        self.attempt = ATTEMPT + thread
+
+    async def look(self) -> Readiness:
+        """Ask the server, whose answer is newer than the fleet."""
+        try:
+            last = await self._call(codex_turns.last_turn)
+        except (OSError, Refused):
+            return Readiness(obstacle=_NO_SERVER)
+        return Readiness(last.runs, stop=_STOPS.get(last.status) or route.stop_in(last.answer), turn=last.id)
+
+    async def deliver(self, prompt: Prompt) -> Delivery:
+        """Start a turn."""
+        try:
+            started = await self._call(partial(codex_turns.start, text=prompt.text, message_id=prompt.id))
+        except Refused as refused:
+            return Delivery(Status.FAILED, refused.sentence)
+        except OSError:
+            return Delivery(Status.UNKNOWN, _NO_SERVER)
+        return Delivery(Status.DELIVERED if started else Status.NOT_NOW)
+
+    async def recover(self, prompt: Prompt) -> Delivery | None:
+        """Look for the prompt in the thread's turns; None if the server cannot tell yet."""
+        if codex_turns.slash_command(prompt.text):
+            return Delivery(Status.UNKNOWN, "Codex did not confirm it")
+        try:
+            found = await self._call(partial(codex_turns.has_message, message_id=prompt.id))
+        except (OSError, Refused):
+            return None
+        return None if found is None else Delivery(Status.DELIVERED if found else Status.NOT_NOW)
+
+    async def _call(self, function: Callable[[Server, str], T]) -> T:
+        def call() -> T:
+            server = next((server for server in self._sessions.servers() if server.has(self._thread)), None)
+            if server is None:
+                raise Refused(_NO_SERVER)
+            return function(server, self._thread)
+
+        return await self._sessions.speak(call)
+
+
+class CommandRoute:
+    """A session in another terminal that was started with `--no-daemon`."""
+
+    attempt = "command"
+
+    def __init__(self, session: Session, blocking: InThread) -> None:
+        self._session, self._blocking = session, blocking
+
+    async def look(self) -> Readiness:
+        """Go by the session's log."""
+        report = self._session.report
+        if (report.state, report.kind) == (IDLE, INTERRUPTED):
+            return Readiness(obstacle="without a server, Codex takes the first prompt after Esc only in its terminal")
+        return Readiness(busy=report.state not in {IDLE, "error"})
+
+    async def deliver(self, prompt: Prompt) -> Delivery:
+        """Put a prompt into Codex's own queue, from which an idle session takes it within seconds."""
+        if command := codex_turns.slash_command(prompt.text):
+            return Delivery(Status.FAILED, f"Codex takes /{command[0]} only in its own terminal")
+        try:
+            taken = await self._blocking(partial(by_command, self._session, prompt.text))
+        except subprocess.TimeoutExpired:
+            return Delivery(Status.UNKNOWN, "Codex did not confirm it")
+        except (OSError, ValueError):
+            taken = False
+        return Delivery(Status.DELIVERED) if taken else Delivery(Status.FAILED, "codex queue did not take it")

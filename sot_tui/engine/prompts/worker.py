@@ -1,0 +1,166 @@
+"""Hands the prompts of one queue to its agent: one after each finished turn, and each at most once."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.client import What
+from sot_tui.engine.next_fleet import Happened
+from sot_tui.engine.prompts import route
+from sot_tui.engine.prompts.delivery import Delivery, Status
+from sot_tui.engine.prompts.route import Readiness
+from sot_tui.engine.prompts.routes import SETTLE_SECS
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.queue_file import AGENT_ENDED, UNDELIVERED
+from sot_tui.fleet.values import MAIL, State
+
+if TYPE_CHECKING:
+    from sot_tui.engine.core import Core
+    from sot_tui.engine.prompts.queues import Queues
+    from sot_tui.engine.prompts.route import Route
+    from sot_tui.engine.prompts.routes import Routes
+    from sot_tui.fleet.queue_file import Prompt, Queue
+    from sot_tui.fleet.values import Agent
+
+TURN_END_SECS = 0.4
+"""Wait after a turn's end, so that an error or a question that its hooks record has reached the fleet."""
+RETRY_SECS, TICK_SECS = 0.5, 3.0
+
+_STOPS = {State.ERROR: route.ERROR, State.LIMITED: route.LIMIT, State.INTERRUPTED: route.CUT_OFF}
+
+
+class Worker:
+    """Drives one queue. It outlives the queue's emptiness, because it knows when the last prompt was sent."""
+
+    def __init__(self, core: Core, queues: Queues, routes: Routes, key: str) -> None:
+        self._core, self._clock, self._queues, self._routes, self._key = core, core.home.clock, queues, routes, key
+        self.readiness = Readiness(busy=True)
+        """As of the last step."""
+        self.refusals: dict[str, str] = {}
+        """The prompts whose sender still waits. One that fails is taken out of the queue, with the reason put here."""
+        self._not_before = 0.0
+        self._recovering_since: float | None = None
+
+    async def step(self, agent: Agent) -> float:
+        """Do what can be done now, and return the seconds after which to look again unasked."""
+        queue = self._queues.all.get(self._key)
+        if queue is None:
+            return TICK_SECS
+        prompt = queue.prompts[0]
+        if prompt.attempt:
+            return await self._recover(agent, prompt)
+        if rules.end_of(rules.row_of(self._core.fleet, agent)):
+            self.readiness = Readiness(busy=True)
+            await self._queues.update(self._key, _held_for_end)
+            return TICK_SECS
+        way = self._routes.choose(agent, prompt)
+        was_busy, self.readiness = self.readiness.busy, await self._look(agent, way)
+        if was_busy and not self.readiness.busy and queue.acknowledged is not None:
+            self._not_before = max(self._not_before, self._clock.monotonic() + TURN_END_SECS)
+        await self._queues.update(self._key, self._with_pause)
+        queue = self._queues.all.get(self._key, queue)
+        is_paused = queue.paused and not prompt.skips_pause
+        self._queues.note(self._key, "" if is_paused else self.readiness.obstacle, agent.handle)
+        if self.readiness.busy or is_paused:
+            return TICK_SECS
+        if self.readiness.obstacle:
+            return RETRY_SECS
+        if (left := self._not_before - self._clock.monotonic()) > 0:
+            return left
+        return await self._deliver(way, prompt)
+
+    async def _look(self, agent: Agent, way: Route) -> Readiness:
+        """Add what the list knows to what the route says."""
+        verdict = rules.verdict(self._core.fleet, agent, self._clock.now())
+        in_words = verdict.fact == "question" or verdict.source == MAIL
+        if verdict.state is State.BLOCKED and not in_words:
+            return Readiness(busy=True, obstacle="it is waiting for your answer")
+        seen = await way.look()
+        if seen.busy:
+            return Readiness(busy=True)
+        stop = _STOPS.get(verdict.state) or seen.stop or (route.QUESTION if verdict.state is State.BLOCKED else "")
+        return replace(seen, stop=stop, turn=(seen.turn or f"{stop} at {verdict.since}") if stop else "")
+
+    def _with_pause(self, queue: Queue) -> Queue:
+        """Pause after a stopped turn, unless the user knew of it when they queued the first prompt or resumed."""
+        seen = self.readiness
+        if queue.acknowledged is None:
+            if seen.obstacle and not seen.busy:  # how its last turn ended may not be known yet
+                return queue
+            queue = queue._replace(acknowledged=seen.turn)
+        if queue.hold:
+            return queue
+        return queue._replace(paused=seen.stop if seen.turn != queue.acknowledged else "")
+
+    async def _deliver(self, way: Route, prompt: Prompt) -> float:
+        begun = prompt._replace(attempt=way.attempt)
+
+        def begin(queue: Queue) -> Queue:
+            is_next = queue.prompts[:1] == (prompt,) and (prompt.skips_pause or not queue.paused)
+            return queue._replace(prompts=(begun, *queue.prompts[1:])) if is_next else queue
+
+        await self._queues.update(self._key, begin)
+        if self._key not in self._queues.all or self._queues.all[self._key].prompts[0] != begun:
+            return 0.0  # the user has changed the queue meanwhile
+        delivery = await way.deliver(begun)
+        if delivery.status is Status.UNKNOWN and ":" in way.attempt:
+            return 0.0  # the next step asks the plugin or the server
+        await self._finish(begun, delivery)
+        return RETRY_SECS if delivery.status is Status.NOT_NOW else 0.0
+
+    async def _recover(self, agent: Agent, prompt: Prompt) -> float:
+        self._recovering_since = self._recovering_since or self._clock.monotonic()
+        delivery = await self._routes.recover(agent, prompt, self._clock.monotonic() - self._recovering_since)
+        if delivery is None:
+            return RETRY_SECS
+        await self._finish(prompt, delivery)
+        return 0.0
+
+    async def _finish(self, prompt: Prompt, delivery: Delivery) -> None:
+        """Record how an attempt ended."""
+        status, name = delivery.status, self._queues.all[self._key].name
+        self._recovering_since = None
+        handed_back = status is Status.FAILED and prompt.id in self.refusals
+
+        def change(queue: Queue) -> Queue:
+            rest = tuple(one for one in queue.prompts if one.id != prompt.id)
+            if status is Status.DELIVERED:
+                return _after_delivery(queue._replace(prompts=rest), prompt, self.readiness.turn)
+            if handed_back:
+                return queue._replace(prompts=rest)
+            queue = queue._replace(prompts=(prompt._replace(attempt=""), *rest))
+            return queue if status is Status.NOT_NOW else _held_undelivered(queue, delivery)
+
+        if handed_back:
+            self.refusals[prompt.id] = delivery.reason or "the agent refused it"
+        if status is Status.DELIVERED:
+            self._not_before = self._clock.monotonic() + SETTLE_SECS.get(prompt.attempt.partition(":")[0], 0.0)
+        await asyncio.shield(self._queues.update(self._key, change, prompt.id if status is Status.DELIVERED else ""))
+        if status is Status.DELIVERED:
+            self.readiness = replace(self.readiness, stop="")
+            self._core.tell(Happened(What.ROW, f"{name}: delivered a prompt of {len(prompt.text):,} characters"))
+        elif status is not Status.NOT_NOW and not handed_back:
+            self._core.tell(Happened(What.NOTICE, f"{name}: {_undelivered(delivery)}. It stays queued", good=False))
+
+
+def _after_delivery(queue: Queue, prompt: Prompt, stopped_turn: str) -> Queue:
+    # A slash command may begin no turn, and then the old stop is still the last one.
+    queue = queue._replace(acknowledged=stopped_turn if prompt.text.startswith("/") else "")
+    return queue._replace(hold="", paused="") if queue.hold in {"", AGENT_ENDED} else queue
+
+
+def _held_for_end(queue: Queue) -> Queue:
+    prompts = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)
+    return queue if queue.hold else queue._replace(prompts=prompts, hold=AGENT_ENDED, paused="the agent was ended")
+
+
+def _held_undelivered(queue: Queue, delivery: Delivery) -> Queue:
+    prompts = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)
+    return queue._replace(prompts=prompts, hold=UNDELIVERED, paused=_undelivered(delivery))
+
+
+def _undelivered(delivery: Delivery) -> str:
+    what = "may or may not have arrived" if delivery.status is Status.UNKNOWN else "was not delivered"
+    return f"a prompt {what}: {delivery.reason or 'the agent gave no reason'}"

@@ -1,0 +1,76 @@
+"""Remembers on disk which of our agents are in a turn, so that a reboot or a kill does not pass for its end."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.report import DONE, ERROR, IDLE, WORKING
+from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.engine.rows.row import LATCHED, Phase
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Mapping
+
+    from sot_tui.comm.home import Home
+    from sot_tui.engine.executors import InThread
+    from sot_tui.engine.rows.row import Row
+
+
+class UnfinishedTurns:
+    """For each row in a turn, the run in which it began and when. Kept in `tui/turns.json`."""
+
+    def __init__(self, home: Home, environ: Mapping[str, str], blocking: InThread) -> None:
+        self._home, self._blocking = home, blocking
+        self._path = f"{paths.own_state(environ)}/turns.json"
+        self._turns: dict[str, tuple[str, float]] = {}
+        self._saving: asyncio.Task[None] | None = None
+
+    async def load(self) -> None:
+        """Read what the last engine knew."""
+        with suppress(OSError, jsonline.NotStrict, LookupError, TypeError, ValueError, AttributeError):
+            fields = await self._blocking(partial(stored_format.read, self._home.disk, self._path))
+            self._turns = {row: (str(run), float(since)) for row, (run, since) in fields["turns"].items()}
+
+    async def close(self) -> None:
+        """Let a write under way finish."""
+        if self._saving:
+            await self._saving
+
+    def observe(self, row: Row, state: str) -> None:
+        """Note the state that a row's agent reports."""
+        if row.phase is not Phase.READY:
+            return
+        in_this_run = row.id in self._turns and self._turns[row.id][0] == row.run
+        if state == WORKING and not in_this_run:
+            self._replace({**self._turns, row.id: (row.run, self._home.clock.now())})
+        elif state in {IDLE, DONE, ERROR} and in_this_run:
+            self.forget(row.id)
+
+    def forget(self, row_id: str) -> None:
+        """Count a row's turn as over."""
+        self.keep_only(self._turns.keys() - {row_id})
+
+    def keep_only(self, row_ids: Collection[str]) -> None:
+        """Forget all other rows."""
+        self._replace({row: turn for row, turn in self._turns.items() if row in row_ids})
+
+    def cut_off_at(self, row: Row) -> float:
+        """Return when the turn began that the end of a run has cut off; 0 if there is none."""
+        run, since = self._turns.get(row.id, ("", 0.0))
+        return since if row.run and (run != row.run or row.phase in LATCHED) else 0.0
+
+    def _replace(self, turns: dict[str, tuple[str, float]]) -> None:
+        if turns != self._turns:
+            self._turns = turns
+            if self._saving is None or self._saving.done():
+                self._saving = asyncio.create_task(self._save(), name="sot-turns")
+
+    async def _save(self) -> None:
+        saved = None
+        while saved is not self._turns:
+            saved = self._turns
+            fields = {"turns": {row: list(turn) for row, turn in saved.items()}}
+            await self._blocking(partial(stored_format.keep, self._home.disk, self._home.procs, self._path, fields))
