@@ -24,6 +24,10 @@ class Where(Enum):
     WALL = "on the wall"
     CHANGES = "in an agent's changes"
     COMMENT = "while you write a comment"
+    PROMPT = "while you write a prompt"
+    QUEUE = "in an agent's queue"
+    EDIT_PROMPT = "while you edit a queued prompt"
+    PICK_AGENT = "while you choose an agent for a draft"
     MAIL = "in messages"
     COMPOSE = "while you write a message"
     UNSENT = "in drafts"
@@ -64,6 +68,9 @@ class Action(NamedTuple):
 
 
 _KEYS = "Show the keys that work here."
+_DRAFTS = "Show drafts, and prompts or messages that could not be sent."
+_NEW_LINE = "Start a new line."
+_EDITOR = "Continue writing in your editor."
 _RECOVER = "Clear a lock that a dead process has left on the address book."
 
 TABLE = (
@@ -80,13 +87,22 @@ TABLE = (
     Action(Where.NAV, "go_on", ("C",), "continue", "Continue all agents that a usage limit has stopped.", writes=True),
     Action(Where.NAV, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
     Action(Where.NAV, "account", ("U",), "account", "Move it to another account. Asks first.", writes=True),
+    Action(Where.NAV, "queue", ("Q",), "queue", "Edit, reorder, remove, pause or resume its queued prompts."),
     Action(Where.NAV, "clear_done", ("d",), "mark seen", "Mark finished work as seen, as a click does.", writes=True),
     Action(Where.NAV, "unclear", ("backspace",), "undo", 'Undo the last "mark seen".', writes=True),
     Action(Where.NAV, "next_need", ("space",), "next need", "Go to the next agent who needs you."),
     Action(Where.NAV, "changes", ("f",), "changes", "Show what this agent has changed, and comment on it."),
     Action(Where.NAV, "merge", ("M",), "merge", "Merge its branch, and clean up. Shows the plan first.", writes=True),
     Action(Where.NAV, "new", ("n",), "new agent", "Start an agent.", writes=True),
-    Action(Where.NAV, "reply", ("r",), "write", "Write to this agent or all marked ones, or answer it.", writes=True),
+    Action(
+        Where.NAV,
+        "reply",
+        ("r",),
+        "prompt",
+        "Prompt this agent or all marked ones, or answer it. A shell or a peer gets a message.",
+        writes=True,
+    ),
+    Action(Where.NAV, "unsent", ("u",), "drafts", _DRAFTS),
     Action(
         Where.NAV, "open_mail", ("m",), "messages", 'Read this agent\'s messages, or your own if "You" is selected.'
     ),
@@ -103,17 +119,16 @@ TABLE = (
     Action(Where.NAV, "details", ("I",), "details", "Show details: why it has this status, and since when."),
     Action(Where.NAV, "conversations", ("h",), "history", "Search all conversations, and resume or fork one."),
     Action(Where.NAV, "finished", ("W",), "", "Show the work that was finished today and this week."),
-    Action(Where.NAV, "mark", ("plus",), "mark", "Mark or unmark it, for the wall or for one message to several."),
+    Action(Where.NAV, "mark", ("plus",), "mark", "Mark or unmark it, for the wall or for one prompt to several."),
     Action(Where.NAV, "rename", ("N",), "rename", "Give it a name and a note that only you see.", writes=True),
     Action(Where.NAV, "pin", ("p",), "pin", "Pin it to the top of its section, or unpin it.", writes=True),
     Action(Where.NAV, "compose", ("c",), "", "Write a new message to anybody.", writes=True),
     Action(Where.NAV, "broadcast", ("b",), "", "Write to all agents at once.", writes=True),
-    Action(Where.NAV, "unsent", ("u",), "", "Show drafts, and messages that could not be sent."),
     Action(Where.NAV, "away", ("A",), "", "Toggle away mode: more prompts are held for you here.", writes=True),
     Action(Where.NAV, "copy", ("y",), "", "Copy the agent's address."),
     Action(Where.NAV, "events", ("e",), "", "Show the event log."),
     Action(Where.NAV, "locks", ("l",), "", "Show who holds the locks of the address book and the inboxes."),
-    Action(Where.NAV, "hooks", ("H",), "", "Add hooks, so that agents report here. Asks first.", writes=True),
+    Action(Where.NAV, "hooks", ("H",), "", "Set up your other terminals. Asks first.", writes=True),
     Action(Where.NAV, "pushes", ("P",), "", "Set up push notifications to your phone. Asks first.", writes=True),
     Action(Where.NAV, "recover", ("ctrl+r",), "", _RECOVER),
     Action(Where.NAV, "back", ("escape",), "", "Clear the filter, or else the marks."),
@@ -144,7 +159,7 @@ TABLE = (
     Action(
         Where.CHANGES, "comment", ("c",), "comment", "Comment on the line or range, or edit a comment.", writes=True
     ),
-    Action(Where.CHANGES, "send", ("ctrl+s",), "send", "Send your comments as one message.", writes=True),
+    Action(Where.CHANGES, "send", ("ctrl+s",), "send", "Send your comments as one prompt.", writes=True),
     Action(Where.CHANGES, "view", ("tab",), "view", "Switch: since you last looked, all, not committed."),
     Action(Where.CHANGES, "merge", ("M",), "merge", "Merge this work. Shows what will happen first.", writes=True),
     Action(Where.CHANGES, "to_files", ("left",), "files", "Go to the list of files and comments."),
@@ -160,8 +175,27 @@ TABLE = (
     Action(Where.CHANGES, "recover", ("ctrl+r",), "", _RECOVER),
     Action(Where.CHANGES, "back", ("escape",), "back", "End the range, or else go back. Comments are kept."),
     Action(Where.COMMENT, "keep", ("enter",), "add comment", "Add the comment, ready to send."),
-    Action(Where.COMMENT, "new_line", ("alt+enter", "ctrl+j"), "new line", "Start a new line."),
+    Action(Where.COMMENT, "new_line", ("alt+enter", "ctrl+j"), "new line", _NEW_LINE),
+    Action(Where.COMMENT, "send", ("ctrl+s",), "", "Add the comment, and send all that are ready."),
     Action(Where.COMMENT, "back", ("escape",), "close", "Stop writing. A draft is kept, but not sent."),
+    Action(Where.PROMPT, "send", ("enter", "ctrl+s"), "send", "Send the prompt. A busy agent gets it after its turn."),
+    Action(Where.PROMPT, "new_line", ("ctrl+j", "alt+enter"), "new line", _NEW_LINE),
+    Action(Where.PROMPT, "back", ("escape",), "keep draft", "Close, and keep the draft."),
+    Action(Where.PROMPT, "open_outside", ("ctrl+o",), "editor", _EDITOR),
+    Action(Where.QUEUE, "pause", ("z",), "pause", "Pause the queue, or resume it.", writes=True),
+    Action(Where.QUEUE, "edit", ("enter",), "edit", "Edit the selected prompt.", writes=True),
+    Action(Where.QUEUE, "delete", ("delete", "D"), "remove", "Remove it from the queue. Asks first.", writes=True),
+    Action(Where.QUEUE, "earlier", ("K", "shift+up"), "up", "Move it up, to be sent earlier.", writes=True),
+    Action(Where.QUEUE, "later", ("J", "shift+down"), "down", "Move it down, to be sent later.", writes=True),
+    Action(Where.QUEUE, "copy", ("y",), "", "Copy the prompt."),
+    Action(Where.QUEUE, "back", ("escape",), "close", "Close the queue."),
+    Action(Where.QUEUE, "keys", ("question_mark",), "help", _KEYS),
+    Action(Where.EDIT_PROMPT, "send", ("enter", "ctrl+s"), "save", "Put this text in the place of the queued one."),
+    Action(Where.EDIT_PROMPT, "new_line", ("ctrl+j", "alt+enter"), "new line", _NEW_LINE),
+    Action(Where.EDIT_PROMPT, "back", ("escape",), "keep draft", "Leave the queue as it is; your edit is a draft."),
+    Action(Where.EDIT_PROMPT, "open_outside", ("ctrl+o",), "editor", _EDITOR),
+    Action(Where.PICK_AGENT, "keep", ("enter",), "choose", "Open the draft as a prompt for this agent."),
+    Action(Where.PICK_AGENT, "back", ("escape",), "cancel", "Leave the draft as it is."),
     Action(Where.LOCKS, "recover", ("ctrl+r", "enter"), "clear lock", _RECOVER),
     Action(Where.LOCKS, "reload", ("R",), "refresh", "Check all locks again."),
     Action(Where.LOCKS, "back", ("escape",), "back", "Go back."),
@@ -217,7 +251,7 @@ TABLE = (
     Action(Where.MAIL, "broadcast", ("b",), "to all", "Write to all agents at once.", writes=True),
     Action(Where.MAIL, "copy", ("y",), "copy", "Copy the message."),
     Action(Where.MAIL, "open_outside", ("o",), "editor", "Open the whole message in your editor.", writes=True),
-    Action(Where.MAIL, "unsent", ("u",), "drafts", "Show drafts, and messages that could not be sent."),
+    Action(Where.MAIL, "unsent", ("u",), "drafts", _DRAFTS),
     Action(Where.MAIL, "reload", ("R",), "refresh", "Load the messages again."),
     Action(Where.MAIL, "recover", ("ctrl+r",), "", _RECOVER),
     Action(Where.MAIL, "back", ("escape",), "back", "Go back."),
@@ -225,11 +259,13 @@ TABLE = (
     Action(Where.COMPOSE, "complete", ("tab",), "complete", "Accept the suggested address, or go to the next field."),
     Action(Where.COMPOSE, "known_up", ("up",), "", "Select the suggestion above."),
     Action(Where.COMPOSE, "known_down", ("down",), "", "Select the suggestion below."),
-    Action(Where.COMPOSE, "open_outside", ("ctrl+o",), "editor", "Continue writing in your editor."),
+    Action(Where.COMPOSE, "open_outside", ("ctrl+o",), "editor", _EDITOR),
     Action(Where.COMPOSE, "back", ("escape",), "keep draft", "Close, and keep the draft."),
     Action(Where.COMPOSE, "keys", ("f1",), "help", _KEYS),
     Action(Where.UNSENT, "open_draft", ("enter",), "open", "Continue writing the selected draft."),
     Action(Where.UNSENT, "send", ("ctrl+s",), "send again", "Send it as it is.", writes=True),
+    Action(Where.UNSENT, "reply", ("r",), "prompt", "Make it a prompt for an agent of your choice.", writes=True),
+    Action(Where.UNSENT, "copy", ("y",), "copy", "Copy its text."),
     Action(Where.UNSENT, "delete", ("delete", "D"), "delete", "Delete it. Asks first.", writes=True),
     Action(Where.UNSENT, "recover", ("ctrl+r",), "", _RECOVER),
     Action(Where.UNSENT, "back", ("escape",), "back", "Go back."),
@@ -304,10 +340,12 @@ DIALOGS = frozenset(
         Where.NAME,
         Where.THEME,
         Where.ACCOUNT,
+        Where.QUEUE,
+        Where.PICK_AGENT,
     }
 )
 """What lies over another place and takes its keys: of those that work everywhere the palette's alone is left there."""
-TYPING = frozenset({Where.FILTER, Where.HITS, Where.WORDS, Where.COMMENT})
+TYPING = frozenset({Where.FILTER, Where.HITS, Where.WORDS, Where.COMMENT, Where.PROMPT, Where.EDIT_PROMPT})
 """Where a field has the keys: they are signs, but for those that end the typing."""
 _RUN_AT_ONCE = frozenset({Where.EVERYWHERE, Where.LINES})
 """Where an action belongs to the app or to a list, and is never refused."""
@@ -328,6 +366,7 @@ _SPOKEN = {
     "end": "end",
     "ctrl+s": "^s",
     "ctrl+o": "^o",
+    "ctrl+j": "^j",
     "slash": "/",
     "plus": "+",
     "left_square_bracket": "[",

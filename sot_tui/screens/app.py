@@ -115,6 +115,7 @@ class SotApp(App[None]):
         self._keys = KeyQueue(self, self._give, lambda: self.nav.holds_keys)
         self._loaded_as: Stance | None = None
         """How this dashboard stood when it took up the drafts."""
+        self._queues: frozenset[str] = frozenset()
         for ours in themes.OURS:
             self.register_theme(ours)
         self._begin_in(theme if theme in self.available_themes else themes.DEFAULT)
@@ -204,10 +205,18 @@ class SotApp(App[None]):
         self._to_terminal(_GIVE_TITLE_BACK)
 
     def _load_drafts(self) -> None:
-        """Take up the drafts: at the start, and when this dashboard takes another one's place."""
-        if self.desk.fleet.stance is not self._loaded_as:
-            self._loaded_as = self.desk.fleet.stance
-            self.run_worker(self.desk.drafts.load(), group="drafts", exit_on_error=False)
+        """Load the drafts at the start, on taking over from another dashboard, and when a queue has gone."""
+        fleet = self.desk.fleet
+        lost_queues, self._queues = self._queues.difference(fleet.queues), frozenset(fleet.queues)
+        if fleet.stance is not self._loaded_as or lost_queues:
+            self._loaded_as = fleet.stance
+            self.run_worker(self._show_drafts(), group="drafts", exit_on_error=False)
+
+    async def _show_drafts(self) -> None:
+        count = len(self.desk.drafts.unsent())
+        await self.desk.drafts.load()
+        if len(self.desk.drafts.unsent()) != count:
+            self._said()
 
     def follow_git(self, home: Home) -> None:
         """Start keeping the facts of git."""

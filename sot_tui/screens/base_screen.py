@@ -223,10 +223,15 @@ class Place(Screen[T]):
             return
         if line := self.query_one_optional(KeyLine):
             where = self.where
+            shown = (one for one in labelled(self.typing() or where) if one.where is not where or self.offers(one.name))
             line.show(
-                (one for one in labelled(self.typing() or where) if one.where is not where or self.offers(one.name)),
+                (action._replace(label=self.label_of(action)) for action in shown),
                 () if self.typing() else self.leading_keys(),
             )
+
+    def label_of(self, action: actions.Action) -> str:
+        """Return what the key line calls an action now."""
+        return action.label
 
     def leading_keys(self) -> list[tuple[Content, str]]:
         """Return what stands first in the key line."""

@@ -16,6 +16,7 @@ from sot_tui.fleet import glance, state as rules
 from sot_tui.fleet.own_marks import Marks, MarksFile
 from sot_tui.fleet.values import Stance, State
 from sot_tui.screens.messages.drafts import DraftBox
+from sot_tui.screens.prompts.sending import PromptSender
 from sot_tui.screens.terminal.own_keys import OwnKeys
 
 if TYPE_CHECKING:
@@ -27,13 +28,14 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.changes.git_watch import GitWatch
     from sot_tui.screens.dialogs.spawn_form import Form
+    from sot_tui.screens.messages.drafts import Draft
 
 SAID_FOR_SECS = 8.0
 """Seconds that an outcome stays on the message line: read twice over, and gone before it is taken for news."""
 
 
 _LISTED_SECS, _LISTED_LOOKS = 3.0, 60
-"""How long a started row is waited for, and how often it is looked for: its daemon may be another process."""
+"""How long a command's effect is waited for, and how often it is looked for: the engine may be another process."""
 _STEPS = {
     "watch": "the list may be up to two seconds late",
     "look": "the list may be out of date; run sot-tui doctor",
@@ -77,6 +79,7 @@ class Desk:
     said_at: float = 0.0
     on_said: Callable[[], None] | None = None
     drafts: DraftBox = field(init=False)
+    prompts: PromptSender = field(init=False)
     answered: dict[str, tuple[object, float]] = field(default_factory=dict)
     """Which blocked handles the person has answered: what each said then, and when."""
     unsent_answers: dict[str, str] = field(default_factory=dict)
@@ -102,12 +105,15 @@ class Desk:
     """The lines that the person has chosen for the wall or a message, each by its identity."""
     on_marks: Callable[[], object] = lambda: None
     on_answered: Callable[[str], object] = lambda _: None
+    on_open_prompt: Callable[[Draft], object] = lambda _: None
+    """Goes back to the list, and opens the prompt box on a draft."""
     _saving: asyncio.Task[None] | None = None
     _unsaved: list[tuple[str, dict[str, object]]] = field(default_factory=list)
     _glanced: _Glanced | None = None
 
     def __post_init__(self) -> None:
         self.drafts = DraftBox(self.client, self.say, self.have_answered)
+        self.prompts = PromptSender(self)
 
     @property
     def fleet(self) -> Fleet:
@@ -192,6 +198,7 @@ class Desk:
 
     async def settle(self) -> None:
         """Keep what is not kept yet: the dashboard ends."""
+        await self.prompts.settle()
         await self.drafts.settle()
         if self._saving is not None:
             await self._saving
@@ -229,8 +236,12 @@ class Desk:
 
     async def listed(self, row: str) -> bool:
         """Wait until a row that was started has a line: the next key is meant for that one, and no other."""
+        return await self.wait_until(lambda: row in self.fleet.rows)
+
+    async def wait_until(self, condition: Callable[[], bool]) -> bool:
+        """Wait briefly for the fleet to show a command's effect, and tell whether it did."""
         for _ in range(_LISTED_LOOKS):
-            if row in self.fleet.rows:
+            if condition():
                 return True
             await asyncio.sleep(_LISTED_SECS / _LISTED_LOOKS)
         return False

@@ -29,6 +29,8 @@ PLACES = {
     "reply": ("messages.compose", "reply"),
     "answer": ("messages.compose", "answer"),
     "draft": ("messages.compose", "ComposeScreen"),
+    "queue": ("prompts.queue_dialog", "QueueDialog"),
+    "pick agent": ("prompts.agent_picker", "AgentPicker"),
     "confirm": ("dialogs.confirm", "Confirm"),
     "new row": ("dialogs.spawn", "SpawnScreen"),
     "merge": ("dialogs.merge", "MergeDialog"),

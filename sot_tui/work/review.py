@@ -45,7 +45,7 @@ class Comment(NamedTuple):
     text: str = ""
     draft: bool = True
     sent: str = ""
-    """The digest of the message that carried it."""
+    """Identifies the prompt or message that carried it."""
 
     @property
     def lines(self) -> str:

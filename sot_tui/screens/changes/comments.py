@@ -1,4 +1,4 @@
-"""The comments of one review: saved as they are typed, sent as one message, and followed until that is read."""
+"""The comments of one review: saved as they are typed, sent as one prompt or message, and followed from there."""
 
 from __future__ import annotations
 
@@ -6,47 +6,23 @@ import asyncio
 from functools import partial
 from typing import TYPE_CHECKING
 
-from textual.message import Message
-
 from sot_tui.base.errors import told_by
-from sot_tui.engine.client import HEAD_CHARS, OpenMail, Send
+from sot_tui.engine.client import HEAD_CHARS, OpenMail
 from sot_tui.screens import show
 from sot_tui.screens.changes.git_watch import off_loop
 from sot_tui.screens.messages import letters
-from sot_tui.screens.messages.compose import Writing
-from sot_tui.screens.terminal_driver import key_for_row
+from sot_tui.screens.prompts.sending import describe_sent, send_text
 from sot_tui.work import review
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from textual.events import Key
-
     from sot_tui.screens.desk import Desk
     from sot_tui.work.changes import Facts
     from sot_tui.work.review import Comment, Review
 
-
-class CommentField(Writing):
-    """The text of the comment that is being written."""
-
-    class Ended(Message):
-        """A key ended the writing."""
-
-        def __init__(self, how: str) -> None:
-            super().__init__()
-            self.how = how
-
-    async def _on_key(self, event: Key) -> None:
-        key = key_for_row(event)  # Textual takes Alt+Enter for Enter
-        if event.key == "ctrl+j" or (key and key.name == "enter" and (key.alt or key.shift)):
-            self.insert("\n")
-        elif how := {"enter": "keep", "escape": "back", "ctrl+s": "send"}.get(event.key):
-            self.post_message(self.Ended(how))
-        elif event.key != "tab":
-            return
-        event.stop()
-        event.prevent_default()
+_PROMPT = "prompt:"
+"""In `Comment.sent`, the prefix of a prompt's id. Without it, that field is the digest of a message."""
 
 
 class Comments:
@@ -72,6 +48,9 @@ class Comments:
 
     def state(self, one: Comment) -> str:
         """Say how far a comment has come."""
+        if one.sent.startswith(_PROMPT):
+            queued = {prompt.id for queue in self._desk.fleet.queues.values() for prompt in queue.prompts}
+            return "Queued" if one.sent.removeprefix(_PROMPT) in queued else "Sent"
         return self._fates.get(one.sent, "Delivered") if one.sent else "Draft" if one.draft else "Not sent yet"
 
     def put(self, one: Comment) -> None:
@@ -113,24 +92,25 @@ class Comments:
             await self._saving
         await self._save()
 
-    async def send(self, handle: str, name: str) -> None:
-        """Send those that are ready. They take the place of the last round's, which stay in the agent's messages."""
+    async def send(self, recipient: str, name: str) -> None:
+        """Send those that are ready. They take the place of the last round's."""
         ready = self.ready
         text = review.message(ready)
-        outcome = await self._desk.client.do(Send(handle, text))
+        outcome = await send_text(self._desk, recipient, text, " ".join(one.id for one in ready))
         if not outcome.good:
             self._desk.refuse(f"Your comments are kept. {outcome.sentence}")
             return
+        sent = _PROMPT + outcome.id if outcome.id else review.digest(text[:HEAD_CHARS])
         for one in list(self.all.values()):
             if one.sent:
                 self.drop(one)
             elif one in ready:
-                self.put(one._replace(sent=review.digest(text[:HEAD_CHARS])))
-        self._desk.tell(f"Sent {show.counted(len(ready), 'comment')} to {name}")
-        await self.follow(handle)
+                self.put(one._replace(sent=sent))
+        self._desk.tell(describe_sent(outcome, show.counted(len(ready), "comment"), name))
+        await self.follow(recipient)
 
     async def follow(self, handle: str) -> None:
         """Find out whether the agent was told of the message, and has read it."""
-        if any(one.sent for one in self.all.values()):
+        if any(one.sent and not one.sent.startswith(_PROMPT) for one in self.all.values()):
             page = await self._desk.client.do(OpenMail(handle))
             self._fates |= {review.digest(letter.text): letters.known(letter) for letter in page.letters}

@@ -21,12 +21,14 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.base_screen import MEDIUM_FROM, WIDE_FROM, Place
 from sot_tui.screens.changes import editor_command
-from sot_tui.screens.changes.comments import CommentField, Comments
+from sot_tui.screens.changes.comments import Comments
 from sot_tui.screens.changes.diff_view import HEAD, DiffView
 from sot_tui.screens.changes.file_list import FileList
 from sot_tui.screens.changes.git_watch import off_loop
 from sot_tui.screens.list.entering import OPENING
 from sot_tui.screens.messages import editor
+from sot_tui.screens.prompts.field import SubmitField
+from sot_tui.screens.prompts.recipients import recipient_of
 from sot_tui.screens.widgets.lines import Lines
 from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
 from sot_tui.work import changes, diff, review, summary
@@ -55,7 +57,7 @@ class ChangesScreen(Place[None]):
         self._review = review.Review(os.environ, folder, writes=desk.fleet.stance is Stance.HOST)
         self.comments, self.files = Comments(desk, self._review), FileList()
         self.diff = DiffView(lambda blob: self._review.lines(self._shown.facts, blob), self._written)
-        self._field = CommentField(id="comment", highlight_cursor_line=False)
+        self._field = SubmitField(Where.COMMENT, id="comment")
         self._shown = review.Compared(changes.Facts(0.0), "", (), {}, "Reading the changes …")
         self._view, self._writing, self._loading_lock = review.SINCE_SEEN, "", asyncio.Lock()
         self._was_shown = False
@@ -162,7 +164,7 @@ class ChangesScreen(Place[None]):
         fleet, line = self.desk.fleet, self.desk.line(self._key)
         if not self.is_open or not self._shown.facts.at:
             return
-        if line and self._followed != (now := (fleet.mail_of(line.one.handle), fleet.events, line.state)):
+        if line and self._followed != (now := (fleet.mail_of(line.one.handle), fleet.events, line.state, fleet.queues)):
             self._followed = now
             self._follow(line.one.handle)
         facts = self.desk.git.facts.get(self._folder) if self.desk.git else None
@@ -338,7 +340,7 @@ class ChangesScreen(Place[None]):
             "No comment is ready. Press c to write or finish one": name in {"send", "copy"} and not self.comments.ready,
             f"{self._called} is no longer in the list": name in {"send", "merge"} and line is None,
             f"{self._called} cannot get messages until it runs sot-tui join. Press y to copy the comments": (
-                name == "send" and line and line.one.label
+                name == "send" and line and not recipient_of(self.desk.fleet, line)
             ),
             "Your comments are being sent": name == "send" and self.comments.is_sending,
         }
@@ -402,10 +404,10 @@ class ChangesScreen(Place[None]):
             self.diff.go(self.diff.rows_of(self._writing)[-1])
             self._place_field()
 
-    @on(CommentField.Ended)
-    async def _ended(self, event: CommentField.Ended) -> None:
-        self.action_typed(event.how)
-        if event.how == "send":
+    @on(SubmitField.Acted)
+    async def _ended(self, event: SubmitField.Acted) -> None:
+        self.action_typed(event.action)
+        if event.action == "send":
             await self.action_act("send")
 
     def on_descendant_focus(self) -> None:
@@ -445,7 +447,9 @@ class ChangesScreen(Place[None]):
         """Send the comments; that goes on if the screen is closed."""
         if line := self.desk.line(self._key):
             self._saw()
-            self.comments.sending = asyncio.create_task(self.comments.send(line.one.handle, line.name))
+            self.comments.sending = asyncio.create_task(
+                self.comments.send(recipient_of(self.desk.fleet, line), line.name)
+            )
             await asyncio.shield(self.comments.sending)
             self._show_comments()
 

@@ -19,11 +19,13 @@ from textual.widgets import Button
 
 from sot_tui.base.errors import Refused, SotError
 from sot_tui.comm.home import Home
-from sot_tui.engine.client import ClearDone, EndRow, Outcome, Send
+from sot_tui.engine.client import ClearDone, EndRow, Outcome
 from sot_tui.fleet import occupants, state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.base_screen import HIGH_FROM, Dialog
+from sot_tui.screens.prompts.recipients import recipient_of
+from sot_tui.screens.prompts.sending import describe_sent, send_text
 from sot_tui.screens.widgets.radio_choice import Option, Pick
 from sot_tui.screens.widgets.status_lines import KeyLine
 from sot_tui.work.merge import plan as plans, steps, wording
@@ -63,6 +65,8 @@ class MergeDialog(Dialog[None]):
         self._output = steps.Tail()
         self._unsent = 0
         self._left = Event()
+        self._source = os.urandom(8).hex()
+        """Makes a second try from this dialog the same prompt as the first."""
 
     def compose(self) -> ComposeResult:
         """Lay out the choices, what will happen, and the buttons."""
@@ -168,7 +172,7 @@ class MergeDialog(Dialog[None]):
         if (why := super().why_not(name) or self._busy) or name == "reload":
             return why
         if name == "reply":
-            can = self._agents_task() and line and not line.one.label
+            can = self._agents_task() and line and recipient_of(self.desk.fleet, line)
             return "" if can else "There is no task that the agent could be sent"
         if plan is None or not (plan.subjects or (name == "start" and wording.removes(plan, self._wish))):
             return "There is nothing to merge"
@@ -278,15 +282,17 @@ class MergeDialog(Dialog[None]):
     def action_reply(self) -> None:
         """Send the agent its task."""
 
-        async def send(handle: str, name: str, task: str) -> None:
+        async def send(recipient: str, name: str, task: str) -> None:
             await self._mark_seen()  # first: the agent may finish again at once
-            sent = await self.desk.client.do(Send(handle, task))
-            words = f"Sent {name} the task. Press M again when it has finished"
+            sent = await send_text(self.desk, recipient, task, self._source)
+            words = f"{describe_sent(sent, 'the task', name)}. Press M again when it has finished"
             self._ended(steps.Done(sent.good, words if sent.good else sent.sentence, task))
 
         if line := self.desk.line(self._key):
             self._busy = "Sending …"
-            self.app.run_worker(send(line.one.handle, line.name, self._agents_task()), exit_on_error=False)
+            self.app.run_worker(
+                send(recipient_of(self.desk.fleet, line), line.name, self._agents_task()), exit_on_error=False
+            )
 
     async def _mark_seen(self) -> None:
         desk, line = self.desk, self.desk.line(self._key)

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 _NOT_NOW = "Not now: "
 _TOLD_SCORE = 0.01
 """Below that of any name that fits."""
-_NAMES = {"compose": "new message", "broadcast": "to all", "unsent": "drafts", "recover": "clear lock"}
+_NAMES = {"compose": "new message", "broadcast": "to all", "recover": "clear lock"}
 """What is called otherwise than in the code, and has no word in the key line."""
 DISCOVERED = 60
 """Handles that are listed before anything is typed; as many sessions a person may run."""

@@ -14,10 +14,12 @@ from textual.message import Message
 
 from sot_tui.fleet import glance, state as rules, usage
 from sot_tui.fleet.glance import Section
+from sot_tui.fleet.prompts import queue_of
 from sot_tui.fleet.values import MailCount, Reading, State
 from sot_tui.screens import show
 from sot_tui.screens.list import layout, wording
 from sot_tui.screens.list.layout import Kind, Slot
+from sot_tui.screens.prompts.wording import queue_count
 from sot_tui.screens.widgets.lines import Lines, Piece
 
 if TYPE_CHECKING:
@@ -146,11 +148,13 @@ class AgentList(Lines):
         ]
 
     def _tail(self, line: Line, *, narrow: bool) -> list[Piece]:
-        """Return what ends a line: its unread messages and its age, as far as there is room for them."""
+        """Return what ends a line: its queue, its unread messages and its age, as far as there is room for them."""
         fleet, now = self._desk.fleet, self._desk.now()
         mail, since = fleet.mail_of(line.one.handle), rules.derive(fleet, line.one, now).since
         context = usage.full_context(rules.session_of(fleet, line.one), short=narrow)
         tail = [Piece(context, "strong")] if context else []
+        if (queue := queue_of(fleet, line.one)).prompts:
+            tail.append(Piece(f" {queue_count(queue, narrow=narrow)}", "strong" if queue.paused else "second"))
         if mail.trust is MailCount.FAULT:
             tail.append(Piece(" !" if narrow else " inbox unreadable", "warn"))
         elif mail.unread and not narrow and line.state not in {State.YOU, State.STALE}:

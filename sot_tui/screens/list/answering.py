@@ -52,7 +52,7 @@ class Answering(Entering):
 
     def tells_push(self, words: str, *, good: bool) -> bool:
         """Say it at the foot while a toast would hide a question, or what is typed."""
-        hides = self.pane.asked.in_sight or self.takes_keys
+        hides = self.pane.asked.in_sight or self.takes_keys or self.prompt_bar.draft is not None
         if hides:
             self.desk.say(Outcome(good, words))
         return hides
@@ -112,7 +112,8 @@ class Answering(Entering):
                 if asked.dialog.fault:
                     self.desk.refuse(f"{line.name}: {asked.dialog.fault}")
                     return
-                still_here = self.is_active and not self.takes_keys and self.lines.selected == line.one.handle
+                is_typing = self.takes_keys or self.prompt_bar.draft
+                still_here = self.is_active and not is_typing and self.lines.selected == line.one.handle
                 key = await self.ask("whole dialog", line.name, asked.dialog) if still_here else ""
             if key and key not in asked.dialog.keys:
                 self.desk.refuse(f"This question has no answer {key}")

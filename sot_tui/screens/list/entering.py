@@ -61,7 +61,7 @@ class Entering(Cockpit):
 
     def has_list(self) -> bool:
         """Tell whether the list has the keys."""
-        return not self._entered
+        return not self._entered and not self.prompt_bar.draft
 
     @property
     def takes_keys(self) -> bool:
@@ -125,6 +125,7 @@ class Entering(Cockpit):
     def enter(self, *, types: bool = True, whole: bool = False) -> None:
         """Give the keys to the selected terminal; where it cannot be typed into, to look at it."""
         view = self.pane.view
+        self.prompt_bar.act("back")
         self._settles_at, self._was_done = 0.0, True
         self._whole = whole or self._whole or not self.shape.roomy
         self._entered = self._identity
@@ -163,6 +164,7 @@ class Entering(Cockpit):
         """Close all that lies over the list, and select a line. Drafts and forms are kept."""
         for screen in self.app.screen_stack[:0:-1]:
             (screen.action_back if isinstance(screen, Dialog) else screen.dismiss)()
+        self.prompt_bar.act("back")
         self._step_out()
         self.set_focus(self.lines)
         self.select(key)
@@ -199,7 +201,9 @@ class Entering(Cockpit):
 
     @on(DescendantFocus)
     def _focus_moved(self, event: DescendantFocus) -> None:
-        """A click on the list or the filter takes the keys back."""
+        """A click on the list or the filter takes the keys back; one outside the prompt box closes that."""
+        if event.widget is self.focused and self.prompt_bar not in event.widget.ancestors:
+            self.prompt_bar.act("back")
         if event.widget is self.focused and self.pane not in event.widget.ancestors:
             self._step_out()
 
@@ -261,11 +265,15 @@ class Entering(Cockpit):
 
     def typing(self) -> Where | None:
         """Return what is typed, when a field for words has the keys."""
+        if self.prompt_bar.draft:
+            return Where.PROMPT
         return Where.HITS if self.focused is self.pane.searched else super().typing()
 
     def action_typed(self, name: str) -> None:
         """Do by a click on the key line what a key does in a field."""
-        if self.typing() is Where.HITS:
+        if self.typing() is Where.PROMPT:
+            self.prompt_bar.act(name)
+        elif self.typing() is Where.HITS:
             self.pane.search_key({"further_up": "up", "further_down": "down", "back": "escape"}[name])
         else:
             super().action_typed(name)

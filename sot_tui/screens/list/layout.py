@@ -37,6 +37,11 @@ class Shape(NamedTuple):
     roomy: bool = True
     """Whether the pane has room to type in; else typing takes the whole screen."""
 
+    def while_prompting(self) -> Shape:
+        """Return the shape beside an open prompt box: in a low window the list gives its rows to the pane."""
+        is_low = self.kind == "below" and not self.roomy
+        return self._replace(list_cells=min(self.list_cells, _SCROLLED_ROWS)) if is_low else self
+
     def terminal(self, width: int, height: int) -> tuple[int, int]:
         """Return the size of a terminal that is typed into, where list and pane have so many cells together."""
         if self.kind == "beside":

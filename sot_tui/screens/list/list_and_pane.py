@@ -21,6 +21,7 @@ from sot_tui.screens.actions import Where
 from sot_tui.screens.base_screen import Place
 from sot_tui.screens.list import layout, wording
 from sot_tui.screens.list.agent_list import AgentList
+from sot_tui.screens.prompts.bar import PromptBar
 from sot_tui.screens.terminal.pane import Pane
 from sot_tui.screens.widgets.filter import FilterLine
 from sot_tui.screens.widgets.lines import Lines
@@ -46,6 +47,7 @@ class Cockpit(Place[None]):
     def __init__(self, desk: Desk) -> None:
         super().__init__(desk)
         self.lines, self.pane = AgentList(desk), Pane(desk)
+        self.prompt_bar = PromptBar(desk, self._prompt_box_toggled)
         self._filter = FilterLine("fleet", id="filter")
         self._identity = ""
         """That of the selected line: when a session joins in its row, the selection goes along."""
@@ -67,7 +69,8 @@ class Cockpit(Place[None]):
         yield self._filter
         shape = self.shape  # a later change of these classes styles every piece again
         self.pane.set_class(shape.kind == "beside", "beside", update=False)
-        yield show.Covered(self.lines, self.pane, id="cockpit", classes=shape.kind + " panel" * shape.panel)
+        side = show.Covered(self.pane, self.prompt_bar, id="side")
+        yield show.Covered(self.lines, side, id="cockpit", classes=shape.kind + " panel" * shape.panel)
         yield MessageLine(self.desk)
         yield KeyLine(Where.NAV)
 
@@ -123,10 +126,10 @@ class Cockpit(Place[None]):
     on_mount = on_resize = on_screen_resume = on_screen_suspend = fleet_changed
 
     def _show_lines(self) -> None:
-        fleet, everyone, was = self.desk.fleet, self.desk.glance.lines, self.selected
+        fleet, everyone, was = self.desk.fleet, self.desk.glance.lines, self.prompt_bar.line or self.selected
         shown = filters.filtered(fleet, everyone.values(), self._filter.text, self.desk.now())
-        if was is not None and self.pane.has_class("entered") and was not in shown:
-            shown.append(was)  # no filter takes a terminal from under a person's hands
+        if was is not None and (self.pane.has_class("entered") or self.prompt_bar.draft) and was not in shown:
+            shown.append(was)  # no filter takes an agent from under a person's hands
         self.lines.place(shown, was.one.handle if was else "")
         if shown and monotonic() < self._settles_at:
             self.lines.select(shown[0].one.handle)
@@ -147,7 +150,8 @@ class Cockpit(Place[None]):
         """Return how the window is shared now."""
         seen, line = self.desk.glance, self.selected
         needs = 0 if line and line.state is State.BLOCKED else seen.needs  # a question needs the room more
-        return layout.Shape("whole") if self._whole else layout.shape(*self.app.size, len(seen.lines), needs)
+        shape = layout.Shape("whole") if self._whole else layout.shape(*self.app.size, len(seen.lines), needs)
+        return shape.while_prompting() if self.prompt_bar.draft else shape
 
     def _show_pane(self) -> None:
         fleet, line, shape = self.desk.fleet, self.desk.line(self.lines.selected), self.shape
@@ -169,6 +173,13 @@ class Cockpit(Place[None]):
         self.lines.styles.width = shape.list_cells if shape.kind == "beside" else "1fr"
         self.lines.styles.height = shape.list_cells if shape.kind == "below" else "1fr"
         self.pane.show(line, instead, watched=self.is_current and self.pane.display)
+        self.prompt_bar.show(None if self.pane.has_class("entered") else line)
+
+    def _prompt_box_toggled(self) -> None:
+        if not self.prompt_bar.draft and (self.focused is None or self.prompt_bar in self.focused.ancestors):
+            self.set_focus(self.lines)
+        self.time_passed()
+        self.said()
 
     # -- the selection -----------------------------------------------------------------------------------------------
 

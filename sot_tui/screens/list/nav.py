@@ -13,6 +13,7 @@ from textual import on, work
 from sot_tui.comm.names import is_handle
 from sot_tui.engine.client import EndRow, Leave, OpenShell, ResumeLine, ResumeRow, SetAside, SetAway
 from sot_tui.fleet import glance, state as rules
+from sot_tui.fleet.prompts import queue_of, takes_prompts, target_of
 from sot_tui.fleet.state import Why
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
@@ -21,15 +22,19 @@ from sot_tui.screens.list import wording
 from sot_tui.screens.list.agent_list import AgentList
 from sot_tui.screens.list.entering import OPENING
 from sot_tui.screens.list.limits import Limits
+from sot_tui.screens.prompts.recipients import find_line, gets_mail, recipient_of
 from sot_tui.screens.widgets.lines import Lines
 
 if TYPE_CHECKING:
     from sot_tui.fleet.glance import Line
     from sot_tui.fleet.values import RowSeen
+    from sot_tui.screens.actions import Action
+    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.messages.drafts import Draft
 
 _ABOUT_ROW = frozenset({"end", "run_again", "look", "to_terminal", "zoom", "type"})
-_ABOUT_MAIL = frozenset({"open_mail", "reply", "copy"})
-_NOT_YOU = frozenset({"reply", "end", "shell", "mark", "rename", "pin", "changes", "merge", "clear_done"})
+_ABOUT_MAIL = frozenset({"open_mail", "copy"})
+_NOT_YOU = frozenset({"reply", "queue", "end", "shell", "mark", "rename", "pin", "changes", "merge", "clear_done"})
 _ABOUT_ONE = frozenset({"open", "clear_done", "aside", "answer", "details"}) | _ABOUT_ROW | _ABOUT_MAIL | _NOT_YOU
 
 
@@ -37,6 +42,10 @@ class NavScreen(Limits):
     """The first screen."""
 
     WHERE = Where.NAV
+
+    def __init__(self, desk: Desk) -> None:
+        super().__init__(desk)
+        desk.on_open_prompt = self._go_to_prompt
 
     # -- what can be done --------------------------------------------------------------------------------------------
 
@@ -50,10 +59,10 @@ class NavScreen(Limits):
         if name == "unclear" and not (self._cleared and self.desk.line(self._cleared[-1])):
             return "There is nothing to undo"
         if name == "reply" and (
-            deaf := [key for key in self.desk.marked if (one := self.desk.line(key)) and one.one.label]
+            deaf := [line.one.handle for line in self._marked_lines() if not recipient_of(self.desk.fleet, line)]
         ):
             return f"{self.desk.names(deaf)} cannot get messages yet. Press + to unmark"
-        if name not in _ABOUT_ONE or (name == "reply" and (self._marked_handles() or self.pane.asked.request)):
+        if name not in _ABOUT_ONE or (name == "reply" and (self._marked_lines() or self.pane.asked.request)):
             return ""
         line = self.selected
         if line is None or (line.state is State.YOU and name in _NOT_YOU | _ABOUT_ROW):
@@ -64,7 +73,9 @@ class NavScreen(Limits):
         fleet, one = self.desk.fleet, line.one
         if name == "answer":
             return self._why_no_answer(line)
-        if one.label and name in _ABOUT_MAIL:
+        if name == "queue":
+            return "" if queue_of(fleet, one).prompts else f"No prompts are queued for {line.name}"
+        if (one.label and name in _ABOUT_MAIL) or (name == "reply" and not recipient_of(fleet, line)):
             return f"{line.name} cannot get messages until it runs sot-tui join"
         if name == "clear_done" and not self.has_done(line):
             return f"{line.name} has no finished work to mark as seen"
@@ -89,6 +100,8 @@ class NavScreen(Limits):
         """Tell whether the key line shows an action: Enter where it types, the wall where there is something on it."""
         if name in {"open", "wall"}:
             return self.can_type() if name == "open" else len(self.desk.fleet.rows) > 1
+        if name == "unsent":
+            return bool(self.desk.drafts.unsent())
         if name == "unclear" and self.desk.said is not self._said_cleared:
             return False  # after other news, "undo" would read as undoing that
         if name == "clear_done" and self.selected and self.selected.state is State.BLOCKED:
@@ -98,6 +111,10 @@ class NavScreen(Limits):
             worth_it = facts and (facts.where.top if name == "changes" else facts.where.base and facts.ahead)
             return bool(worth_it) and super().offers(name)
         return super().offers(name)
+
+    def label_of(self, action: Action) -> str:
+        """Call `r` "write" where it leads to a message or an answer."""
+        return "write" if action.name == "reply" and not self._prompt_recipients() else action.label
 
     # -- going somewhere ---------------------------------------------------------------------------------------------
 
@@ -199,18 +216,50 @@ class NavScreen(Limits):
         """Show finished work."""
         self.visit("finished", self.terminal_size(), self.go_to)
 
-    def action_reply(self) -> None:
-        """Write to the marked handles, else to the selected one."""
-        if marked := self._marked_handles():
-            self.visit("write to several", marked)
-            return
-        line = self._chosen()
-        if self.pane.asked.request:
+    async def action_reply(self) -> None:
+        """Write to the marked agents, else to the selected one: a prompt, an answer or a message."""
+        if recipients := self._prompt_recipients():
+            self._settles_at = 0.0
+            self.prompt_bar.act("back")
+            self.action_to_list()
+            await self.prompt_bar.open(self.desk.drafts.open_prompt(recipients))
+        elif marked := self._marked_lines():
+            handles = tuple(sorted(line.one.handle for line in marked))
+            self.visit("write to several", handles, "They take no prompts, so this is a message")
+        elif self.pane.asked.request:
             self.answer_in_words()
-        elif line.why is Why.BLOCKED and (asked := rules.verdict(self.desk.fleet, line.one, self.desk.now()).summary):
-            self.visit("answer", line.one.handle, asked)
+        elif question := self._question_by_mail(self._chosen()):
+            self.visit("answer", self._chosen().one.handle, question)
         else:
-            self.visit("write to", line.one.handle)
+            self.visit("write to", self._chosen().one.handle, "It takes no prompts, so this is a message")
+
+    def _prompt_recipients(self) -> tuple[str, ...]:
+        """Return whom `r` opens the prompt box for; nobody where it writes a message or an answer."""
+        fleet, line = self.desk.fleet, self.selected
+        if marked := self._marked_lines():
+            recipients = tuple(sorted(recipient_of(fleet, line) for line in marked))
+            return () if all(map(gets_mail, recipients)) else recipients
+        if line is None or self.pane.asked.request or self._question_by_mail(line):
+            return ()
+        return (target,) if (target := target_of(fleet, line.one)) else ()
+
+    def _question_by_mail(self, line: Line) -> str:
+        """Return the question that a message to this line would answer. No message answers a dialog in a terminal."""
+        if line.why is not Why.BLOCKED or line.one.label:
+            return ""
+        verdict = rules.verdict(self.desk.fleet, line.one, self.desk.now())
+        return verdict.summary if verdict.fact == "question" or not takes_prompts(self.desk.fleet, line.one) else ""
+
+    @work(group=OPENING, exit_on_error=False)
+    async def _go_to_prompt(self, draft: Draft) -> None:
+        line = find_line(self.desk, draft.left[0])
+        self.go_to(line.one.handle if line else "")
+        await self.prompt_bar.open(draft)
+
+    def action_queue(self) -> None:
+        """Show the prompts that wait for the selected agent."""
+        line = self._chosen()
+        self.visit("queue", target_of(self.desk.fleet, line.one), line.name)
 
     def action_copy(self) -> None:
         """Copy the selected handle."""
@@ -239,9 +288,8 @@ class NavScreen(Limits):
         count = len(self.desk.marked)
         self.desk.tell(f"{count} marked: r writes to them, w shows them, esc unmarks" if count else "Nothing is marked")
 
-    def _marked_handles(self) -> tuple[str, ...]:
-        lines = filter(None, map(self.desk.line, self.desk.marked))
-        return tuple(sorted(line.one.handle for line in lines))
+    def _marked_lines(self) -> list[Line]:
+        return [line for line in map(self.desk.line, self.desk.marked) if line]
 
     def action_pin(self) -> None:
         """Pin the selected line, or no longer."""
@@ -270,7 +318,7 @@ class NavScreen(Limits):
         self.desk.say(await self.desk.client.do(SetAway(not self.desk.fleet.away)))
 
     def action_hooks(self) -> None:
-        """Add the hooks, after a question."""
+        """Set up the user's other terminals, after a question."""
         self._set_up(hooks=True)
 
     def action_pushes(self) -> None:

@@ -18,6 +18,7 @@ from sot_tui.engine.client import Kind
 from sot_tui.fleet import explanation, state as rules
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.glance import WORDS
+from sot_tui.fleet.prompts import queue_of
 from sot_tui.fleet.state import BY_HAND, MADE_ANEW, UNLISTED, Why
 from sot_tui.fleet.values import Reading, Stance, State
 from sot_tui.screens import show
@@ -202,7 +203,10 @@ def ending(fleet: Fleet, line: Line, now: float) -> tuple[tuple[str, str], ...]:
             )
         )
     told.append(("Remove", "Takes it off the list." if row else "Takes it off the list until it joins again."))
-    return (*told, ("Kept", f"Its files{recording}{mail}."))
+    told.append(("Kept", f"Its files{recording}{mail}."))
+    if queued := len(queue_of(fleet, line.one).prompts):
+        told.append(("Queue", f"Removing it moves {show.counted(queued, 'queued prompt')} to the drafts."))
+    return tuple(told)
 
 
 def stance(fleet: Fleet) -> Content:

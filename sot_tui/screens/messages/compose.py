@@ -17,7 +17,6 @@ from textual.widgets import Button, Input, TextArea
 
 from sot_tui.base.text import visible_lines
 from sot_tui.comm.names import is_handle
-from sot_tui.engine.client import LayOut, TakeUp
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
@@ -51,9 +50,9 @@ _KNOWN_LINES = 5
 _HANDLE_CELLS = 30
 
 
-def write_to(desk: Desk, handle: str) -> ComposeScreen:
+def write_to(desk: Desk, handle: str, note: str = "") -> ComposeScreen:
     """Return the screen for a message to a handle."""
-    return ComposeScreen(desk, desk.drafts.open(Draft(slot_of_handle(handle), handle)))
+    return ComposeScreen(desk, desk.drafts.open(Draft(slot_of_handle(handle), handle)), note)
 
 
 def answer(desk: Desk, handle: str, question: str) -> ComposeScreen:
@@ -82,9 +81,9 @@ def to_all(desk: Desk) -> ComposeScreen:
     return ComposeScreen(desk, desk.drafts.open(Draft(TO_ALL, to_all=True)))
 
 
-def to_several(desk: Desk, handles: tuple[str, ...]) -> ComposeScreen:
+def to_several(desk: Desk, handles: tuple[str, ...], note: str = "") -> ComposeScreen:
     """Return the screen for one message to each of several handles."""
-    return ComposeScreen(desk, desk.drafts.open(Draft(slot_of_several(handles), to_all=True, left=handles)))
+    return ComposeScreen(desk, desk.drafts.open(Draft(slot_of_several(handles), to_all=True, left=handles)), note)
 
 
 def quoted(letter: Letter) -> str:
@@ -130,9 +129,10 @@ class ComposeScreen(Dialog[None]):
     WHERE = Where.COMPOSE
     AUTO_FOCUS = ""
 
-    def __init__(self, desk: Desk, draft: Draft) -> None:
+    def __init__(self, desk: Desk, draft: Draft, note: str = "") -> None:
+        """`note` is shown above the text of a message that is no reply."""
         super().__init__(desk)
-        self._draft = draft
+        self._draft, self._note = draft, note
         self._asked_for_receiver = not draft.to
         self._keeping: Timer | None = None
         self._fault = ""
@@ -165,8 +165,8 @@ class ComposeScreen(Dialog[None]):
         writing.border_title = Content("Message")
         self.put("compose-title", self._title())
         about = self.piece("compose-about", show.Words)
-        about.display = bool(draft.about)
-        about.say(show.words(f"In reply to: {draft.about}", "$faint"))
+        about.display = bool(draft.about or self._note)
+        about.say(show.words(f"In reply to: {draft.about}" if draft.about else self._note, "$faint"))
         writing.move_cursor(writing.document.end)
         # At once, and not after what waits: a key that follows in the same moment is meant for it.
         self.set_focus(receiver if self._asked_for_receiver and not draft.to_all else writing)
@@ -315,17 +315,11 @@ class ComposeScreen(Dialog[None]):
     @work(group="editor", exclusive=True, exit_on_error=False)
     async def action_open_outside(self) -> None:
         """Write on in the person's own editor; the text that it leaves is the draft."""
-        sheet = await self.desk.client.do(LayOut(self._draft.text))
-        if sheet.fault:
-            self._say_fault(sheet.fault)
-            return
-        fault = await editor.edit(self.app, self.desk.editor, sheet.path)
-        body = await self.desk.client.do(TakeUp(sheet))
-        if not body.fault:
-            writing = self.piece("compose-text", Writing)
-            writing.text = show.written(body.text)
-            writing.move_cursor(writing.document.end)
-        self._say_fault(fault or body.fault)
+        text, fault = await editor.edit_text(self.app, self.desk, self._draft.text)
+        writing = self.piece("compose-text", Writing)
+        writing.text = text
+        writing.move_cursor(writing.document.end)
+        self._say_fault(fault)
 
     # -- sending -------------------------------------------------------------------------------------------------------
 

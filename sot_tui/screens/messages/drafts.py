@@ -15,7 +15,17 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import stamp
 from sot_tui.comm.names import is_handle
-from sot_tui.engine.client import Broadcast, BroadcastDone, DropDraft, KeepDraft, KeptDraft, LoadDrafts, Outcome, Send
+from sot_tui.engine.client import (
+    UNSENT_PROMPT,
+    Broadcast,
+    BroadcastDone,
+    DropDraft,
+    KeepDraft,
+    KeptDraft,
+    LoadDrafts,
+    Outcome,
+    Send,
+)
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 
@@ -48,7 +58,7 @@ def slot_of_several(handles: tuple[str, ...]) -> str:
     return f"{_SEVERAL}{zlib.crc32(' '.join(sorted(handles)).encode())}"
 
 
-_TASK, _SEVERAL = "task:", "several:"
+_TASK, _SEVERAL, _PROMPT, _EDIT = "task:", "several:", "prompt:", "prompt-edit:"
 _OF = "#"
 """What stands between a slot and the window that a draft was begun in; no slot has one."""
 _SENT_ELSEWHERE = "Not sent: another window has already sent or deleted it. Send again if you still want to"
@@ -62,13 +72,13 @@ class Draft:
     to: str = ""
     text: str = ""
     about: str = ""
-    """What it answers, in one line; empty when it answers nothing."""
+    """In one line: what a message answers, or whom a prompt was written for."""
     refused: str = ""
     """What came of the last try, a line for each receiver it failed for; empty when none was made."""
     to_all: bool = False
     """It goes to everybody."""
     left: tuple[str, ...] = ()
-    """Whom a broadcast has not reached; empty before the first try."""
+    """Whom a broadcast has not reached, empty before the first try; or the recipients of a prompt."""
     reached: int = 0
     """How many the last try of a broadcast reached."""
     prefill: str = ""
@@ -94,6 +104,16 @@ class Draft:
     def to_several(self) -> bool:
         """Tell whether it goes to those in `left` as a message of their own, of which each is told."""
         return self.slot.startswith(_SEVERAL)
+
+    @property
+    def is_prompt(self) -> bool:
+        """Tell a prompt from a message."""
+        return self.slot.startswith((_PROMPT, _EDIT, UNSENT_PROMPT))
+
+    @property
+    def source(self) -> str:
+        """Return what identifies this draft in every window and after a restart."""
+        return self.slot.rstrip(_OF)
 
     def frozen(self) -> KeptDraft:
         """Return it as the engine keeps it."""
@@ -121,9 +141,37 @@ class DraftBox:
         fresh.name = f"{fresh.slot}{_OF}{self._window}"
         return self._by_slot.setdefault(fresh.slot, fresh)
 
+    def open_prompt(self, recipients: tuple[str, ...]) -> Draft:
+        """Return the newest unsent prompt for exactly these recipients, else an empty one."""
+        for draft in self.unsent():
+            is_pending_edit = draft.slot.startswith(_EDIT) and not draft.refused
+            if draft.is_prompt and draft.left == recipients and not is_pending_edit:
+                return draft
+        return self._new_prompt(recipients)
+
+    def open_edit(self, prompt_id: str, recipient: str, text: str) -> Draft:
+        """Return the unfinished edit of a queued prompt, else a new one that starts with its text."""
+        return self.open(Draft(f"{_EDIT}{prompt_id}", text=text, prefill=text, left=(recipient,)))
+
+    async def readdress(self, draft: Draft, recipient: str) -> Draft:
+        """Turn any draft into a prompt for one recipient. The old one is removed once the new one is on disk."""
+        if draft.is_prompt and draft.left == (recipient,):
+            return draft
+        prompt = self._new_prompt((recipient,))
+        prompt.text = draft.text
+        await self.keep(prompt)
+        if prompt.kept is not None:
+            await self.drop(draft)
+        return prompt
+
+    def _new_prompt(self, recipients: tuple[str, ...]) -> Draft:
+        # The random slot goes into the prompt's id, so the same words can be sent again as a new prompt.
+        return self.open(Draft(f"{_PROMPT}{os.urandom(8).hex()}", left=recipients))
+
     def unsent(self) -> list[Draft]:
         """Return what is not sent: what was refused first, then what was only begun, each with the newest first."""
-        found = [one for one in self._by_slot.values() if not one.empty and (one.refused or not one.writing)]
+        written = (one for one in self._by_slot.values() if not one.empty and not (one.is_prompt and one.sending))
+        found = [one for one in written if one.refused or not one.writing]
         return sorted(found, key=lambda draft: (bool(draft.refused), draft.at), reverse=True)
 
     # -- keeping -----------------------------------------------------------------------------------------------------
@@ -189,9 +237,8 @@ class DraftBox:
         """Send a draft, once, and tell whether its message is filed; it is kept until it is."""
         if draft.sending:
             return False
-        if draft.kept is not None and await self._is_gone(draft):
-            draft.kept, draft.refused = None, _SENT_ELSEWHERE
-            self._say(Outcome(good=False, sentence=_SENT_ELSEWHERE))
+        if await self.was_handled_elsewhere(draft):
+            self._say(Outcome(good=False, sentence=draft.refused))
             return False
         sent, draft.sending, draft.refused = draft.text, True, ""
         try:
@@ -208,10 +255,15 @@ class DraftBox:
         self._say(Outcome(good or some, f"{sentence} Press u for those it did not reach." if some else sentence))
         return good
 
-    async def _is_gone(self, draft: Draft) -> bool:
-        """Tell whether a draft that was kept is kept no more, which only another window can have brought about."""
+    async def was_handled_elsewhere(self, draft: Draft) -> bool:
+        """Tell whether another window has sent or deleted a draft. If so it is marked as refused, once."""
+        if draft.kept is None:
+            return False
         loaded = await self._client.do(LoadDrafts())
-        return not loaded.faults and draft.name not in {kept.slot for kept in loaded.drafts}
+        if loaded.faults or draft.name in {kept.slot for kept in loaded.drafts}:
+            return False
+        draft.kept, draft.refused = None, _SENT_ELSEWHERE
+        return True
 
     def wait_for_session(self, row: str, to: str, text: str) -> Draft:
         """Return the first task of a row, which is to be sent once a session has joined in it."""

@@ -16,12 +16,16 @@ from typing import TYPE_CHECKING
 from textual.app import SuspendNotSupported
 
 from sot_tui.base import typed_values
+from sot_tui.engine.client import LayOut, TakeUp
+from sot_tui.screens import show
 
 if TYPE_CHECKING:
     from asyncio.subprocess import Process
     from collections.abc import Iterator
 
     from textual.app import App
+
+    from sot_tui.screens.desk import Desk
 
 WAKE_SECS = 0.2
 """Seconds between two looks whether the editor was stopped."""
@@ -43,6 +47,16 @@ async def edit(app: App[None], command: str, path: str) -> str:
     """Open a file in the editor and wait for its end; return what went wrong, or nothing."""
     words = words_of(command)
     return words if isinstance(words, str) else await run(app, [*words, path])
+
+
+async def edit_text(app: App[None], desk: Desk, text: str) -> tuple[str, str]:
+    """Let the user edit a text. Return the result, which is unchanged if it cannot be read back, and any error."""
+    sheet = await desk.client.do(LayOut(text))
+    if sheet.fault:
+        return text, sheet.fault
+    fault = await edit(app, desk.editor, sheet.path)
+    body = await desk.client.do(TakeUp(sheet))
+    return text if body.fault else show.written(body.text), fault or body.fault
 
 
 async def run(app: App[None], words: list[str], folder: str | None = None) -> str:

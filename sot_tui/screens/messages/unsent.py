@@ -1,4 +1,4 @@
-"""What is not sent: messages that were refused, each with its sentence, and drafts that were only begun.
+"""What is not sent: prompts and messages that were refused or only begun, and the queues of removed agents.
 
 Nothing here is lost but by a person's own word: sending again files it, deleting asks first.
 """
@@ -11,10 +11,13 @@ from textual import on, work
 from textual.content import Content
 
 from sot_tui.base.clock import seconds_of
+from sot_tui.fleet.prompts import takes_prompts
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.base_screen import Place
+from sot_tui.screens.list.entering import OPENING
 from sot_tui.screens.messages import compose, letters
+from sot_tui.screens.prompts.recipients import names_of
 from sot_tui.screens.widgets.lines import Lines, Piece
 from sot_tui.screens.widgets.reader import Reader
 from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
@@ -104,12 +107,22 @@ class UnsentScreen(Place[None]):
             text.read("")
             return
         state = "Sending …" if draft.sending else "" if draft.refused else "Draft"
-        lines = [show.words(f"To {receiver_of(draft)}", "b")]
+        lines = [show.words(f"{'Prompt for' if draft.is_prompt else 'To'} {self._receiver(draft)}", "b")]
         lines += [show.words(line, "b $error") for line in draft.refused.split("\n") if line]
         lines += [show.words(state, "$faint")] if state else []
-        lines += [show.words(f"In reply to: {draft.about}", "$faint")] if draft.about else []
+        if draft.about and not draft.is_prompt:
+            lines.append(show.words(f"In reply to: {draft.about}", "$faint"))
+        elif draft.about and self._has_no_agent(draft):
+            lines.append(show.words(draft.about, "$faint"))
         head.say(Content("\n").join(lines))
         text.read(draft.text)
+
+    def _receiver(self, draft: Draft) -> str:
+        return names_of(self.desk, draft.left) or "nobody yet" if draft.is_prompt else receiver_of(draft)
+
+    def _has_no_agent(self, draft: Draft) -> bool:
+        """Tell whether a draft is a prompt whose agents have all left the list."""
+        return draft.is_prompt and not names_of(self.desk, draft.left)
 
     def _paint(self, key: str, width: int, chosen: bool) -> tuple[Piece, ...]:
         draft = self._drafts.get(key)
@@ -121,7 +134,7 @@ class UnsentScreen(Place[None]):
         return (
             Piece("▌ " if chosen else "  ", "bar"),
             Piece(show.fit(show.FAILED if draft.refused else "", 2), "warn"),
-            Piece(show.fit(show.plain(receiver_of(draft)), who), "strong" if draft.refused else ""),
+            Piece(show.fit(show.plain(self._receiver(draft)), who), "strong" if draft.refused else ""),
             Piece("  " + show.fit(show.plain(first), rest), "" if draft.refused else "dim"),
             Piece(show.fit_right(show.age(seconds_of(draft.at), self.desk.now()), _AGE_CELLS), "dim"),
             Piece(" "),
@@ -141,22 +154,55 @@ class UnsentScreen(Place[None]):
         draft = self._draft()
         if draft is None:
             return "There are no drafts"
-        if name == "send" and not draft.refused:
+        if name == "reply" or (name == "open_draft" and self._has_no_agent(draft)):
+            if not any(takes_prompts(self.desk.fleet, line.one) for line in self.desk.glance.lines.values()):
+                return "No agent in the list takes prompts. Start one, or press y to copy the text"
+        elif name == "send" and self._has_no_agent(draft):
+            return "Its agent is gone. Press r to choose another"
+        elif name == "send" and not draft.refused:
             return "Open this draft with enter, and send it from there"
         return "It is being sent" if draft.sending else ""
 
     def action_open_draft(self) -> None:
         """Take the selected draft up again."""
         draft = self._draft()
-        if draft is not None:
+        if draft is None:
+            return
+        if self._has_no_agent(draft):
+            self._choose_agent(draft)
+        elif draft.is_prompt:
+            self._open_prompt(draft)
+        else:
             self.visit("draft", draft)
+
+    def action_reply(self) -> None:
+        """Make the selected draft a prompt for an agent of the user's choice."""
+        if draft := self._draft():
+            self._choose_agent(draft)
+
+    @work(group=OPENING, exit_on_error=False)
+    async def _choose_agent(self, draft: Draft) -> None:
+        if recipient := await self.ask("pick agent"):
+            self._open_prompt(await self.desk.drafts.readdress(draft, recipient))
+
+    def _open_prompt(self, draft: Draft) -> None:
+        self.desk.on_open_prompt(draft)
+
+    def action_copy(self) -> None:
+        """Copy the text of the selected draft."""
+        if draft := self._draft():
+            self.app.copy_to_clipboard(draft.text)
+            self.desk.tell(show.copied("the draft"))
 
     def action_send(self) -> None:
         """Send the selected draft as it is; what cannot be sent as it is, is taken up again."""
         draft = self._draft()
         if draft is None:
             return
-        if draft.to_all or compose.fault_of(draft):
+        if draft.is_prompt:
+            self.desk.prompts.send(draft)
+            self._show()
+        elif draft.to_all or compose.fault_of(draft):
             self.action_open_draft()
         else:
             # A worker of the app: the answer takes its time, and closing this screen must not lose it.
@@ -173,11 +219,13 @@ class UnsentScreen(Place[None]):
     async def _delete(self, draft: Draft) -> None:
         first = next((line for line in draft.text.split("\n") if line.strip()), "")
         lines = (
-            ("To", receiver_of(draft)),
+            ("To", self._receiver(draft)),
             ("Text", f"“{first}”"),
             ("Size", f"{len(draft.text):,} characters; this cannot be undone"),
         )
-        if await self.ask("confirm", "Delete this unsent message?", lines, "Delete"):
+        if await self.ask(
+            "confirm", f"Delete this unsent {'prompt' if draft.is_prompt else 'message'}?", lines, "Delete"
+        ):
             await self.desk.drafts.drop(draft)
             self._show()
 

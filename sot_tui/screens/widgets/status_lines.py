@@ -137,7 +137,11 @@ class KeyLine(show.Buttons):
 
 def _rank(action: actions.Action) -> int:
     """Return how soon an action is left out: the help and the end last, and the way back before them."""
-    return 0 if action.where is actions.Where.EVERYWHERE else 1 if action.name == "back" else 2
+    is_general = action.where is actions.Where.EVERYWHERE or (action.where, action.name) == (
+        actions.Where.QUEUE,
+        "keys",
+    )
+    return 0 if is_general else 1 if action.name == "back" else 2
 
 
 _GAP = 2

@@ -11,7 +11,8 @@ from sot_tui.base.text import visible
 from sot_tui.comm import registry
 from sot_tui.comm.home import home_here
 from sot_tui.fleet import look, occupants
-from sot_tui.session import spawning
+from sot_tui.fleet.prompts import takes_prompts
+from sot_tui.session import person, spawning
 from sot_tui.verbs import send
 from sot_tui.verbs.shared import agent_folder
 from sot_tui.verbs.shared.command_output import Relay
@@ -38,12 +39,13 @@ Usage: sot-tui merge @HANDLE [--merge | --squash | --pr] [--into BRANCH] [--mess
   --into         merge into this branch instead of the base
   --keep         keep the agent, its worktree and its branch
   --no-check     skip the command in `git config sot-tui.check`
-  --ask-agent    send a conflict, a failed check or uncommitted work back to the agent as a task
+  --ask-agent    send a conflict, a failed check or uncommitted work back to the agent as your prompt
   --yes          do not ask first (it asks only in a terminal)
 
 The exit code is 1 if it could not be merged. Nothing is forced, and uncommitted work is never removed.
 Only worktrees that sot-tui created are cleaned up; remove others with git worktree remove.
---ask-agent needs an open dashboard, or a shell that has joined.
+--ask-agent needs an open dashboard or sotd. Without either, a shell that has joined sends a message.
+Run by an agent, it always sends a message from that agent.
 """
 _SAYS = "sot-tui merge:"
 
@@ -95,7 +97,7 @@ def _merge(home: Home, here: Context, given: options.Given, method: str) -> int:
         return Exit.OK
     hint = "; --ask-agent asks the agent to deal with that" if done.task and not given.has("--ask-agent") else ""
     code = failed(f"{_SAYS} {done.sentence}{hint}")
-    if done.task and not hint:
+    if done.task and not hint and not (takes_prompts(fleet, agent) and _prompt(home, agent.handle, done.task)):
         _send(home, here, agent.handle, done.task)
     return code
 
@@ -107,8 +109,17 @@ def _agreed() -> bool:
     return bool(typed_values.truth(os.fsdecode(os.read(0, 1024))))
 
 
+def _prompt(home: Home, handle: str, task: str) -> bool:
+    """Give the task as the user's prompt. Return False if no engine runs or the caller is not the user."""
+    engine = OwnEngine(home, os.environ)
+    if not engine.endpoint or person.why_not(home, os.environ, home.procs.pid()):
+        return False
+    answer(visible(engine.do("send_prompt", to=handle, text=task)["sentence"]))
+    return True
+
+
 def _send(home: Home, here: Context, handle: str, task: str) -> None:
-    """Send as this session, if it has joined and is another one; else as the person."""
+    """Send mail as this session, if it has joined and is another one; else as the person."""
     if here.name and here.name != handle:
         send.deliver(f"@{handle}", task)
         return

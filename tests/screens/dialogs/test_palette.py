@@ -28,6 +28,8 @@ from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.messages.compose import ComposeScreen
 from sot_tui.screens.messages.mail import MailScreen
 from sot_tui.screens.messages.unsent import UnsentScreen
+from sot_tui.screens.prompts.agent_picker import AgentPicker
+from sot_tui.screens.prompts.queue_dialog import QueueDialog
 from sot_tui.screens.terminal.remote_row import RemoteRowScreen
 from sot_tui.screens.terminal.wall import WallScreen
 from tests.screens.list.scenes import CROWD, cockpit
@@ -56,6 +58,8 @@ SCREENS: dict[Where, type[Place[Any]]] = {
     Where.DETAILS: Details,
     Where.NAME: NameAndNote,
     Where.ACCOUNT: AccountPicker,
+    Where.QUEUE: QueueDialog,
+    Where.PICK_AGENT: AgentPicker,
     Where.THEME: ThemePicker,
 }
 
@@ -183,8 +187,9 @@ def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None
             keys.discard("w")  # what opens it closes it
         if (action.where, action.name) in {(Where.NAME, "next"), (Where.WALL, "right"), (Where.CHANGES, "view")}:
             keys -= {"tab", "up", "down"}  # they go on to the next field or tile
-        # In a field of one line, Enter sends.
-        if (action.where, action.name) in {(Where.LOCKS, "recover"), (Where.OWN_WORDS, "send")}:
+        # In an answer or a prompt, Enter sends.
+        sends = action.name == "send" and action.where in {Where.OWN_WORDS, Where.PROMPT, Where.EDIT_PROMPT}
+        if sends or (action.where, action.name) == (Where.LOCKS, "recover"):
             keys.discard("enter")
         for key in keys:
             meanings.setdefault(key, set()).add(_meaning(action))
@@ -200,7 +205,7 @@ def _meaning(action: actions.Action) -> str:
         "further_up": "up", "further_down": "down", "start": "send", "keep": "go in", "open": "go in", "type": "go in",
         "to_terminal": "beside", "to_list": "beside", "left": "beside", "right": "beside", "copy_text": "copy",
         "comment": "compose", "fold": "go in", "to_files": "beside", "to_diff": "beside",
-        "take_up": "go in",
+        "take_up": "go in", "edit": "go in", "pause": "aside",
     }  # fmt: skip
     return about.get(action.name, action.name)
 
@@ -233,7 +238,7 @@ async def test_key_line_when_there_is_little_room_then_leaves_out_what_is_wanted
         told = opened.says("#keys").split("  ")
         await opened.pilot.pause()
         can = [action for action in actions.of(Where.NAV) if action.label and opened.nav.offers(action.name)]
-        named = [f"{actions.spoken(action.keys[0])} {action.label}" for action in can]
+        named = [f"{actions.spoken(action.keys[0])} {opened.nav.label_of(action)}" for action in can]
         general = [f"{actions.spoken(a.keys[0])} {a.label}" for a in actions.of(Where.EVERYWHERE) if a.label]
         assert told[-len(general) :] == general
         shown = told[: -len(general)]

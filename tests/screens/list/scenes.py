@@ -3,9 +3,9 @@
 from contextlib import asynccontextmanager
 
 from sot_tui.agents.report import BLOCKED, IDLE, REPORT, WORKING, Report
-from sot_tui.engine.client import AnswerDialog, ClearDone, NotLive, Outcome, SetAside
+from sot_tui.engine.client import AnswerDialog, ClearDone, NotLive, Outcome, PromptOutcome, SendPrompt, SetAside
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.values import RowSeen
+from sot_tui.fleet.values import PromptQueue, QueuedPrompt, RowSeen
 from sot_tui.screens.app import SotApp
 from tests.screens.fleets import NOW, FakeClient, agents, counted, entry, fleet
 from tests.screens.real import Opened, is_still
@@ -61,6 +61,7 @@ class Scene(FakeClient):
     def __init__(self, who):
         super().__init__(fleet(agents=agents({"operator-box": entry(at=None)}), mail={"operator-box": counted(0)}))
         self.opened = []
+        self.answers[SendPrompt] = PromptOutcome(good=True, delivered=True)
         for number, (name, does) in enumerate(who.items()):
             self.put(name, does, age=3000 // (number + 1))
 
@@ -83,6 +84,25 @@ class Scene(FakeClient):
         was = self.fleet
         listed, mail = {**was.agents, **agents({handle: one})}, {**was.mail, handle: counted(0)}
         self.show(was._replace(agents=listed, mail=mail, rows={**was.rows, name: row}))
+
+    def make_peers(self, *names):
+        """Turn agents into plain programs that only have an inbox."""
+        rows = {name: self.fleet.rows[name]._replace(agent="none", report=Report()) for name in names}
+        self.show(self.fleet._replace(rows={**self.fleet.rows, **rows}))
+
+    def queue(self, name, *texts, **state):
+        """Give an agent a queue in which each prompt's id is its first word."""
+        queues = {key: queue for key, queue in self.fleet.queues.items() if key != f"row:{name}"}
+        if texts:
+            queues[f"row:{name}"] = PromptQueue(tuple(QueuedPrompt(text.split()[0], text) for text in texts), **state)
+        self.show(self.fleet._replace(queues=queues))
+
+    def remove(self, name):
+        """Take an agent off the list."""
+        rows = {key: row for key, row in self.fleet.rows.items() if key != name}
+        listed = {key: agent for key, agent in self.fleet.agents.items() if key != f"{name}-box"}
+        self.show(self.fleet._replace(rows=rows, agents=listed))
+        self.queue(name)
 
     async def viewer(self, row):
         self.opened.append(row)

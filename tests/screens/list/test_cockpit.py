@@ -227,6 +227,7 @@ async def test_wall_when_states_change_then_terminals_keep_their_places_and_a_ne
 
 async def test_marked_agents_when_written_to_then_each_gets_it_once_and_the_wall_shows_them():
     async with cockpit({"a": "o", "b": "* Busy", "c": "o"}) as one:
+        one.engine.make_peers("a", "c")
         fails = ["c-box"]
 
         async def sent(command):

@@ -1,0 +1,222 @@
+"""The prompt box and prompt drafts, on a scripted engine that can be slow, refuse or lose a reply."""
+
+import asyncio
+
+import pytest
+from textual.events import Key, Paste
+
+from sot_tui.engine.client import (
+    UNSENT_PROMPT,
+    AnswerDialog,
+    EditPrompt,
+    KeptDraft,
+    Outcome,
+    PromptOutcome,
+    Send,
+    SendPrompt,
+)
+from tests.screens.fleets import agents, entry
+from tests.screens.list.scenes import Scene, click_words, cockpit, press
+
+IDLE = {"a": "o", "b": "o"}
+
+
+def prompts(scene):
+    return [(command.to, command.text) for command in scene.asked_for(SendPrompt)]
+
+
+def kept(scene):
+    return sorted(draft.text for draft in scene.kept.values())
+
+
+def typed(one):
+    return one.nav.prompt_bar.draft and one.nav.query_one("#prompt-text").text
+
+
+async def burst(one, *keys):
+    """Type all keys before the first is handled."""
+    for key in keys:
+        one.app.post_message(Key(key, key if len(key) == 1 else None))
+    await press(one)
+
+
+@pytest.mark.parametrize("size", [(50, 20), (120, 40)])
+async def test_keys_when_typed_in_one_burst_then_each_prompt_is_whole_and_none_acts_on_the_list(size):
+    async with cockpit({"a": "? make", "b": "o"}, size) as one:
+        await burst(one, "r", *"1xq", "tab", "ctrl+j", "n", "enter", "j", "r", *"/clear", "ctrl+s")
+        assert prompts(one.engine) == [("row:a", "1xq\nn"), ("row:b", "/clear")]
+        assert not one.engine.asked_for(AnswerDialog)
+        assert not one.engine.asked_for(Send)
+        assert (kept(one.engine), one.app.focused) == ([], one.lines)
+        assert one.says("#message") == "Sent your prompt to b"
+
+
+async def test_paste_when_it_has_several_lines_then_it_is_not_sent_and_cannot_act():
+    async with cockpit(IDLE) as one:
+        await press(one, "r", "enter")
+        assert one.says("#message") == "The prompt is empty"
+        one.app.post_message(Paste("one\rtwo\x1b[2J\r"))
+        await press(one)
+        assert (typed(one), prompts(one.engine)) == ("one\ntwo␛[2J\n", [])
+
+
+async def test_box_when_the_list_changes_under_it_then_it_stays_with_its_agent():
+    async with cockpit(IDLE) as one:
+        await press(one, "slash", *"is:quiet", "enter", "r", "x")
+        one.engine.put("b", "? make")
+        one.engine.put("a", "* Busy")
+        await press(one, "y")
+        assert one.lines.selected == "a-box"
+        assert "will be queued" in one.screen_text()
+        await press(one, "enter")
+        assert prompts(one.engine) == [("row:a", "xy")]
+
+
+async def test_draft_when_its_agent_is_replaced_under_the_same_handle_then_the_next_one_gets_nothing():
+    async with cockpit(IDLE) as one:
+        scene = one.engine
+        await press(one, "r", *"mine")
+        rows = {"new": scene.fleet.rows["a"]._replace(id="new")}
+        scene.show(scene.fleet._replace(rows=rows, agents=agents({"a-box": entry(workspace_id="new", root="/src/a")})))
+        await press(one, "enter")
+        assert "it is no longer in the list" in one.says("#prompt-note")
+        await press(one, "escape", "r")
+        assert (typed(one), prompts(scene), kept(scene)) == ("", [], ["mine"])
+
+
+async def test_draft_when_the_dashboard_closes_then_it_comes_back_for_that_agent_only():
+    scene = Scene(IDLE)
+    async with cockpit(scene) as one:
+        assert "u drafts" not in one.says("#keys")
+        await press(one, "r", *"first", "escape", "j", "r", *"second")
+    async with cockpit(scene) as one:
+        assert "u drafts" in one.says("#keys")
+        await press(one, "r")
+        assert typed(one) == "first"
+        await press(one, "ctrl+u", "escape")
+        assert kept(scene) == ["second"]
+
+
+async def test_prompt_when_its_reply_is_lost_then_a_retry_has_the_same_id_and_a_new_prompt_another():
+    scene = Scene(IDLE)
+    good, scene.answers[SendPrompt] = scene.answers[SendPrompt], PromptOutcome(False, "the engine is gone")
+    async with cockpit(scene) as one:
+        await press(one, "r", *"go", "enter")
+        assert (typed(one), one.says("#prompt-note")) == ("go", "Not sent to a: the engine is gone")
+    scene.answers[SendPrompt] = good
+    async with cockpit(scene) as one:
+        await press(one, "r", "enter", "r", *"go", "enter")
+    first, retry, again = (command.id for command in scene.asked_for(SendPrompt))
+    assert first == retry != again
+    assert kept(scene) == []
+
+
+async def test_refusal_when_the_user_has_moved_on_then_the_box_stays_closed_and_the_text_is_kept():
+    answer = asyncio.Event()
+
+    async def refuse(_):
+        await answer.wait()
+        return PromptOutcome(False, "there is no command 'send_prompt'")
+
+    async with cockpit(IDLE) as one:
+        one.engine.answers[SendPrompt] = refuse
+        await press(one, "r", *"go", "enter", "j")
+        assert kept(one.engine) == ["go"]
+        answer.set()
+        await one.until(lambda: "an older version is still running" in one.says("#message"))
+        assert (typed(one), one.lines.selected, kept(one.engine)) == (None, "b-box", ["go"])
+
+
+async def test_prompt_when_the_dashboard_is_closed_at_once_then_it_is_still_sent():
+    async def slowly(_):
+        await asyncio.sleep(0.2)
+        return PromptOutcome(good=True)
+
+    async with cockpit(IDLE) as one:
+        one.engine.answers[SendPrompt] = slowly
+        await press(one, "r", "1", "enter", "r", "2", "enter")
+    assert (prompts(one.engine), kept(one.engine)) == ([("row:a", "1"), ("row:a", "2")], [])
+
+
+async def test_marked_agents_when_one_refuses_then_only_that_one_is_tried_again():
+    refusing = {"row:b"}
+
+    async def answer(command):
+        return PromptOutcome(command.to not in refusing, "no")
+
+    async with cockpit(IDLE | {"c": "o"}) as one:
+        one.engine.make_peers("c")
+        one.engine.answers[SendPrompt] = answer
+        for name in "abc":
+            one.nav.select(f"{name}-box")
+            await press(one, "plus")
+        await press(one, "r", *"hi")
+        assert "as a message to c" in one.screen_text()
+        await press(one, "enter")
+        assert one.says("#prompt-note") == "Not sent to b: no"
+        refusing.clear()
+        await press(one, "enter")
+        assert [to for to, _ in prompts(one.engine)] == ["row:a", "row:b", "row:b"]
+        assert one.engine.asked_for(Send) == [Send("c-box", "hi")]
+
+
+async def test_peer_when_it_only_has_an_inbox_then_r_writes_a_message_and_says_so():
+    async with cockpit(IDLE) as one:
+        one.engine.make_peers("a")
+        one.nav.select("a-box")
+        await press(one, "r", *"hi")
+        assert one.says("#compose-about") == "It takes no prompts, so this is a message"
+        await press(one, "ctrl+s")
+        assert (one.engine.asked_for(Send), prompts(one.engine)) == ([Send("a-box", "hi")], [])
+
+
+async def test_box_when_used_with_the_mouse_then_it_sends_and_a_click_elsewhere_keeps_the_draft():
+    async with cockpit(IDLE) as one:
+        await one.click_key("prompt")
+        await press(one, "x")
+        await one.click_key("new line")
+        await one.click_line("b-box")
+        assert (typed(one), kept(one.engine)) == (None, ["x\n"])
+        await press(one, "k", "v", "r", "y")
+        await one.click_key("send")
+        assert prompts(one.engine) == [("row:a", "x\ny")]
+
+
+async def test_edit_when_it_comes_too_late_then_it_is_the_agents_draft():
+    async with cockpit(IDLE) as one:
+        one.engine.queue("a", "first")
+        one.engine.answers[EditPrompt] = Outcome(False, "it has been sent")
+        await press(one)
+        await click_words(one, "Q opens it")
+        await press(one, "enter", "2")
+        one.engine.queue("a")
+        await press(one, "enter")
+        assert "It is kept in the drafts" in one.says("#message")
+        await press(one, "escape", "r")
+        assert (typed(one), kept(one.engine)) == ("first2", ["first2"])
+
+
+async def test_edit_when_left_unfinished_then_it_is_resumed_in_the_queue_and_is_no_new_prompt():
+    async with cockpit(IDLE) as one:
+        one.engine.queue("a", "first")
+        await press(one, "Q", "enter", "2", "escape", "escape", "r")
+        assert typed(one) == ""
+        await press(one, "escape", "Q", "enter", "enter")
+        assert (one.engine.asked_for(EditPrompt), kept(one.engine)) == ([EditPrompt("first", "first2")], [])
+
+
+@pytest.mark.parametrize("slot", [f"{UNSENT_PROMPT}1", "task:ws-old#0a1b2c3d"])
+async def test_draft_when_it_has_no_agent_then_it_can_be_copied_and_given_to_another(slot):
+    async with cockpit(IDLE | {"c": "o"}) as one:
+        scene = one.engine
+        scene.queue("c", "left over")
+        await press(one)
+        scene.kept[slot] = KeptDraft(slot, "", "left over", "Queued for c", "Not sent: c was removed")
+        scene.remove("c")
+        await one.until(lambda: "1 not sent" in one.says("#top"))
+        await press(one, "u", "y")
+        assert one.app.clipboard == "left over"
+        await burst(one, "r", "j", "enter", "!")
+        assert (typed(one), one.lines.selected, prompts(scene)) == ("left over!", "b-box", [])
+        await press(one, "enter")
+        assert (prompts(scene), kept(scene)) == ([("row:b", "left over!")], [])
