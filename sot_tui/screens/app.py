@@ -29,6 +29,7 @@ from sot_tui.base import config as settings
 from sot_tui.base.config import Source
 from sot_tui.base.text import speaks_utf8, visible
 from sot_tui.comm.home import home_here
+from sot_tui.engine.client import What
 from sot_tui.fleet import glance
 from sot_tui.fleet.own_marks import MarksFile
 from sot_tui.fleet.values import Fleet
@@ -115,7 +116,6 @@ class SotApp(App[None]):
         self._keys = KeyQueue(self, self._give, lambda: self.nav.holds_keys)
         self._loaded_as: Stance | None = None
         """How this dashboard stood when it took up the drafts."""
-        self._queues: frozenset[str] = frozenset()
         for ours in themes.OURS:
             self.register_theme(ours)
         self._begin_in(theme if theme in self.available_themes else themes.DEFAULT)
@@ -205,11 +205,9 @@ class SotApp(App[None]):
         self._to_terminal(_GIVE_TITLE_BACK)
 
     def _load_drafts(self) -> None:
-        """Load the drafts at the start, on taking over from another dashboard, and when a queue has gone."""
-        fleet = self.desk.fleet
-        lost_queues, self._queues = self._queues.difference(fleet.queues), frozenset(fleet.queues)
-        if fleet.stance is not self._loaded_as or lost_queues:
-            self._loaded_as = fleet.stance
+        """Take up the drafts: at the start, and when this dashboard takes another one's place."""
+        if self.desk.fleet.stance is not self._loaded_as:
+            self._loaded_as = self.desk.fleet.stance
             self.run_worker(self._show_drafts(), group="drafts", exit_on_error=False)
 
     async def _show_drafts(self) -> None:
@@ -313,7 +311,10 @@ class SotApp(App[None]):
             self.run_worker(self._toast_pushes(), group="toasts", exclusive=True, exit_on_error=False)
 
     async def _toast_pushes(self) -> None:
-        for words, good in alerts.toasts(self._pushes.new((await self._read_log.new()).lines)):
+        events = (await self._read_log.new()).lines
+        if any(event.what is What.NOTICE for event in events):  # the engine may have turned a queue into drafts
+            self.run_worker(self._show_drafts(), group="drafts", exit_on_error=False)
+        for words, good in alerts.toasts(self._pushes.new(events)):
             if isinstance(self.screen, Place) and self.screen.tells_push(words, good=good):
                 continue
             self.toast(words, good=good)

@@ -31,6 +31,7 @@ SHAPES = {
     State.BLOCKED: "◆",
     State.ERROR: "✗",
     State.LIMITED: "◐",
+    State.INTERRUPTED: "■",
     State.DONE: "✓",
     State.WORKING: "●",
     State.WAITING: "◌",
@@ -44,7 +45,12 @@ SHAPES = {
 }
 """The shape of each state: it can be told without its colour and without its word."""
 
-_LOOKS_LIKE = {State.LIMITED: State.WAITING, State.SHELL: State.IDLE, State.ELSEWHERE: State.STALE}
+_LOOKS_LIKE = {
+    State.LIMITED: State.WAITING,
+    State.INTERRUPTED: State.ERROR,
+    State.SHELL: State.IDLE,
+    State.ELSEWHERE: State.STALE,
+}
 PARTS = {state: _LOOKS_LIKE.get(state, state).name.lower() for state in State}
 """The name of each state's colour in the style sheet."""
 

@@ -98,7 +98,7 @@ class Comments:
         text = review.message(ready)
         outcome = await send_text(self._desk, recipient, text, " ".join(one.id for one in ready))
         if not outcome.good:
-            self._desk.refuse(f"Your comments are kept. {outcome.sentence}")
+            self._desk.refuse(f"Your comments are kept. Not sent: {outcome.sentence}")
             return
         sent = _PROMPT + outcome.id if outcome.id else review.digest(text[:HEAD_CHARS])
         for one in list(self.all.values()):

@@ -30,6 +30,7 @@ _MEANING = {
     State.BLOCKED: "It is waiting for your answer.",
     State.ERROR: "Its turn failed, or it crashed.",
     State.LIMITED: "Your plan's limit has stopped it.",
+    State.INTERRUPTED: "A reboot or a kill cut its turn off. C continues it.",
     State.DONE: "It is done, and you have not looked yet.",
     State.WORKING: 'It is busy. "Working?" means that this is not certain.',
     State.WAITING: "It is waiting for something other than you.",

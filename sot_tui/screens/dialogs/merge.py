@@ -286,7 +286,7 @@ class MergeDialog(Dialog[None]):
             await self._mark_seen()  # first: the agent may finish again at once
             sent = await send_text(self.desk, recipient, task, self._source)
             words = f"{describe_sent(sent, 'the task', name)}. Press M again when it has finished"
-            self._ended(steps.Done(sent.good, words if sent.good else sent.sentence, task))
+            self._ended(steps.Done(sent.good, words if sent.good else f"Not sent: {sent.sentence}", task))
 
         if line := self.desk.line(self._key):
             self._busy = "Sending …"

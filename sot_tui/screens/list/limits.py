@@ -1,4 +1,4 @@
-"""What the list says and does about a plan's limit: who is stopped, `C` to continue, `U` to change the account."""
+"""Agents that a usage limit or an interruption has stopped: `C` continues them, `U` changes the account."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from sot_tui.engine.client import ChangeAccount, ContinueLimited, ListFolders
 from sot_tui.fleet import state as rules, usage
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
+from sot_tui.screens.list import wording
 from sot_tui.screens.list.answering import Answering
 from sot_tui.screens.list.entering import OPENING
 
@@ -27,7 +28,8 @@ class Limits(Answering):
             return why
         fleet, now, line = self.desk.fleet, self.desk.now(), self.selected
         if name == "go_on":
-            return "" if rules.limited_here(fleet, now) else "No agent on this machine is stopped by a limit"
+            stopped = rules.limited_here(fleet, now) or rules.interrupted_here(fleet, now)
+            return "" if stopped else "No agent on this machine is interrupted or stopped by a limit"
         if name == "aside":
             is_over = line and rules.verdict(fleet, line.one, now).has_reset(now)
             return "Its limit has reset. Press C to continue" if is_over else ""
@@ -36,16 +38,38 @@ class Limits(Answering):
 
     def offers(self, name: str) -> bool:
         """Tell whether the key line shows an action: each of ours when it is the thing to do."""
-        now = self.desk.now()
-        if name == "go_on" and all(found.until > now for _, found in rules.limited_here(self.desk.fleet, now)):
-            return False
+        fleet, now = self.desk.fleet, self.desk.now()
+        if name == "go_on" and not self._selects_interrupted():
+            return any(found.until <= now for _, found in rules.limited_here(fleet, now)) and super().offers(name)
         is_limited = self.selected is not None and self.selected.state is State.LIMITED
         return (name != "account" or is_limited) and super().offers(name)
 
+    def _selects_interrupted(self) -> bool:
+        return self.selected is not None and wording.is_interrupted(self.desk.fleet, self.selected, self.desk.now())
+
+    def action_go_on(self) -> None:
+        """Continue the selected agent if it is interrupted, else all that can go on."""
+        if self._selects_interrupted():
+            self._continue_one(self._identity, self._chosen().name)
+        else:
+            self._continue_all()
+
     @work(group="continue", exit_on_error=False)
-    async def action_go_on(self) -> None:
-        """Let those continue whose limit has reset; where none has, ask first."""
+    async def _continue_one(self, key: str, name: str) -> None:
+        self.desk.report(await self.desk.client.do(ContinueLimited(only=key)), f"Told {name} to continue")
+
+    @work(group="continue", exit_on_error=False)
+    async def _continue_all(self) -> None:
+        """Ask first if this would start agents that the user has not selected, or if no limit has reset."""
         now = self.desk.now()
+        if interrupted := rules.interrupted_here(self.desk.fleet, now):
+            ready = [agent for agent, found in rules.limited_here(self.desk.fleet, now) if found.until <= now]
+            groups = (("Interrupted", [agent for agent, _ in interrupted]), ("Limit reset", ready))
+            names = tuple((label, self.desk.names(one.handle for one in group)) for label, group in groups if group)
+            question = f"Continue {show.counted(len(interrupted) + len(ready), 'agent')}?"
+            if await self.ask("confirm", question, names, "Continue"):
+                self.desk.say(await self.desk.client.do(ContinueLimited()))
+            return
         stopped = rules.limited_here(self.desk.fleet, now)
         reset = min((found.until for _, found in stopped), default=0.0)
         lines = (("Resets", usage.when(reset, now)), ("Stopped", show.counted(len(stopped), "agent")))

@@ -33,6 +33,8 @@ if TYPE_CHECKING:
 _LINES = Content("\n")
 _OURS = frozenset({State.SILENT, State.YOU, State.ELSEWHERE, State.LIMITED})
 """The states whose summary is never an agent's own."""
+_SIGN_OF_NEED = {Why.CRASHED: State.ERROR, Why.UNDELIVERED: State.ERROR, Why.INTERRUPTED: State.INTERRUPTED}
+"""The needs that a line's own state does not show."""
 _CODE = re.compile(r"exited with (\d+)|(signal \d+)")
 
 FITS_NOBODY = Content.from_markup(
@@ -42,8 +44,8 @@ FITS_NOBODY = Content.from_markup(
 
 def sign(line: Line) -> tuple[str, str]:
     """Return the shape of a line, and the name of its colour. What is snoozed has no colour."""
-    state = State.ERROR if line.why is Why.CRASHED else line.state
-    calm = line.why is None and state in {State.BLOCKED, State.ERROR, State.DONE}
+    state = _SIGN_OF_NEED.get(line.why, line.state) if line.why else line.state
+    calm = line.why is None and state in {State.BLOCKED, State.ERROR, State.INTERRUPTED, State.DONE}
     return show.SHAPES[state], show.PARTS[State.IDLE if calm else state]
 
 
@@ -58,6 +60,11 @@ def ended(row: RowSeen) -> str:
     return f"Crashed{code}" if row.crashed else f"Ended{code}" if row.ended else "Not running"
 
 
+def is_interrupted(fleet: Fleet, line: Line, now: float) -> bool:
+    """Tell whether a line's turn was cut off, whether or not its agent runs again."""
+    return any(agent.handle == line.one.handle for agent, _ in rules.interrupted_here(fleet, now))
+
+
 def _capital(words: str) -> str:
     return words[:1].upper() + words[1:]
 
@@ -67,8 +74,15 @@ def summary(fleet: Fleet, line: Line, now: float, *, answered: bool = False) -> 
     one, state = line.one, line.state
     shown = rules.derive(fleet, one, now)
     words = shown.summary
-    if state is State.ENDED:
-        words = ended(row) if (row := rules.row_of(fleet, one)) else ""
+    if line.why is Why.UNDELIVERED:
+        words = "A prompt was not delivered"
+    elif state is State.INTERRUPTED:
+        words = "Interrupted in the middle of a turn"
+    elif state is State.ENDED:
+        row = rules.row_of(fleet, one)
+        words = ended(row) if row else ""
+        if row and row.interrupted:
+            words = f"{words} in the middle of a turn" if row.crashed else "Interrupted, and not running"
     elif state is State.SHELL:
         words = words.replace("running", "Running", 1) if words.startswith("running") else ""
     elif state is State.STALE:
@@ -150,10 +164,11 @@ def below_terminal(fleet: Fleet, line: Line, now: float) -> Content:
     if line.state is State.LIMITED:
         step = "After the reset, C continues all" if now < found.until else "Press C to continue all"
         return show.words(summary(fleet, line, now)) + show.words(f" · {step}", "$second")
-    if line.state not in {State.ENDED, State.ERROR}:
+    if line.state not in {State.ENDED, State.ERROR, State.INTERRUPTED}:
         return Content("")
     ago = f", {age_text(now - found.since)} ago" if found.since else ""
-    keys = ["a runs it again", "x removes it"] * (line.state is State.ENDED) + ["z snoozes it"] * bool(line.why)
+    keys = ["C continues it"] * is_interrupted(fleet, line, now)
+    keys += ["a runs it again", "x removes it"] * (line.state is State.ENDED) + ["z snoozes it"] * bool(line.why)
     return show.words(status(fleet, line, now) + ago, "$error" if line.why else "") + show.words(
         "".join(f" · {key}" for key in keys), "$second"
     )
@@ -165,6 +180,8 @@ def known(fleet: Fleet, line: Line, now: float, why: str) -> Content:
         step = "Press enter to open your messages"
     elif line.state is State.STALE:
         step = f"{_capital(rules.derive(fleet, line.one, now).summary)}. Press x to remove it"
+    elif is_interrupted(fleet, line, now):
+        step = "Press C to continue it"
     elif rules.row_of(fleet, line.one):
         step = why and f"No terminal to show: {why}"
     elif line.state is State.BLOCKED:

@@ -107,18 +107,19 @@ class UnsentScreen(Place[None]):
             text.read("")
             return
         state = "Sending …" if draft.sending else "" if draft.refused else "Draft"
-        lines = [show.words(f"{'Prompt for' if draft.is_prompt else 'To'} {self._receiver(draft)}", "b")]
+        title = f"{'Prompt for' if draft.is_prompt else 'To'} {self._receiver(draft)}"
+        lines = [show.words(draft.about or title if self._has_no_agent(draft) else title, "b")]
         lines += [show.words(line, "b $error") for line in draft.refused.split("\n") if line]
         lines += [show.words(state, "$faint")] if state else []
         if draft.about and not draft.is_prompt:
             lines.append(show.words(f"In reply to: {draft.about}", "$faint"))
-        elif draft.about and self._has_no_agent(draft):
-            lines.append(show.words(draft.about, "$faint"))
+        elif self._has_no_agent(draft):
+            lines.append(show.words("Press r to choose an agent for it", "$faint"))
         head.say(Content("\n").join(lines))
         text.read(draft.text)
 
     def _receiver(self, draft: Draft) -> str:
-        return names_of(self.desk, draft.left) or "nobody yet" if draft.is_prompt else receiver_of(draft)
+        return names_of(self.desk, draft.left) or "no agent" if draft.is_prompt else receiver_of(draft)
 
     def _has_no_agent(self, draft: Draft) -> bool:
         """Tell whether a draft is a prompt whose agents have all left the list."""

@@ -67,7 +67,7 @@ class PromptBar(Vertical):
             self._box = PromptBox(self._desk, Where.PROMPT, self._send, self._changed)
             await self.mount(self._box)
         if names := names_of(self._desk, draft.left):
-            draft.about = f"Written for {names}"
+            draft.about = f"Prompt for {names}"
         self._box.open(draft)
         self._changed()
 

@@ -154,7 +154,7 @@ class QueueDialog(Dialog[None]):
         """Edit the selected prompt. The edit is a draft until the engine has accepted it."""
         prompt = self._selected()
         draft = self.desk.drafts.open_edit(prompt.id, self._target, show.written(prompt.text))
-        draft.about = f"Written for {self._agent_name}"
+        draft.about = f"Prompt for {self._agent_name}"
         self._box.open(draft)
         self._edited_id = prompt.id
         self.fleet_changed()
@@ -187,7 +187,7 @@ class QueueDialog(Dialog[None]):
             await desk.drafts.keep(draft)
             outcome = await desk.client.do(EditPrompt(prompt_id, draft.text))
             if not outcome.good:
-                draft.refused = f"This edit was not saved: {outcome.sentence}"
+                draft.refused = f"Your edit was not saved: {outcome.sentence.removeprefix('Not changed: ')}"
                 await desk.drafts.keep(draft)
                 desk.refuse(f"{draft.refused.rstrip('.')}. It is kept in the drafts (u)")
                 return

@@ -41,7 +41,8 @@ async def send_text(desk: Desk, recipient: str, text: str, source: str) -> Promp
         return PromptOutcome(good=False, sentence=error.sentence)
     if outcome.good:
         return PromptOutcome(good=True, id=outcome.id or prompt_id, delivered=outcome.delivered)
-    return PromptOutcome(False, _OLD_DAEMON if outcome.sentence.startswith(_UNKNOWN_COMMAND) else outcome.sentence)
+    reason = outcome.sentence.removeprefix("Not sent: ")
+    return PromptOutcome(good=False, sentence=_OLD_DAEMON if reason.startswith(_UNKNOWN_COMMAND) else reason)
 
 
 def describe_sent(outcome: PromptOutcome, what: str, name: str) -> str:

@@ -72,7 +72,7 @@ class Scene(FakeClient):
         one = entry(at=age, workspace_id=name, root=f"/src/{name}", **facts.get(sign, {"state": "idle"}))
         state, says = {"?": (BLOCKED, f"Run {words}?"), "*": (WORKING, words)}.get(sign, (IDLE, ""))
         report = Report(state, says, REPORT, NOW - age)
-        row = RowSeen(name, name, name, f"/src/{name}", "claude", "ready", handle, report=report)
+        row = RowSeen(name, name, name, f"/src/{name}", "claude", "ready", handle, report=report, is_agent=True)
         viewer = self.viewers.setdefault(name, terminal(""))
         shows = f"\x1b[H\x1b[2J{WORK}" + (asking(words, viewer.size[0]) if sign == "?" else f"{name} says: {words}")
         viewer.terminal.feed(shows.replace("\n", "\r\n").encode(), 0.0)
@@ -87,7 +87,7 @@ class Scene(FakeClient):
 
     def make_peers(self, *names):
         """Turn agents into plain programs that only have an inbox."""
-        rows = {name: self.fleet.rows[name]._replace(agent="none", report=Report()) for name in names}
+        rows = {name: self.fleet.rows[name]._replace(agent="none", report=Report(), is_agent=False) for name in names}
         self.show(self.fleet._replace(rows={**self.fleet.rows, **rows}))
 
     def queue(self, name, *texts, **state):
@@ -97,12 +97,10 @@ class Scene(FakeClient):
             queues[f"row:{name}"] = PromptQueue(tuple(QueuedPrompt(text.split()[0], text) for text in texts), **state)
         self.show(self.fleet._replace(queues=queues))
 
-    def remove(self, name):
-        """Take an agent off the list."""
-        rows = {key: row for key, row in self.fleet.rows.items() if key != name}
-        listed = {key: agent for key, agent in self.fleet.agents.items() if key != f"{name}-box"}
-        self.show(self.fleet._replace(rows=rows, agents=listed))
-        self.queue(name)
+    def interrupt(self, *names):
+        """Cut off the turns of these agents."""
+        rows = {name: self.fleet.rows[name]._replace(interrupted=NOW - 300) for name in names}
+        self.show(self.fleet._replace(rows={**self.fleet.rows, **rows}))
 
     async def viewer(self, row):
         self.opened.append(row)

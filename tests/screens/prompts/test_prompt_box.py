@@ -207,12 +207,9 @@ async def test_edit_when_left_unfinished_then_it_is_resumed_in_the_queue_and_is_
 
 @pytest.mark.parametrize("slot", [f"{UNSENT_PROMPT}1", "task:ws-old#0a1b2c3d"])
 async def test_draft_when_it_has_no_agent_then_it_can_be_copied_and_given_to_another(slot):
-    async with cockpit(IDLE | {"c": "o"}) as one:
-        scene = one.engine
-        scene.queue("c", "left over")
-        await press(one)
-        scene.kept[slot] = KeptDraft(slot, "", "left over", "Queued for c", "Not sent: c was removed")
-        scene.remove("c")
+    scene = Scene(IDLE)
+    scene.kept[slot] = KeptDraft(slot, "", "left over", "Prompt for c", "Not sent: c is gone")
+    async with cockpit(scene) as one:
         await one.until(lambda: "1 not sent" in one.says("#top"))
         await press(one, "u", "y")
         assert one.app.clipboard == "left over"

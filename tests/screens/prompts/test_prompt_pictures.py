@@ -14,6 +14,7 @@ PICTURES = {
     "several": ("M", "billing", ["plus", "j", "plus", "r", *"Rebase"]),
     "queue": ("S M L", "billing", ["Q", "j"]),
     "queue-edit": ("S M", "billing", ["Q", "enter"]),
+    "interrupted": ("M L", "website", []),
     "drafts": ("M", "billing", ["u"]),
     "pick-agent": ("S", "billing", ["u", "r"]),
 }
@@ -28,9 +29,11 @@ async def test_picture(name, size, svg, txt):
     scene.queue("billing", "Add a test for the 7% rate", "Then:\n- update the docs\n- commit", paused="you pressed Esc")
     scene.queue("shop", "Run the linter")
     scene.answers[SendPrompt] = PromptOutcome(good=False, sentence="its queue could not be saved: the disk is full")
+    if name == "interrupted":
+        scene.interrupt("website", "parser-wt-fuzz")
     if keys[:1] == ["u"]:
         slot = f"{UNSENT_PROMPT}1"
-        scene.kept[slot] = KeptDraft(slot, "", "Update the changelog", "Queued for api", "Not sent: api was removed")
+        scene.kept[slot] = KeptDraft(slot, "", "Update the changelog", "Prompt for api", "Not sent: api is gone")
     async with cockpit(scene, SIZES[size], "sot-mono" if size == "S" else "sot-dark") as one:
         one.nav.select(f"{agent}-box")
         await press(one, *keys)
