@@ -15,6 +15,8 @@ let status = "idle";
 let turnRuns = false;
 let pending; // the prompt or command that is on its way in
 let commandRuns = false;
+let stopped = false; // the user has pressed Esc, and has sent nothing since
+let refusing = false; // Claude Code has turned a prompt down for that reason, and will until they do
 let lastTurn = { number: 0, reason: "", ending: "" };
 
 async function send($, message) {
@@ -26,7 +28,7 @@ function currentStatus() {
 }
 
 function report($) {
-  void send($, { type: "state", instance, status: currentStatus(), turn: lastTurn });
+  void send($, { type: "state", instance, status: currentStatus(), refusing, turn: lastTurn });
 }
 
 function settle($, id, result, reason = "") {
@@ -36,6 +38,17 @@ function settle($, id, result, reason = "") {
   if (results.size > REMEMBERED_RESULTS) results.delete(results.keys().next().value);
   report($);
   void send($, { type: "result", id, result, reason });
+}
+
+function refused($, id, reason) {
+  refusing = stopped;
+  settle($, id, stopped ? "not_now" : "failed", reason);
+}
+
+function noteInput($, { origin }) {
+  if (origin?.kind !== "composer" && origin?.kind !== "bridge") return;
+  stopped = refusing = false;
+  report($);
 }
 
 async function runCommand($, id, command, args) {
@@ -52,7 +65,7 @@ async function runCommand($, id, command, args) {
 
 async function submit($, id, text) {
   const entered = await $.prompt.submit({ text, asUser: true });
-  if (entered.drop !== undefined) return settle($, id, pending?.stopped ? "not_now" : "failed", entered.drop);
+  if (entered.drop !== undefined) return refused($, id, entered.drop);
   if (pending?.id !== id) return;
   pending.entered = true; // another plugin may have rewritten the text, so the next turn is ours
   await $.clock.sleep(START_TIMEOUT_MS);
@@ -68,7 +81,7 @@ async function handle($, { type, id, text }) {
   try {
     await (slash ? runCommand($, id, slash[1], slash[2] ?? "") : submit($, id, text));
   } catch (error) {
-    if (!(error instanceof TypeError)) return settle($, id, "failed", String(error?.message ?? error));
+    if (!(error instanceof TypeError)) return refused($, id, String(error?.message ?? error));
     // The API has changed. Without the channel the engine types instead, and `sot-tui doctor` says so.
     settle($, id, "not_now");
     await $.process.end({ token });
@@ -101,11 +114,17 @@ export function register(on) {
   });
 
   on("session.stop", ($, event, next) => {
-    if (pending) pending.stopped = true;
+    stopped = true;
+    return next(event);
+  });
+
+  on("prompt.submit", ($, event, next) => {
+    noteInput($, event);
     return next(event);
   });
 
   on("command.run", ($, event, next) => {
+    noteInput($, event);
     if (pending?.command && event.origin?.kind === "plugin") settle($, pending.id, "delivered");
     return next(event);
   });

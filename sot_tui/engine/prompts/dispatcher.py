@@ -175,7 +175,7 @@ class Dispatcher:
         count = len(queue.prompts)
         if delivered:
             return f"Sent to {name}" + (f", ahead of {count} queued" if count else "")
-        why = f"paused: {queue.paused}" if queue.paused else queue.waiting
+        why = queue.waiting or (queue.paused and f"paused: {queue.paused}")
         return f"Queued for {name} ({count} waiting{f'; {why}' if why else ''})"
 
     async def _edit(self, command: object) -> Outcome:

@@ -26,6 +26,7 @@ RESULT_SECS = 60.0
 """The user's own hooks run before a turn begins, and may be slow."""
 
 _STOPS = {"aborted": route.ESC, "error": route.ERROR, "refusal": route.ERROR}
+_AFTER_ESC = "after Esc, Claude Code takes the next prompt only in its own terminal"
 _STATUSES = {status.name.lower(): status for status in Status}
 
 
@@ -43,13 +44,18 @@ class PluginRoute:
         """Name this load of the module, which remembers the prompts that it has taken."""
         return ATTEMPT + text(self.state, "instance")
 
+    @property
+    def is_refusing(self) -> bool:
+        """After Esc, Claude Code takes nothing from a plugin until the user has sent something in its terminal."""
+        return self.state.get("refusing") is True
+
     async def look(self) -> Readiness:
         """Return what the module reported last."""
         status, turn = text(self.state, "status"), self.state.get("turn")
         if status != "idle":
             return Readiness(status != "waiting", "a dialog is open in its terminal" * (status == "waiting"))
         stop = _STOPS.get(text(turn, "reason")) or route.stop_in(text(turn, "ending"))
-        return Readiness(stop=stop, turn=f"{self.attempt}:{at(turn, 'number')}")
+        return Readiness(obstacle=_AFTER_ESC * self.is_refusing, stop=stop, turn=f"{self.attempt}:{at(turn, 'number')}")
 
     async def deliver(self, prompt: Prompt) -> Delivery:
         """Submit a prompt, or run a slash command."""

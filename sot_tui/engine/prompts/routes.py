@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.core import Core
     from sot_tui.engine.executors import InThread
-    from sot_tui.engine.prompts.plugin_route import PluginChannels
+    from sot_tui.engine.prompts.plugin_route import PluginChannels, PluginRoute
     from sot_tui.engine.prompts.route import Route
     from sot_tui.engine.rows.supervisor import Rows
     from sot_tui.engine.session_watch import SessionWatch
@@ -45,13 +45,18 @@ class KeyRoute:
     row: str
     agent: str
     working: bool
+    plugin: PluginRoute | None = None
+    """It knows the session's state better than the screen does."""
     attempt: str = "keys"
 
     async def look(self) -> Readiness:
         """Read the screen."""
         if self.working:
             return Readiness(busy=True)
-        obstacle, seen = await keyboard.why_not_ready(self.rows, self.row, self.agent), await self.rows.screen(self.row)
+        obstacle = await keyboard.why_not_ready(self.rows, self.row, self.agent)
+        if self.plugin:
+            return replace(await self.plugin.look(), obstacle=obstacle)
+        seen = await self.rows.screen(self.row)
         stop = "" if isinstance(seen, Refused) else input_box.stopped_by(seen.screen, self.agent)
         return Readiness(obstacle=obstacle, stop={"esc": route.ESC, "error": route.ERROR}.get(stop, ""))
 
@@ -91,7 +96,7 @@ class Routes:
         key = session.agent if session else prompts.agent_in(row)
         way = catalog.table_of(key).prompts_by
         if plugin := session and self._plugins.of(session.pid):
-            return plugin
+            return KeyRoute(self._rows, row.id, key, False, plugin) if row and plugin.is_refusing else plugin
         if session and way == prompts.SERVER and (direct := self._to_codex(session, row, prompt)):
             return direct
         spoken = rules.evidence_of(fleet, agent).spoken

@@ -87,7 +87,7 @@ class Worker:
         """Pause after a stopped turn, unless the user knew of it when they queued the first prompt or resumed."""
         seen = self.readiness
         if queue.acknowledged is None:
-            if seen.obstacle and not seen.busy:  # how its last turn ended may not be known yet
+            if seen.obstacle and not (seen.busy or seen.stop):  # how its last turn ended may not be known yet
                 return queue
             queue = queue._replace(acknowledged=seen.turn)
         if queue.hold:
