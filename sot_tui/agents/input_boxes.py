@@ -37,12 +37,15 @@ class BoxStyle(NamedTuple):
     """Reasons not to type, each with a pattern that is found in the box's hint or below its text."""
     before_bang: str | None = ""
     """What keeps a leading `!` from running a shell command. None if nothing does."""
-    needs_space: bool = True
-    """Enter would complete the last word, or turn a final backslash into a new line. It trims the space again."""
-    paste_limit: int = 0
-    """It tells the model that a longer paste is not the user's own words, so text goes in pieces of this size."""
-    menu_entry: str = ""
-    """Matches an entry of its command menu, if Enter picks from that menu even after a space. Group 1 is the name."""
+    needs_space: str = ""
+    """Found in a text that needs a space behind it, or Enter would complete its last word or take a final backslash
+    for a new line. An agent that trims the space again always gets one."""
+    piece: str = "(?s).+"
+    """Matches as much as one paste may hold without the agent passing it on as an attachment."""
+    menu_for: str = "(?!)"
+    """Matches the whole of a command for which Enter picks from a menu."""
+    menu_entry: str = "(?!)"
+    """Matches an entry of that menu. Group 1 is its name."""
     aliases: Pairs = ()
     """Commands that the menu lists under another name."""
     stops: Pairs = ()
@@ -70,7 +73,7 @@ STYLES = {
         # It does not show vim's normal mode, but there too a paste is inserted as text and Enter sends it.
         modes=(_VIM_MODES, ("it shows a sub-agent", r"(?m)^Message @\S|^[ ❯]+◯ main")),
         before_bang=" ",
-        paste_limit=700,
+        piece=r"[^\n]{1,350}\n?|\n",
         stops=((ESC, _last(r" +⎿ +Interrupted", "[●❯]")), (ERROR, _last(r".{0,6}API Error", "[●❯]"))),
     ),
     codex.TABLE.key: BoxStyle(
@@ -79,6 +82,7 @@ STYLES = {
         margin="  |$",
         shell_mark="!(?: |$)",
         collapsed=r"\[(?:PastedContent\d+chars|Image#\d+)\](?:#\d+)?",
+        busy=r"esc to interrupt",
         modes=((_VIM, r"\b(?:NORMAL|REPLACE)\b|Vim: (?:Normal|Replace)"),),
         before_bang=" ",
         stops=((ESC, _last("■ Conversation interrupted", "[•›■]")), (ERROR, _last("■ ", "[•›]"))),
@@ -90,6 +94,7 @@ STYLES = {
         hint=r"Type your message|Press '(?:Esc|i)' for",
         collapsed=r"\[PastedText:\d+(?:lines|chars)(?:#\d+)?\]",
         modes=((_VIM, r"\[NORMAL\]|Press 'i' for"),),
+        menu_for="/.+",
         menu_entry=r" {1,3}([a-z][\w:.-]*)(?:  |$| \[)",
         stops=((ESC, _last("ℹ Request cancelled", "✦| [>*] ")), (ERROR, _last("✕ ", "✦| [>*] "))),
     ),
@@ -110,7 +115,8 @@ STYLES = {
         collapsed=r"\[(?:Pasted~\d+lines|Image\d+|PDF\d+)\]",
         busy=r"[⬝■]{4}|\besc (?:again to )?interrupt",
         modes=((_SHELL, r"(?m)^ *┃ +Shell *$"),),
-        needs_space=False,
+        needs_space=r"@\S*\Z",
+        menu_for=r"/\S+",
         menu_entry=r" *┃ /(\S+).*┃",
         aliases=(("clear", "new"), ("quit", "exit"), ("summarize", "compact")),
         stops=(

@@ -46,7 +46,7 @@ class InputBox(NamedTuple):
     """The column behind the mark of its first line."""
     right: int
     """The column behind its last one."""
-    shell: bool = False
+    in_shell_mode: bool = False
 
 
 def find(screen: Screen, style: BoxStyle) -> InputBox | None:
@@ -111,7 +111,7 @@ def has_gone(screen: Screen, style: BoxStyle, text: str) -> bool:
 def menu_choice(screen: Screen, style: BoxStyle, before: Screen) -> str:
     """Return the command that Enter would pick from a menu that has opened since `before`, or "" if none has."""
     box, old = find(screen, style), set(text_of(before))
-    if box is None or not style.menu_entry:
+    if box is None:
         return ""
     new = (line for row, line in enumerate(text_of(screen)) if line not in old and not box.first <= row <= box.last)
     return next((entry[1] for line in new if (entry := re.match(style.menu_entry, line))), "")
@@ -137,7 +137,7 @@ def _between_borders(screen: Screen, style: BoxStyle) -> InputBox | None:
         return None
     line = lines[top + 1]
     if shell := re.match(style.shell_mark, line):
-        return InputBox(top + 1, bottom - 1, shell.end(), screen.columns, shell=True)
+        return InputBox(top + 1, bottom - 1, shell.end(), screen.columns, in_shell_mode=True)
     if mark := re.match(style.mark, line):
         return InputBox(top + 1, bottom - 1, mark.end(), screen.columns)
     # A scrolled box has lost its mark. The margin, and the cursor behind the text, tell it from a dialog.
@@ -186,7 +186,7 @@ def _beside_bar(screen: Screen) -> InputBox | None:
 
 
 def _other_mode(screen: Screen, style: BoxStyle, box: InputBox, *, with_hint: bool = True) -> str:
-    if box.shell:
+    if box.in_shell_mode:
         return SHELL_MODE
     below = "\n".join(_text(row[: box.right]) for row in screen.rows[box.last + 1 :])
     if with_hint and _DIALOG_KEYS.search(below):

@@ -21,10 +21,10 @@ def plain_text(prompt: str) -> str:
 
 
 def menu_command(text: str, style: BoxStyle) -> set[str]:
-    """Return the names under which the agent's menu may list this text; none unless the menu decides what Enter does."""
-    if not style.menu_entry or not text.startswith("/") or "\n" in text:
+    """Return the names under which a menu may list this text; none unless the menu decides what Enter does."""
+    if not re.fullmatch(style.menu_for, text):
         return set()
-    word = text.split()[-1].removeprefix("/")
+    word = text.rsplit(maxsplit=1)[-1].removeprefix("/")
     return {word, dict(style.aliases).get(word, word)}
 
 
@@ -36,9 +36,6 @@ def pastes_for(text: str, style: BoxStyle) -> list[str]:
         if style.before_bang is None:
             raise Untypable("it would run a text that starts with ! as a shell command")
         text = style.before_bang + text
-    if style.needs_space and not menu_command(text, style):
+    if re.search(style.needs_space, text) and not menu_command(text, style):
         text += " "
-    if not style.paste_limit:
-        return [text]
-    # Half the limit, because the agent counts UTF-16 units. Each piece has at most one line break.
-    return re.findall(rf"[^\n]{{1,{style.paste_limit // 2}}}\n?|\n", text)
+    return re.findall(style.piece, text)

@@ -9,13 +9,14 @@ from __future__ import annotations
 
 import asyncio
 from typing import TYPE_CHECKING
+from weakref import WeakSet
 
 from sot_tui.agents import catalog, input_boxes, terminal_signs
 from sot_tui.agents.report import BLOCKED, WORKING
 from sot_tui.engine.prompts.delivery import Delivery, Status
 from sot_tui.engine.rows import keys
 from sot_tui.engine.rows.emulation import modes_of
-from sot_tui.engine.rows.lane_client import LaneGone
+from sot_tui.engine.rows.lane_client import Lane, LaneGone
 from sot_tui.engine.rows.lane_wire import QUEUE_LIMIT
 from sot_tui.engine.rows.row import Refused
 from sot_tui.engine.rows.terminal_values import Modes
@@ -28,10 +29,14 @@ if TYPE_CHECKING:
     from sot_tui.agents.input_boxes import BoxStyle
     from sot_tui.engine.rows.supervisor import Rows
     from sot_tui.engine.rows.terminal_values import Snapshot
+    from sot_tui.wake.terminal import Screen
 
 LOOK_SECS = 0.05
 SETTLE_SECS = 0.2
 """How long a box must look right before we act. To some agents, an Enter sooner after a paste is a line break."""
+START_SECS = 4.0
+"""The same for the first prompt to an agent that has not reported its state. Agents draw their box before they are
+ready, and a question about trusting the folder may still replace it."""
 READY_SECS = 3.0
 """How long to wait for a moment at which the screen is not being redrawn."""
 MENU_SECS = 2.0
@@ -49,6 +54,8 @@ CHANGING = "its screen is still changing"
 _LEFT_IN_BOX = "the prompt was pasted but not sent: check its input box"
 
 _ENTER, _ESC = b"\r", b"\x1b"
+_started: WeakSet[Lane] = WeakSet()
+"""The terminals whose agent is known to have finished starting."""
 
 
 class _Stopped(Exception):
@@ -60,21 +67,22 @@ class _Stopped(Exception):
 
 
 async def why_not_ready(rows: Rows, row_id: str, agent: str) -> str:
-    """Look once, and return "" if the agent's input box is empty and takes keys now."""
+    """Look once, and return "" if the agent's input box is empty and takes keys now.
+
+    An agent whose box we do not know is not worth waiting for: it gets "" too, and `type_prompt` then fails.
+    """
     seen = await rows.screen(row_id)
-    return NOT_RUNNING if isinstance(seen, Refused) else _obstacle(seen, agent)
+    if isinstance(seen, Refused):
+        return NOT_RUNNING
+    obstacle = _obstacle(seen, agent)
+    return "" if obstacle == UNKNOWN_BOX else obstacle
 
 
 async def type_prompt(rows: Rows, row_id: str, agent: str, text: str) -> Delivery:
     """Submit a text as the user's prompt. `agent` is the key of the agent's table."""
-    seen = await rows.screen(row_id)
-    if isinstance(seen, Refused):
-        return Delivery(Status.NOT_NOW, NOT_RUNNING)
-    style = input_boxes.style_of(agent, seen.signs.program)
-    if style is None:
-        return Delivery(Status.FAILED, UNKNOWN_BOX)
     try:
-        await _Attempt(rows, row_id, agent, style, pastes.plain_text(text), seen).run()
+        style = await _style_of(rows, row_id, agent)
+        await _Attempt(rows, row_id, agent, style, pastes.plain_text(text)).run()
     except pastes.Untypable as error:
         return Delivery(Status.FAILED, str(error))
     except _Stopped as stopped:
@@ -93,10 +101,20 @@ async def close_limit_dialog(rows: Rows, row_id: str) -> None:
             pressed = await rows.type_on(row_id, _ESC, seen) in {"", None}
 
 
+async def _style_of(rows: Rows, row_id: str, agent: str) -> BoxStyle:
+    """Return the style of a row's agent. A script of the user's may need a moment to start an agent that we know."""
+    if style := input_boxes.style_of(agent):
+        return style
+    async for seen in _watch(rows, row_id, START_SECS, START_SECS):
+        if style := input_boxes.style_of(agent, seen.signs.program):
+            return style
+    raise _Stopped(Status.FAILED, UNKNOWN_BOX)
+
+
 def _obstacle(seen: Snapshot, agent: str) -> str:
     """Return why nothing may be typed on this screen, or ""."""
     style = input_boxes.style_of(agent, seen.signs.program)
-    state = terminal_signs.meaning(seen.signs, catalog.table_of(agent)).state
+    state = _reported_state(seen, agent)
     checks = (
         (seen.phase == "starting", STARTING),
         (seen.phase != "ready" or seen.signs.at_prompt, NOT_RUNNING),
@@ -112,6 +130,10 @@ def _obstacle(seen: Snapshot, agent: str) -> str:
     if not modes_of(seen.screen).bracketed_paste:
         return STARTING
     return USER_TYPES if _is_user_typing(seen) else ""
+
+
+def _reported_state(seen: Snapshot, agent: str) -> str:
+    return terminal_signs.meaning(seen.signs, catalog.table_of(agent)).state
 
 
 def _is_user_typing(seen: Snapshot) -> bool:
@@ -136,10 +158,11 @@ async def _watch(rows: Rows, row_id: str, stalled_secs: float, secs: float = LON
 class _Attempt:
     """One prompt on its way into one terminal. Each step raises `_Stopped` if it cannot go on."""
 
-    def __init__(self, rows: Rows, row_id: str, agent: str, style: BoxStyle, text: str, seen: Snapshot) -> None:
+    def __init__(self, rows: Rows, row_id: str, agent: str, style: BoxStyle, text: str) -> None:
         self._rows, self._row_id, self._agent, self._style, self._text = rows, row_id, agent, style, text
-        self._before = seen.screen
-        self._inputs = seen.inputs
+        self._before: Screen
+        """The screen that took the first paste."""
+        self._inputs = 0
         """The count of the user's inputs. Any further one ends the attempt."""
 
     async def run(self) -> None:
@@ -167,27 +190,29 @@ class _Attempt:
     async def _paste_into_empty_box(self, data: bytes) -> None:
         is_long = len(data) > QUEUE_LIMIT
         now = asyncio.get_running_loop().time
-        began = now()
-        async for seen in _watch(self._rows, self._row_id, READY_SECS, READY_SECS):
+        began, lane, longest = now(), self._rows.lane(self._row_id), START_SECS + READY_SECS
+        if lane is None:
+            raise _Stopped(Status.NOT_NOW, NOT_RUNNING)
+        async for seen in _watch(self._rows, self._row_id, longest, longest):
             if reason := _obstacle(seen, self._agent):
                 raise _Stopped(Status.NOT_NOW, reason)
-            if now() - began < SETTLE_SECS:
+            if now() - began < (SETTLE_SECS if lane in _started or seen.signs.report.state else START_SECS):
                 continue
+            _started.add(lane)
             self._before, self._inputs = seen.screen, seen.inputs
             refused = await self._rows.type_on(self._row_id, b"" if is_long else data, seen)
             if refused is None:
                 raise _Stopped(Status.FAILED, "its terminal did not answer: check its input box")
             if not refused:
                 if is_long:
-                    await self._stream_paste()
+                    await self._stream_paste(lane)
                 return
         raise _Stopped(Status.NOT_NOW, CHANGING)
 
-    async def _stream_paste(self) -> None:
+    async def _stream_paste(self, lane: Lane) -> None:
         """Paste more than one write holds. The capsule keeps other input out meanwhile, and always ends the paste."""
-        lane = self._rows.lane(self._row_id)
         try:
-            if lane is None or await lane.paste("".join(pastes.pastes_for(self._text, self._style))):
+            if await lane.paste("".join(pastes.pastes_for(self._text, self._style))):
                 raise _Stopped(Status.FAILED, "it did not read the whole prompt: check its input box")
             self._inputs = (await lane.snapshot()).inputs  # the capsule counts this kind of paste as the user's
         except LaneGone as gone:
@@ -250,6 +275,8 @@ class _Attempt:
 
     async def _wait_until_taken(self) -> None:
         async for seen in _watch(self._rows, self._row_id, STALLED_SECS):
+            if _reported_state(seen, self._agent) in {WORKING, BLOCKED}:
+                return
             if input_box.has_gone(seen.screen, self._style, self._text):
                 return
         if isinstance(await self._rows.screen(self._row_id), Refused):
