@@ -3,16 +3,16 @@
 
     tools/demo_session.py FOLDER
 
-It plays the part that its working folder is named after, then takes tasks by keys and by message. It reports its state
-to its terminal as Claude Code does, and runs the real commands for the rest. Those wait while the demo's dead lock
-stands, since any of them would clear it. It ends when the demo lets go of FOLDER/alive, and imports nothing heavy.
+It plays the part that its working folder is named after, then takes tasks as prompts and by message. It draws its input
+box and reports its state as Claude Code does, and runs the real commands for the rest. Those wait while the demo's dead
+lock stands, since any of them would clear it. It ends when the demo lets go of FOLDER/alive, and imports nothing heavy.
 """
 
 from __future__ import annotations
 
 import binascii
+import codecs
 import fcntl
-import itertools
 import os
 import re
 import select
@@ -48,6 +48,8 @@ _EDITS = (
     ("found = load(path)", "found = cache.get(path) or load(path)"),
 )
 _KEY = re.compile(r"\x1b[\[O][0-?]*[@-~]|.", re.DOTALL)
+_PASTE_START, _PASTE_END = "\x1b[200~", "\x1b[201~"
+_WAKE = "[sot-comm] you have mail"
 _MAIL = re.compile(r"^\[[^]]*\] \[([^]:]*):[^]]*\] ", re.MULTILINE)
 _QUOTE = re.compile(r"^(@\S+ .*:\n)?>.*", re.MULTILINE)
 
@@ -83,24 +85,30 @@ class Agent:
         self._log: list[str] = []
         self._foot: list[str] = []
         self._typed, self._size = "", os.get_terminal_size()
+        self._is_pasting, self._rows_below = False, 0
+        self._decode = codecs.getincrementaldecoder("utf-8")("ignore").decode
+        self._unread = ""
 
     def report(self, state: str, words: str = "") -> None:
         """Tell the terminal what this agent does."""
         coded = binascii.b2a_base64(words.encode(), newline=False).decode()
         print(f"\x1b]7501;state={state}:msg={coded}\x1b\\", end="", flush=True)
 
-    def draw(self, *lines: str, foot: list[str] | None = None) -> None:
-        """Add lines to the log, and put another foot below it."""
-        foot, size = self._foot if foot is None else foot, os.get_terminal_size()
+    def draw(self, *lines: str, foot: list[str] | None = None, rows_below: int = 0) -> None:
+        """Add lines to the log, and put another foot below it, of which `rows_below` lie below the cursor."""
+        foot, rows_below = (self._foot, self._rows_below) if foot is None else (foot, rows_below)
+        size = os.get_terminal_size()
         if not lines and (foot, size) == (self._foot, self._size):
             return
         self._log = [*self._log, *lines][-200:]
-        start = "\r" + "\x1b[A" * (len(self._foot) - 1)
+        start = "\r" + "\x1b[A" * (len(self._foot) - 1 - self._rows_below)
         if size != self._size:
             start, lines = "\x1b[H", tuple(self._log[-size.lines :])
         log, below = "".join(f"{line}\n" for line in lines), "\n".join(foot)
+        if rows_below:
+            below += f"\r\x1b[{rows_below}A{foot[-1 - rows_below]}"
         print(f"{start}\x1b[J{log}\x1b[?7l{below}\x1b[?7h", end="", flush=True)
-        self._foot, self._size = foot, size
+        self._foot, self._rows_below, self._size = foot, rows_below, size
 
     def say(self, words: str, *results: str) -> None:
         """Add a step to the log."""
@@ -121,7 +129,10 @@ class Agent:
         while self.commands and self._run(self.commands[0]):
             del self.commands[0]
         typed = os.read(0, 4096) if select.select([0], [], [], TICK_SECS)[0] else b""
-        return _KEY.findall(typed.decode(errors="ignore"))
+        text = self._unread + self._decode(typed)
+        cut = re.search(r"\x1b(\[\d*)?\Z", text) if self._is_pasting else None  # a read may end inside a paste's end
+        self._unread = cut[0] if cut else ""
+        return _KEY.findall(text.removesuffix(self._unread))
 
     def _run(self, words: tuple[str, ...]) -> bool:
         with open(self.folder / "turn", "rb") as turn:
@@ -146,16 +157,29 @@ class Agent:
         while (gone := time.monotonic() - began) < seconds and not self.tasks:
             spinner = [f"\x1b[36m{'✶✸✹✺'[int(gone * 2) % 4]} {doing}…\x1b[m ({gone:.0f}s)", ""] if doing else []
             columns = os.get_terminal_size().columns
-            self.draw(foot=[*spinner, f"\x1b[90m{'─' * columns}\x1b[m", f"> {self._typed[4 - columns :]}\x1b[?25h"])
+            border, room = f"\x1b[90m{'─' * columns}\x1b[m", columns - 4 if self._typed.isascii() else columns // 2 - 2
+            self.draw(foot=[*spinner, border, f"❯\u00a0{self._typed[-room:]}\x1b[?25h", border], rows_below=1)
             for key in self._tick():
-                if key in "\r\n" and self._typed.strip():
-                    self.draw(f"> {self._typed}", "")
-                    self.tasks.append((False, self._typed))
-                    self._typed = ""
-                elif key in "\x7f\b":
-                    self._typed = self._typed[:-1]
-                elif key.isprintable():
-                    self._typed += key
+                self._type(key)
+
+    def _type(self, key: str) -> None:
+        if key in {_PASTE_START, _PASTE_END}:
+            self._is_pasting = key == _PASTE_START
+        elif key in "\r\n\t" and self._is_pasting:
+            self._typed += " "
+        elif key in "\r\n" and (task := self._typed.strip()):
+            self._typed = ""
+            self.draw(f"> {task}", "")
+            if not task.startswith(_WAKE):  # it reads its mail by itself
+                self.tasks.append((False, task))
+        elif key in "\x7f\b":
+            self._typed = self._typed[:-1]
+        elif key.isprintable():
+            self._typed += key
+
+    def has_queue(self) -> bool:
+        """Tell whether prompts wait for this agent, so that a part which works for ever can end its turn."""
+        return f'"row:{os.environ["SOT_WORKSPACE_ID"]}"'.encode() in _read(self.folder / "state/sot/tui/prompts.json")
 
     def ask(self, command: str) -> int:
         """Show a permission dialog, and return the number of its answer."""
@@ -223,10 +247,19 @@ def asks(me: Agent, command: str) -> None:
         me.serve(ASK_AGAIN_SECS)
 
 
+def works(me: Agent, file: str, words: str, step: int) -> None:
+    """Work until a prompt is queued, then end the turn."""
+    while not me.has_queue():
+        me.serve(4 + step % 4, words)
+        me.edit(file, step)
+        step += 1
+    me.end_turn("done", "The tests pass")
+
+
 def play(me: Agent, name: str) -> None:
     """Play a part; whoever has none waits for a task."""
     does, task, file, words = CAST.get(name, ("", "", "", ""))
-    me.draw("\x1b[1m✻ Demo agent\x1b[m  It only pretends. Type anything.", "")
+    me.draw("\x1b[?2004h\x1b[1m✻ Demo agent\x1b[m  It only pretends. Type anything.", "")
     me.report("idle")
     if does:
         me.draw(f"> {task}", "")
@@ -236,9 +269,7 @@ def play(me: Agent, name: str) -> None:
         case "asks":
             asks(me, words)
         case "works":
-            for step in itertools.count(len(name) + 1):
-                me.serve(4 + step % 4, words)
-                me.edit(file, step)
+            works(me, file, words, len(name) + 1)
         case "crashes" if not (me.folder / "crashed").exists():
             while not has_joined(me.folder, YOU):
                 me.serve(1, "Importing orders")

@@ -176,6 +176,10 @@ def test_demo_when_it_has_a_terminal_then_the_dashboard_opens_on_it_and_its_end_
         see("Press r to write your answer")
         terminal.press("r", *"next", "C-s")
         see("└ next", "3 messages")
+        for name in ("website", "parser"):  # one is idle, and one works until a prompt is queued
+            select(name)
+            terminal.press("r", *"one", "C-j", *name, "Enter")
+            see(f"> one {name}")
         terminal.press("H", "Right", "Enter")
         until((folder / "home/.claude/settings.json").exists, "the hooks are the demo's own")
         terminal.until(lambda: terminal.says("Pushes are turned off") or terminal.press("P"), "no pushes")
