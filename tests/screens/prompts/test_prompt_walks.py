@@ -1,0 +1,128 @@
+"""Prompts from a dashboard in a real terminal, through the real engine, to a scripted agent."""
+
+import json
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.machine import InRow, until
+from tests.merging.conftest import box, machine, open_dashboard, project
+from tests.screens.mailing import lines_of
+
+__all__ = ["box", "machine", "open_dashboard", "project"]
+pytestmark = pytest.mark.e2e
+
+
+class Agents:
+    """Starts scripted agents, which share one log of prompts and are busy together."""
+
+    def __init__(self, machine, project):
+        self._machine, self._project = machine, project
+        self._log, self.busy = machine.write("prompts", ""), machine.home / "busy"
+        start = [str(Path(__file__).with_name("scripted_agent.py")), str(self._log), str(self.busy)]
+        machine.write("../config/sot/agents/pi.toml", f'program = "{sys.executable}"\nstart = {start}\n')
+        machine.write("../config/sot/tui.toml", 'on_leave = "never"\n')
+
+    def start(self, name):
+        until(lambda: self._machine.ask("ping"))
+        made = self._machine.do("create_row", label="", root=str(self._project.work), agent="pi", worktree=name)
+        assert made["good"], made
+        row = InRow(self._machine, made["row"])
+        row.becomes("working" if self.busy.exists() else "idle")
+        return row
+
+    def prompts(self, count):
+        """Return all prompts, once there are at least so many."""
+        until(lambda: self._log.read_text().count("\n") >= count, self._log.read_text)
+        return [json.loads(line) for line in self._log.read_text().splitlines()]
+
+
+@pytest.fixture
+def agents(machine, project):
+    return Agents(machine, project)
+
+
+def select(terminal, name):
+    terminal.shows(name)
+    terminal.press("/", "C-e", "C-u", *name, "Enter")
+
+
+def test_queue_when_it_is_rearranged_then_the_agent_gets_exactly_what_it_shows(agents, open_dashboard):
+    terminal = open_dashboard(80, 24)
+    agents.busy.touch()
+    agents.start("cart")
+    select(terminal, "alpha/cart")
+    terminal.send("rone\rrtwo\rrthree\rr\x1b[200~four\rlines\x1b[201~\r")
+    terminal.shows("4 queued")
+    terminal.press("Q", "z")
+    terminal.shows("Paused: you paused it")
+    terminal.press("D", "Right", "Enter")
+    terminal.shows("Removed the prompt")
+    terminal.send("GKKj\r more\r")
+    terminal.shows("2  two more")
+    agents.busy.unlink()
+    terminal.press("Escape")
+    terminal.shows("Idle")
+    terminal.shows("3 queued, paused")
+    terminal.press("Q")
+    terminal.click("z resume")
+    assert agents.prompts(3) == ["four\nlines", "two more", "three"]
+    terminal.shows("Nothing is queued")
+
+
+def test_queue_when_its_agent_is_removed_then_its_drafts_can_go_to_another_agent(agents, open_dashboard, machine):
+    machine.write("editor", '#!/bin/sh\nprintf " edited" >>"$1"\n').chmod(0o755)
+    machine.write("../config/sot/tui.toml", f'on_leave = "never"\neditor = "{machine.home}/editor"\n')
+    terminal = open_dashboard(120, 40)
+    agents.busy.touch()
+    agents.start("cart")
+    agents.start("docs")
+    select(terminal, "alpha/cart")
+    terminal.send("rleft over\r")
+    terminal.shows("1 queued")
+    terminal.press("x")
+    terminal.shows("moves 1 queued prompt to the drafts")
+    terminal.press("Right", "Right", "Enter")
+    terminal.shows("1 not sent")
+    agents.busy.unlink()
+    terminal.press("u")
+    terminal.shows("is gone")
+    terminal.press("Enter", "Enter")
+    terminal.shows("Prompt for alpha/docs")
+    terminal.press("C-o")
+    terminal.shows("left over edited")
+    terminal.press("Enter")
+    assert agents.prompts(1) == ["left over edited"]
+    terminal.shows("your prompt")
+    assert not terminal.says("draft")
+    assert not terminal.says("not sent")
+
+
+def test_comments_and_conflicts_when_handed_back_then_they_are_prompts(agents, open_dashboard, project):
+    terminal = open_dashboard(120, 40)
+    row = agents.start("cart")
+    project.save(project.tree("cart"), {"price.py": "RATE = 2\n"})
+    project.save(project.work, {"price.py": "RATE = 3\n"})
+    select(terminal, "alpha/cart")
+    agents.busy.touch()
+    row.becomes("working")
+    terminal.press("f")
+    terminal.shows("RATE = 2")
+    terminal.send("cWhy two?\x13")
+    terminal.shows("line 1 · Queued")
+    agents.busy.unlink()
+    assert agents.prompts(1) == ["1 comment on your changes.\n\nprice.py:1\n> +RATE = 2\nWhy two?"]
+    terminal.shows("line 1 · Sent")
+    terminal.press("M")
+    terminal.shows("Conflicts price.py")
+    terminal.press("r")
+    assert "`git merge main`" in agents.prompts(2)[1]
+    project.merge("alpha-wt-cart-box", "--ask-agent", code=1)
+    assert "`git merge main`" in agents.prompts(3)[2]
+    assert not lines_of(project.box.comm, "alpha-wt-cart-box")
+
+    project.box.join()
+    project.merge("alpha-wt-cart-box", "--ask-agent", code=1, CLAUDECODE="1")
+    assert "`git merge main`" in lines_of(project.box.comm, "alpha-wt-cart-box")[0]["msg"]
+    assert len(agents.prompts(3)) == 3
