@@ -100,6 +100,8 @@ class PromptBar(Vertical):
             return draft.about, "it has left the list; esc keeps the draft"
         if gets_mail(draft.left[0]):
             return f"Message to {line.name}", "it takes no prompts"
+        if line.state is State.ENDED:
+            return f"Prompt for {line.name}", "it has ended; run it again first"
         is_busy = line.state in {State.WORKING, State.BLOCKED}
         return f"Prompt for {line.name}", "will be queued" if is_busy else ""
 

@@ -1,11 +1,13 @@
 """Prompts from a dashboard in a real terminal, through the real engine, to a scripted agent."""
 
 import json
+import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
+from tests.e2e.box import COMMAND
 from tests.machine import InRow, until
 from tests.merging.conftest import box, machine, open_dashboard, project
 from tests.screens.mailing import lines_of
@@ -123,6 +125,7 @@ def test_comments_and_conflicts_when_handed_back_then_they_are_prompts(agents, o
     assert not lines_of(project.box.comm, "alpha-wt-cart-box")
 
     project.box.join()
-    project.merge("alpha-wt-cart-box", "--ask-agent", code=1, CLAUDECODE="1")
+    command, as_agent = [COMMAND, "merge", "@alpha-wt-cart-box", "--ask-agent"], {**project.box.env, "CLAUDECODE": "1"}
+    assert subprocess.run(command, cwd=project.work, env=as_agent, check=False).returncode == 1
     assert "`git merge main`" in lines_of(project.box.comm, "alpha-wt-cart-box")[0]["msg"]
     assert len(agents.prompts(3)) == 3
