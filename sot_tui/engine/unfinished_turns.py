@@ -46,7 +46,7 @@ class UnfinishedTurns:
         in_this_run = row.id in self._turns and self._turns[row.id][0] == row.run
         if state == WORKING and not in_this_run:
             self._replace({**self._turns, row.id: (row.run, self._home.clock.now())})
-        elif state in {IDLE, DONE, ERROR} and in_this_run:
+        elif state == DONE or (state in {IDLE, ERROR} and in_this_run):  # a quick turn may never show as working
             self.forget(row.id)
 
     def forget(self, row_id: str) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import time
 
-from tests.live.stand_in import _TURNS, _newest
+from tests.live.stand_in import _TURNS, BADLY, _newest
 from tests.machine import until
 
 ESC = "\x1b"
@@ -51,7 +51,9 @@ class Prompted:
         return [(text, at) for text, at in turns if text]
 
     def texts(self):
-        return [text for text, _ in self.received()]
+        """Return the prompts; Claude Code repeats a request that was refused."""
+        texts = [text for text, _ in self.received()]
+        return [text for text, before in zip(texts, ["", *texts], strict=False) if not text == before == BADLY]
 
     def hears(self, text):
         until(lambda: text in self.texts(), lambda: f"{text!r} not in {self.texts()}\n{self.describe()}")

@@ -56,6 +56,7 @@ def test_prompts_arrive_in_order_and_wait_for_a_dialog_an_esc_and_an_error(machi
     one.pauses("failed")
     one.kill_engine()
     one.pauses("failed")
+    assert one.api.heard(BADLY) == 1
     assert one.texts() == ["two lines,\nthe second with ünïcode", "make one", SLOWLY, BADLY]
     one.prompt("--resume")
     one.hears("after the esc")
