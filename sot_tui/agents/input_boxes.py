@@ -33,6 +33,8 @@ class BoxStyle(NamedTuple):
     """Matches the placeholder for a long paste, with its spaces removed."""
     busy: str = "(?!)"
     """Found in the top border or below the box while the agent works or starts."""
+    busy_above: str = "(?!)"
+    """The same for the last lines above the box. These may be part of an answer, so it has to be stricter."""
     modes: Pairs = ()
     """Reasons not to type, each with a pattern that is found in the box's hint or below its text."""
     before_bang: str | None = ""
@@ -74,7 +76,7 @@ STYLES = {
         modes=(_VIM_MODES, ("it shows a sub-agent", r"(?m)^Message @\S|^[ ❯]+◯ main")),
         before_bang=" ",
         piece=r"[^\n]{1,350}\n?|\n",
-        stops=((ESC, _last(r" +⎿ +Interrupted", "[●❯]")), (ERROR, _last(r".{0,6}API Error", "[●❯]"))),
+        stops=((ESC, _last(r".{0,6}Interrupted ·", "[●❯]")), (ERROR, _last(r".{0,6}API Error", "[●❯]"))),
     ),
     codex.TABLE.key: BoxStyle(
         OPEN,
@@ -82,7 +84,7 @@ STYLES = {
         margin="  |$",
         shell_mark="!(?: |$)",
         collapsed=r"\[(?:PastedContent\d+chars|Image#\d+)\](?:#\d+)?",
-        busy=r"esc to interrupt",
+        busy_above=r"\ds • esc to interrupt\)",
         modes=((_VIM, r"\b(?:NORMAL|REPLACE)\b|Vim: (?:Normal|Replace)"),),
         before_bang=" ",
         stops=((ESC, _last("■ Conversation interrupted", "[•›■]")), (ERROR, _last("■ ", "[•›]"))),
@@ -93,10 +95,11 @@ STYLES = {
         shell_mark=r" !(?: |$)",
         hint=r"Type your message|Press '(?:Esc|i)' for",
         collapsed=r"\[PastedText:\d+(?:lines|chars)(?:#\d+)?\]",
+        busy_above=r"\(esc to\s+cancel,\s+\d",
         modes=((_VIM, r"\[NORMAL\]|Press 'i' for"),),
         menu_for="/.+",
         menu_entry=r" {1,3}([a-z][\w:.-]*)(?:  |$| \[)",
-        stops=((ESC, _last("ℹ Request cancelled", "✦| [>*] ")), (ERROR, _last("✕ ", "✦| [>*] "))),
+        stops=((ESC, _last("ℹ Request cancelled", "✦| [>*] ")), (ERROR, _last("✕ |ℹ This request failed", "✦| [>*] "))),
     ),
     copilot.TABLE.key: BoxStyle(
         BORDERED,
@@ -123,6 +126,7 @@ STYLES = {
             (ESC, r"·\s+interrupted\Z"),
             (ERROR, _last(" +Error: ", " *┃| +Error: ")),
             (ERROR, r"┃\n +▣ .*(?:\n(?! *┃).*)?\Z"),  # 1.x draws an error beside a bar, where the answer would be
+            (ESC, r"▣ (?![^▣]*·\s+\d+(?:\.\d+)?(?:ms|s|m|h)\b)[^▣┃]*\Z"),  # and no duration after a refusal
         ),
     ),
     pi.TABLE.key: BoxStyle(

@@ -11,7 +11,7 @@ import unicodedata
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import input_boxes
-from sot_tui.agents.input_boxes import BARRED, BORDERED
+from sot_tui.agents.input_boxes import BARRED, BORDERED, OPEN
 from sot_tui.wake import dialog
 from sot_tui.wake.prompt import text_of
 
@@ -32,6 +32,8 @@ _BORDER = re.compile(r"─+(?: \S.* ─+)?|[╻╹]?(?:▄+|▀+)")
 _DIALOG_KEYS = re.compile(r"(?i)\benter (?:to )?(?:submit|confirm|select)|\besc\S* (?:to )?(?:cancel|go back)")
 _GREY = re.compile(r"(..)\1\1|brightblack")
 _BAR, _BAR_END = "┃", "╹"
+_STATUS_LINES = 6
+"""Lines above a box in which an agent may say that it works."""
 _PADDING = 2
 """Blank columns that may lie between a box's mark and the cursor of an empty box."""
 
@@ -71,7 +73,10 @@ def why_not_empty(screen: Screen, style: BoxStyle) -> str:
 def is_working(screen: Screen, style: BoxStyle, box: InputBox) -> bool:
     """Tell whether the agent shows around its box that it is at work."""
     lines = text_of(screen)
-    return re.search(style.busy, "\n".join((*lines[box.first - 1 : box.first], *lines[box.last + 1 :]))) is not None
+    above, below = lines[: box.first][-_STATUS_LINES:], lines[box.last + 1 :]
+    return bool(
+        re.search(style.busy, "\n".join((*above[-1:], *below))) or re.search(style.busy_above, "\n".join(above))
+    )
 
 
 def holds(screen: Screen, style: BoxStyle, text: str) -> bool:
@@ -121,9 +126,9 @@ def stopped_by(screen: Screen, agent: str) -> str:
     """Return "esc" or "error" if the screen shows that the last turn ended that way, else ""."""
     style = input_boxes.style_of(agent)
     box = find(screen, style) if style else None
-    if style is None or box is None:
+    if style is None or box is None or is_working(screen, style, box):
         return ""
-    rows = screen.rows[: max(box.first - (style.shape != input_boxes.OPEN), 0)]
+    rows = screen.rows[: max(box.first - (style.shape != OPEN), 0)]
     above = "\n".join(line for row in rows if (line := _text(row[: box.right]).rstrip()))
     return next((how for how, pattern in style.stops if re.search(pattern, above)), "")
 
@@ -189,6 +194,8 @@ def _other_mode(screen: Screen, style: BoxStyle, box: InputBox, *, with_hint: bo
     if box.in_shell_mode:
         return SHELL_MODE
     below = "\n".join(_text(row[: box.right]) for row in screen.rows[box.last + 1 :])
+    if style.shape == OPEN:  # only its last line has hints; those above quote the user's first prompt
+        below = below.rstrip().rpartition("\n")[2]
     if with_hint and _DIALOG_KEYS.search(below):
         return DIALOG
     hint = _text(screen.rows[box.first][box.left : box.right]).strip() if with_hint else ""
@@ -203,7 +210,7 @@ def _is_empty(screen: Screen, style: BoxStyle, box: InputBox) -> bool:
     shown = " ".join(_lines(screen, style, box)).strip()
     if not shown:
         # Without a bottom border, only the hint proves that no text follows an empty first line.
-        return box.first == box.last and style.shape != input_boxes.OPEN
+        return box.first == box.last and style.shape != OPEN
     if re.search(style.collapsed, "".join(shown.split())):
         return False
     if re.match(style.hint, shown):
