@@ -32,7 +32,7 @@ class Above(Disk):
             return super().read(path)
         place = int(number) - Machine.PID
         if name == "cmdline":
-            return b"".join(word.encode() + b"\0" for word in self.above[place - 1])
+            return b"".join(word.encode() + b"\0" for word in (self.above or (["sot-tui"],))[place - 1])
         parent = int(number) + 1 if place < len(self.above) else 0
         return b"%s (x) S %d %s 1 0\n" % (number.encode(), parent, b" ".join([b"0"] * 17))
 

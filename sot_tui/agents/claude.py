@@ -1,9 +1,12 @@
 """Claude Code: it reports its state to its terminal, and writes it to a file for each session."""
 
-from sot_tui.agents.table import DAY_S, NOTIFY, Entry, Table
+from sot_tui.agents.table import DAY_S, NOTIFY, Entry, Options, Table
 
 ASK_TOOL = "AskUserQuestion"
 """The tool by which it asks the user."""
+
+_FOOTER = r"─\n(?:[^─\n]*\n){0,5} *[⏸⏵]+ %s on\b[^─]*\Z"
+"""The mode is shown below the input box, after the user's status line."""
 
 TABLE = Table(
     key="claude",
@@ -39,6 +42,32 @@ TABLE = Table(
         ("limit", r"limit to reset|(?:hit|reached) your .*limit"),
     ),
     package="@anthropic-ai/claude-code",
+    options=Options(
+        switches="--allow-account-switch --allow-dangerously-skip-permissions --ax-screen-reader --bare --brief "
+        "--chrome -c --continue --dangerously-skip-permissions --disable-slash-commands --fork-session --ide "
+        "--exclude-dynamic-system-prompt-sections --no-chrome --restricted --safe-mode --strict-mcp-config --tmux "
+        "--verbose --enable-auto-mode",
+        lists="--add-dir --allowedTools --allowed-tools --betas --disallowedTools --disallowed-tools --file "
+        "--mcp-config --tools",
+        prompts="--cloud --prefill",
+        selectors="-c --continue -r --resume --session-id --fork-session --from-pr --teleport",
+        once="-n --name -w --worktree --tmux --file",
+        modes="--permission-mode --dangerously-skip-permissions",
+        unchecked="--dangerously-skip-permissions --permission-mode=bypassPermissions",
+        batch="-p --print -h --help -v --version --bg --background --cloud --desktop --environment accept-program "
+        "agents attach auth auto-mode doctor gateway import install kill logs mcp plugin plugins purge "
+        "remote-control respawn rm setup-token stop ultrareview update upgrade",
+    ),
+    modes=(
+        ("plan", _FOOTER % "plan mode"),
+        ("dontAsk", _FOOTER % "don.t ask"),
+        ("default", _FOOTER % "manual mode"),
+        ("acceptEdits", _FOOTER % "accept edits"),
+        ("auto", _FOOTER % "auto mode"),
+        ("bypassPermissions", _FOOTER % "bypass permissions"),
+    ),
+    mode_key="permissionMode",
+    allow_unchecked="--allow-dangerously-skip-permissions",
     marks=(
         "AI_AGENT",
         "CLAUDECODE",

@@ -1,6 +1,6 @@
 """Codex: it reports its state to its terminal, without words, and chooses the ids of its conversations itself."""
 
-from sot_tui.agents.table import DAY_S, Entry, Table
+from sot_tui.agents.table import DAY_S, Entry, Options, Table
 
 SERVER, SHARED, _UNIX = "app-server", "--managed-daemon", "unix://"
 """The arguments that make it a server, and the one that plain sessions share."""
@@ -33,6 +33,21 @@ TABLE = Table(
     app="codex",
     headings=(("question", r"\AQuestion \d+/\d+"), ("trust", r"\A(?:Folder access|Hooks need review)")),
     package="@openai/codex",
+    options=Options(
+        switches="--all --approve-for-me --cloud --dangerously-bypass-approvals-and-sandbox --full-auto --last "
+        "--dangerously-bypass-hook-trust --include-non-interactive --no-alt-screen --no-daemon --oss --search "
+        "--strict-config --worktree --yolo",
+        lists="-i --image",
+        prompts="-i --image",
+        selectors="resume fork --last --all --include-non-interactive",
+        once="--worktree",
+        modes="-s --sandbox -a --ask-for-approval --approve-for-me --dangerously-bypass-approvals-and-sandbox --yolo "
+        "--full-auto -c=approval_policy -c=sandbox_mode --config=approval_policy --config=sandbox_mode",
+        batch="-h --help -V --version agents app-server apply archive cloud completion debug delete doctor e exec "
+        "exec-server features help login logout mcp mcp-server migrate-nfs-db migrate-rollouts plugin queue "
+        "remote-control review sandbox unarchive update",
+        local="--add-dir --worktree --oss --local-provider --cloud",
+    ),
     session_variable="CODEX_THREAD_ID",
     joins_as="cx",
     settings=("config.toml",),

@@ -15,10 +15,13 @@ from sot_tui.base import jsonline, paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sot_tui.agents.table import Table
     from sot_tui.comm.home import Home
 
 FILE = "conversation"
+_ARGUMENTS = f"{FILE}-arguments"
 
 _HEAD_BYTES = 1 << 17
 """Bytes at the beginning of a conversation's file in which its folder and its first prompt stand."""
@@ -51,6 +54,27 @@ def keep(home: Home, row_folder: str, agent: str, conversation: str) -> None:
     """Make a conversation a row's own; raises OSError."""
     if of_row(home, row_folder, agent) != conversation:
         _write(home, row_folder, f"{FILE}.{agent}", f"{conversation}\n")
+        with suppress(FileNotFoundError):
+            current = home.disk.read_up_to(f"{row_folder}/{_ARGUMENTS}.{agent}", _HEAD_BYTES)
+            if conversation:
+                _write(home, row_folder, f"{_ARGUMENTS}.{agent}.{conversation}", os.fsdecode(current))
+
+
+def keep_arguments(home: Home, row_folder: str, agent: str, conversation: str, words: Sequence[str]) -> None:
+    """Store a run's extra arguments for its conversation and for those that follow in it; raises OSError."""
+    name = f"{_ARGUMENTS}.{agent}"
+    if words or os.path.lexists(f"{row_folder}/{name}"):
+        for file in (name, f"{name}.{conversation}")[: 1 + bool(conversation)]:
+            _write(home, row_folder, file, "".join(f"{word}\0" for word in words))
+
+
+def arguments_of(home: Home, rows_folder: str, agent: str, conversation: str) -> tuple[str, ...]:
+    """Return the extra arguments with which a conversation last ran in any row, even a removed one; raises OSError."""
+    from glob import escape, glob  # noqa: PLC0415  (a hook only keeps an id)
+
+    files = glob(f"{escape(rows_folder)}/*/{_ARGUMENTS}.{escape(agent)}.{conversation}")
+    data = home.disk.read_up_to(max(files, key=os.path.getmtime), _HEAD_BYTES) if files else b""
+    return tuple(os.fsdecode(data).split("\0")[:-1])
 
 
 def folder_of_row(home: Home, row_folder: str, agent: str) -> str:

@@ -1,6 +1,6 @@
 """GitHub Copilot CLI: it logs the events of each session, and sends its progress to the terminals that it knows."""
 
-from sot_tui.agents.table import DAY_S, Entry, Table
+from sot_tui.agents.table import DAY_S, Entry, Options, Table
 
 TABLE = Table(
     key="copilot",
@@ -14,6 +14,15 @@ TABLE = Table(
     progress=(("working", "[13]"), ("idle", "0")),
     headings=(("trust", r"\AConfirm folder trust"),),
     package="@github/copilot",
+    options=Options(
+        lists="--allow-tool --deny-tool --available-tools --excluded-tools --secret-env-vars --allow-url --deny-url",
+        prompts="-i --interactive -p --prompt --attachment",
+        selectors="-r --resume --continue --session-id --connect",
+        once="-n --name --fleet",
+        modes="--mode --plan --autopilot --allow-all --yolo",
+        batch="-p --prompt -h --help -v --version --acp --trust-folder app completion config help init instruction "
+        "login lsp mcp memories plugin sandbox sessions skill update version workflow",
+    ),
     session_variable="COPILOT_AGENT_SESSION_ID",
     joins_as="copilot",
     settings=("settings.json", "config.json", "hooks/sot-tui.json"),

@@ -1,6 +1,9 @@
 """Gemini CLI: its whole state stands in the title of its window."""
 
-from sot_tui.agents.table import Entry, Table
+from sot_tui.agents.table import Entry, Options, Table
+
+_FOOTER = r"^ *%s.*\n[▄╭─].*\n[ │]*[>*] [^▄╭]*\Z"
+"""The mode is shown just above the input box."""
 
 TABLE = Table(
     key="gemini",
@@ -13,6 +16,23 @@ TABLE = Table(
     titles=(("blocked", r"^✋ +Action Required"), ("working", r"^[✦⏲] "), ("idle", r"^◇ +Ready")),
     headings=(("question", r"\AAnswer Questions"),),
     package="@google/gemini-cli",
+    options=Options(
+        switches="-d --debug --skip-trust -s --sandbox -y --yolo --screen-reader --raw-output --accept-raw-output-risk",
+        prompts="-p --prompt -i --prompt-interactive --promptInteractive --query",
+        selectors="-r --resume --session-id --session-file",
+        once="-w --worktree",
+        modes="--approval-mode -y --yolo",
+        unchecked="-y --yolo --approval-mode=yolo",
+        batch="-p --prompt -h --help -v --version --acp --experimental-acp -l --list-extensions --list-models "
+        "--list-sessions --delete-session extension extensions gemma hook hooks mcp models skill skills",
+    ),
+    modes=(
+        ("plan", _FOOTER % r"plan Shift\+Tab"),
+        ("default", _FOOTER % r"Shift\+Tab to accept edits"),
+        ("auto_edit", _FOOTER % "auto-accept edits"),
+        ("yolo", _FOOTER % r"YOLO Ctrl\+Y"),
+    ),
+    farewell=r"gemini --resume '?([0-9a-f-]{36})",
     telltales=("GEMINI_CLI",),
     joins_as="gemini",
     settings=("settings.json",),

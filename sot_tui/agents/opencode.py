@@ -1,6 +1,6 @@
-"""opencode: it reports nothing, so its state is read from the hints below its input box."""
+"""opencode: version 2 reports its state. That of version 1 is read from the hints below its input box."""
 
-from sot_tui.agents.table import Table
+from sot_tui.agents.table import Options, Table
 
 TABLE = Table(
     key="opencode",
@@ -12,6 +12,19 @@ TABLE = Table(
     screen=(("working", r"\besc (?:again to )?interrupt\b"), ("idle", r"ctrl\+p(?: commands|$)")),
     headings=(("permission", r"\A△ (?:Permission required|Always allow)"),),
     telltales=("OPENCODE", "OPENCODE_PID"),
-    package="opencode-ai",
+    package="@opencode/cli",
+    older_packages=("opencode-ai",),
+    options=Options(
+        switches="--standalone --auto -c --continue --fork --print-logs --pure --mdns --mini --no-replay",
+        selectors="-c --continue -s --session --fork",
+        modes="--agent",
+        batch="-h --help -v --version acp agent api attach auth db debug export github import mcp mini models pair "
+        "plugin pr providers reload run serve service session stats uninstall update upgrade web",
+        local="--server",
+        takes_prompt=False,
+    ),
+    farewell=r"opencode -s (ses_\w+)",
+    # The background service of version 2 would run every row's commands with the identity of the first one.
+    private_server="--standalone",
     joins_as="opencode",
 )

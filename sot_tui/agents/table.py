@@ -35,6 +35,33 @@ class Entry(NamedTuple):
     """It runs beside the session, and begins a turn by its exit code 2."""
 
 
+class Options(NamedTuple):
+    """What we need to know about an agent's command line. Each string is a list of names, separated by spaces."""
+
+    switches: str = ""
+    """Options without a value."""
+    lists: str = ""
+    """Options with any number of values."""
+    prompts: str = "--prompt"
+    """Options whose value is a prompt."""
+    selectors: str = "--continue --resume"
+    """Options and subcommands that pick a conversation."""
+    once: str = ""
+    """Other options that must not be repeated when it is resumed."""
+    modes: str = ""
+    """Options that set the permission mode. The first one takes a mode of `Table.modes`."""
+    unchecked: str = ""
+    """Those of them that switch all permission checks off."""
+    batch: str = ""
+    """Options and subcommands with which it is not an interactive agent."""
+    local: str = ""
+    """Options that do not work with a server of the row's own."""
+    long_short_options: bool = False
+    """Whether `-nt` is one option, and not `-n` with the value `t`."""
+    takes_prompt: bool = True
+    """Whether a positional argument is a prompt."""
+
+
 class Table(NamedTuple):
     """One agent. In its words `{id}` is a conversation's id and `{path}` the row's PATH; patterns are regexes."""
 
@@ -84,6 +111,19 @@ class Table(NamedTuple):
     """The same, wherever in the dialog the words stand."""
     package: str = ""
     """Its npm package."""
+    older_packages: Words = ()
+    """The names under which earlier versions were published."""
+    options: Options = Options()
+    modes: Pairs = ()
+    """If we have to restore its permission mode: the modes, strictest first, each with a pattern of its footer."""
+    mode_key: str = ""
+    """The key under which its transcript records the mode."""
+    allow_unchecked: str = ""
+    """The option that makes the last of those modes available without entering it."""
+    farewell: str = ""
+    """If it never reports its conversation: a pattern whose group is the id that it prints when it exits."""
+    private_server: str = ""
+    """The option that keeps its work inside the row. It is passed to the versions whose `--help` lists it."""
     marks: Words = ()
     """Variables that it sets for its children, which no row inherits."""
     telltales: Words = ()

@@ -12,6 +12,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sot_tui.base.errors import SotError
 from sot_tui.comm import names
 from sot_tui.engine.client import (
     AnswerDialog,
@@ -35,7 +36,7 @@ from sot_tui.engine.hosting import row_refusal
 from sot_tui.engine.rows import environment_origin, new_row, past_conversation
 from sot_tui.engine.rows.dialogs import Dialogs
 from sot_tui.engine.rows.row import LATCHED, Phase, Refused, Wanted
-from sot_tui.session import spawning
+from sot_tui.session import spawning, start_defaults
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -115,19 +116,26 @@ class RowCommands:
         return replace(await self._made(rows, replace(asked, root=added.path)), worktree=added.path)
 
     async def _made(self, rows: Rows, asked: CreateRow) -> RowDone:
+        asked, program = await self._in_thread(partial(new_row.as_agent, self._home, self._environ, asked))
         tries = len(names.TIERS)  # a spawn at the same moment may be first to a handle
         while True:
             tries -= 1
-            planned = await self._in_thread(lambda: new_row.plan(self._home, self._environ, asked))
+            planned = await self._in_thread(partial(new_row.plan, self._home, self._environ, asked, rows.listed()))
             if isinstance(planned, Refused):
                 return RowDone(good=False, sentence=planned.sentence, code=planned.code)
-            made = await rows.create(replace(new_row.wanted(planned, asked), past=asked.past))
+            made = await rows.create(replace(new_row.wanted(planned, asked), program=program))
             if not tries or not isinstance(made, Refused) or made.code != "handle_in_use":
                 break
         if isinstance(made, Refused):
             return RowDone(good=False, sentence=made.sentence, code=made.code)
         for note in await self._in_thread(partial(spawning.announce, self._home, planned, made.id, made.agent)):
             self._noted(note)
+        if not asked.past:
+            try:
+                choice = (made.root, made.agent, made.arguments)
+                await self._in_thread(partial(start_defaults.remember, self._home, self._environ, *choice))
+            except SotError as error:
+                self._noted(error.sentence)
         whose = f" of @{planned.handle}" if planned.handle else ""
         return RowDone(good=True, sentence=f"started row '{made.label}'{whose} in {made.cwd}", row=made.id)
 

@@ -42,7 +42,7 @@ def _runs(words: Sequence[str], table: Table) -> bool:
     name = catalog.program_in([table.program, *table.start])
     if name.rstrip("0123456789.") in catalog.INTERPRETERS:  # a person's own shell must not pass for it
         return bool(table.start) and tuple(words[1 : 1 + len(table.start)]) == table.start
-    by_package = table.package and any(f"/{table.package}/" in word for word in words[:3])
+    by_package = any(f"/{one}/" in word for one in (table.package, *table.older_packages) if one for word in words[:3])
     return bool(name and words and (name == catalog.program_in(words).lstrip(".") or by_package))
 
 

@@ -23,6 +23,8 @@ READY = "ready"
 """The one phase in which a row may be typed into."""
 OVER = frozenset({"ending", "ended_no_respawn", "terminal", "foreign"})
 """The phases from which no row becomes ready by waiting."""
+ENDED = frozenset({"ended_no_respawn", "terminal"})
+"""The phases in which a row's folder is free for a new agent."""
 INPUT_SECS = 20.0
 """Seconds in which the answer to a typed line is read: the daemon may take 18."""
 DESTROY_SECS = 35.0
@@ -88,6 +90,13 @@ def host_of(daemon: Daemon) -> str | NotDone:
     return host if isinstance(host, str) and host else NotDone("the daemon does not say which box it runs on")
 
 
+def takes_arguments(daemon: Daemon) -> bool:
+    """Tell whether the daemon passes extra arguments to an agent. An older one would silently ignore them."""
+    said = _asked(daemon, "version.query", {})
+    about = None if isinstance(said, NotDone) else said.get("daemon")
+    return isinstance(about, dict) and about.get("row_arguments") is True
+
+
 def listed(daemon: Daemon) -> list[Row] | NotDone:
     """Return every row the daemon has."""
     said = _asked(daemon, "workspace.list", {})
@@ -112,7 +121,8 @@ def listed(daemon: Daemon) -> list[Row] | NotDone:
 
 def create(daemon: Daemon, wanted: Mapping[str, Any]) -> str | NotDone:
     """Make a row and return its id."""
-    return _changed(daemon, "workspace.create", wanted)
+    seconds = max(daemon.seconds, DESTROY_SECS) if wanted.get("replace_ended") else daemon.seconds
+    return _changed(daemon._replace(seconds=seconds), "workspace.create", wanted)
 
 
 def destroy(daemon: Daemon, row: str) -> str | NotDone:
@@ -152,6 +162,18 @@ def type_line(daemon: Daemon, row: str, line: str, origin: str) -> str | NotDone
     if isinstance(said, NotDone):
         return said
     return text_at(said, "enter") if said.get("ok") is True else NotDone(wire.neither(said), unknown=True)
+
+
+def send_prompt(daemon: Daemon, row: str, text: str, prompt_id: str) -> NotDone | None:
+    """Queue a prompt from the user for a row's agent; return why it is not queued, None when it is."""
+    request = {"command": "send_prompt", "fields": {"to": f"row:{row}", "text": text, "id": prompt_id}}
+    said = _asked(daemon._replace(seconds=max(daemon.seconds, INPUT_SECS)), "tui.do", request)
+    if isinstance(said, NotDone):
+        return said
+    outcome = said.get("outcome")
+    if not isinstance(outcome, dict):
+        return NotDone(wire.neither(said), unknown=True)
+    return None if outcome.get("good") is True else NotDone(text_at(outcome, "sentence"))
 
 
 def _changed(daemon: Daemon, op: str, request: Mapping[str, Any]) -> str | NotDone:

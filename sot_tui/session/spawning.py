@@ -8,14 +8,18 @@ still in the registry is not given out again (NAM-17). A process whose identity 
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 
-from sot_tui.agents import catalog
+from sot_tui.agents import arguments, catalog
+from sot_tui.agents.sessions import handle_links
 from sot_tui.base import typed_values
 from sot_tui.base.clock import seconds_said, stamp
+from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import visible
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry_lock import Wait
-from sot_tui.session import identity, identity_slots, rows
+from sot_tui.session import first_task, identity, identity_slots, person, rows, start_defaults
 from sot_tui.session.handle_owners import Holders, has_mail
 from sot_tui.session.rows import Daemon, NotDone, Row
 
@@ -47,6 +51,8 @@ class Wish(NamedTuple):
     task: str = ""
     account: str = ""
     endpoint: str = ""
+    arguments: tuple[str, ...] | None = None
+    """Extra arguments for the agent. None: for the user, those that are remembered for the project."""
 
 
 class Done(NamedTuple):
@@ -62,6 +68,10 @@ class Failed(NamedTuple):
 
     sentence: str
     notes: tuple[str, ...] = ()
+    started: str = ""
+    """If only the task failed: the sentence that says which agent was started."""
+    lost_task: str = ""
+    """The task that nobody got, to be printed."""
 
 
 def spawn(home: Home, environ: Mapping[str, str], here: Context, wish: Wish) -> Done | Failed:
@@ -79,10 +89,16 @@ def spawn(home: Home, environ: Mapping[str, str], here: Context, wish: Wish) -> 
     daemon = rows.daemon_of(home, environ, here, wish.endpoint)
     if isinstance(daemon, NotDone):
         return _not_spawned(daemon)
+    not_user = person.why_not(home, environ, home.procs.pid())
+    with_arguments = _with_arguments(daemon, environ, project, wish, from_user=not not_user)
+    if isinstance(with_arguments, Failed):
+        return with_arguments
+    wish, daemon = with_arguments
+    over = ended_handles(home, environ, book, project)
     tries = len(names.TIERS)  # a spawn at the same moment may be first to a handle
     while True:
         tries -= 1
-        planned = _planned(daemon, here, book, Holders(home, environ, project), wish)
+        planned = _planned(daemon, here, book, Holders(home, environ, project), wish, over)
         if not isinstance(planned, Plan):
             return planned._replace(notes=daemon.notes)
         made = rows.create(daemon, _request(planned, wish))
@@ -93,13 +109,60 @@ def spawn(home: Home, environ: Mapping[str, str], here: Context, wish: Wish) -> 
     notes = (*daemon.notes, *announce(home, planned, made, wish.agent))
     if here.name:
         registry.touch(home, here.name)
+    return _start_with_task(daemon._replace(notes=notes), here, planned, made, wish, not_user=not_user, seconds=seconds)
+
+
+def _start_with_task(
+    daemon: Daemon, here: Context, planned: Plan, made: str, wish: Wish, *, not_user: str, seconds: float
+) -> Done | Failed:
+    """Wait for a new row and hand over its task. `not_user` says why this process cannot prompt, if it cannot."""
+    notes = daemon.notes
+    has_task = bool(wish.task.strip()) and wish.agent != catalog.SHELL.key
+    if has_task and not not_user:
+        with suppress(SotError):  # at once, so that Ctrl+C during the wait loses nothing; it is repeated below
+            first_task.queue_prompt(daemon, made, wish.task)
     late = rows.until_ready(daemon, made, seconds)
-    if late is None:
-        return Done(
-            f"Spawned @{planned.handle} (row {made}, '{planned.label}') at {planned.folder or project.root}.", notes
-        )
-    stays = f"it is not removed: comm-despawn.sh @{planned.handle} does that"
-    return Failed(f"FAILED: row {made} of @{planned.handle} was made, but {late.why}; {stays}", notes)
+    spawned = f"Spawned @{planned.handle} (row {made}, '{planned.label}') at {planned.folder or planned.project.root}."
+    if late:
+        stays = f"it is not removed: comm-despawn.sh @{planned.handle} does that"
+        spawned = f"FAILED: row {made} of @{planned.handle} was made, but {late.why}; {stays}"
+    try:
+        if has_task and not_user:
+            first_task.send_mail(daemon, here, planned.handle, wish.task, not_user, 0 if late else seconds)
+            notes += (f"note: the task was sent as mail from @{here.name}; only the user can give a prompt",)
+        elif has_task:
+            first_task.queue_prompt(daemon, made, wish.task)
+        elif wish.task.strip():
+            notes += ("note: a shell takes no prompt, so the task only describes it",)
+    except SotError as error:
+        undelivered = f"FAILED: its task was not delivered: {error.sentence}"
+        return Failed(undelivered, (*notes, spawned) if late else notes, "" if late else spawned, wish.task)
+    return (Failed if late else Done)(spawned, notes)
+
+
+def _with_arguments(
+    daemon: Daemon, environ: Mapping[str, str], project: Project, wish: Wish, *, from_user: bool
+) -> tuple[Wish, Daemon] | Failed:
+    """Check the extra arguments. Where the user gave none, add the remembered ones and a note that says so."""
+    if wish.arguments is None and from_user and not wish.endpoint and wish.agent != catalog.SHELL.key:
+        try:
+            remembered = start_defaults.read(daemon.home, environ, project.root).arguments.get(wish.agent)
+        except SotError as error:
+            return _not_spawned(NotDone(f"{error.sentence} (or end the command with -- for no arguments)"))
+        if remembered:
+            note = f"note: using the remembered arguments {visible(' '.join(remembered))} (a bare -- clears them)"
+            wish, daemon = wish._replace(arguments=remembered), daemon._replace(notes=(*daemon.notes, note))
+    if why := arguments.problem(catalog.table_of(wish.agent), wish.arguments or (), from_user=from_user):
+        return _not_spawned(NotDone(why))
+    if wish.arguments and not rows.takes_arguments(daemon):
+        return _not_spawned(NotDone("the running daemon is too old to pass arguments to an agent; restart it"))
+    return wish, daemon
+
+
+def ended_handles(home: Home, environ: Mapping[str, str], book: Registry, project: Project) -> set[str]:
+    """Return a project's handles whose agent ran in another terminal and has ended. A new agent gets another one."""
+    links = handle_links.read(home, environ, book.agents)
+    return {name for name, link in links.items() if link.gone and (book.entry(name) or {}).get("root") == project.root}
 
 
 def despawn(home: Home, environ: Mapping[str, str], here: Context, target: str, endpoint: str = "") -> Done | Failed:
@@ -173,6 +236,7 @@ class Plan(NamedTuple):
     handle: str
     folder: str = ""
     """Where the agent works, if that is not the project's root."""
+    replaces_ended: bool = False
 
 
 def subfolder(project: Project, named: str) -> str:
@@ -194,7 +258,9 @@ def _project(home: Home, here: Context, wish: Wish) -> Project | Failed:
     return Failed(f"comm-spawn.sh: {task_named}; say the task with --task") if task_named else project
 
 
-def _planned(daemon: Daemon, here: Context, book: Registry, holders: Holders, wish: Wish) -> Plan | Failed:
+def _planned(
+    daemon: Daemon, here: Context, book: Registry, holders: Holders, wish: Wish, over: set[str]
+) -> Plan | Failed:
     """Return the row to make, or what the daemon's rows or the registry have against it."""
     project = holders.project
     host = rows.host_of(daemon)
@@ -204,16 +270,19 @@ def _planned(daemon: Daemon, here: Context, book: Registry, holders: Holders, wi
     if isinstance(present, NotDone):
         return _not_spawned(present._replace(unknown=False))
     taken = next((row for row in present if os.path.realpath(row.root) == project.folder), None)
-    if taken:
+    if taken and taken.phase not in rows.ENDED:
         return Failed(_second_row(project, taken))
+    if taken:
+        present.remove(taken)
+        registry.forget_row(book, taken.id, taken.handle, host)  # in this copy: the daemon is about to remove the row
     raw = here.handle_host if host.lower() == here.host.lower() else host
-    handle = wish.name or holders.free(book, raw, but={here.name, *(row.handle for row in present)})
+    handle = wish.name or holders.free(book, raw, but={here.name, *over, *(row.handle for row in present)})
     if reused := handle_fault(book, handle):
         way = f"If it is an orphan: comm-leave.sh --name {handle}" if handle else "Give one with --name"
         return Failed(f"comm-spawn.sh: {reused}. {way}")
     if any(row.handle == handle for row in present):
         return Failed(f"comm-spawn.sh: REFUSING: @{handle} {PROMISED}; nothing was spawned")
-    return Plan(project, host, wish.label or project.repo, handle, subfolder(project, wish.folder))
+    return Plan(project, host, wish.label or project.repo, handle, subfolder(project, wish.folder), bool(taken))
 
 
 def _request(plan: Plan, wish: Wish) -> dict[str, Any]:
@@ -227,6 +296,8 @@ def _request(plan: Plan, wish: Wish) -> dict[str, Any]:
         "task": wish.task,
         **({"account": wish.account} if wish.account else {}),
         **({"folder": plan.folder} if plan.folder else {}),
+        **({"arguments": list(wish.arguments)} if wish.arguments is not None else {}),
+        **({"replace_ended": True} if plan.replaces_ended else {}),
         "boot": True,
     }
 

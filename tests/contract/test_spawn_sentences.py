@@ -104,11 +104,19 @@ def probe(session: Session, name: str, line: str = "") -> Done | Failed:
 # -- spawn ------------------------------------------------------------------------------------------------------------
 
 
+def test_spawn_when_the_daemon_would_ignore_the_arguments_then_nothing_is_started(
+    session: Session, daemon: Daemon, docs: Path
+) -> None:
+    outcome = spawn(session, docs, arguments=("--permission-mode", "plan"))
+    assert "too old to pass arguments" in outcome.sentence
+    assert "workspace.create" not in daemon.ops()
+
+
 def test_spawn_when_all_is_well_then_the_row_is_made_waited_for_and_written_down(
     session: Session, daemon: Daemon, docs: Path
 ) -> None:
     """REG-08, SUB-13, NAM-13: a new row is labelled after its repository; `status` is `spawning` or `idle`."""
-    outcome = spawn(session, docs, task="the API pages", account="work")
+    outcome = spawn(session, docs, account="work")
     assert outcome == Done(f"Spawned @Docs-Box-A (row ws-a-1, 'Docs') at {docs}.")
     assert list(daemon.asks("workspace.create")[-1].items()) == [
         ("label", "Docs"),
@@ -116,7 +124,7 @@ def test_spawn_when_all_is_well_then_the_row_is_made_waited_for_and_written_down
         ("autostart_claude", True),
         ("agent", "claude"),
         ("agent_name", "Docs-Box-A"),
-        ("task", "the API pages"),
+        ("task", ""),
         ("account", "work"),
         ("boot", True),
     ]

@@ -53,6 +53,8 @@ def main(agent: str, path: str, program: str, *arguments: str) -> None:
         os.write(ours, b"%d\n" % os.getpid())
         os.set_inheritable(ours, True)
     first = [word.format(socket=path, root=os.getcwd()) for word in (table.client if is_up else table.serverless)]
+    if is_up and any(word.startswith(("-C", "--cd")) for word in arguments):  # Codex refuses a second one
+        del first[first.index("-C") :]
     for ignored_by_python in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(ignored_by_python, signal.SIG_DFL)
     os.execvp(program, [program, *first, *arguments])  # noqa: S606  (the row's own program)

@@ -54,6 +54,8 @@ class CreateRow(AboutRows, FromProcess, Command[RowDone]):
     """A conversation to take up or to fork."""
     instead_of: str = ""
     """With `past`: the row that the folder has already, which is ended and started in that conversation."""
+    arguments: tuple[str, ...] = ()
+    """Extra arguments for the agent. They are remembered for the project."""
 
 
 @frozen
@@ -114,6 +116,10 @@ class Folders:
     project: str = ""
     """The root of the project, if what was typed is a folder."""
     in_git: bool = False
+    last_agent: str = ""
+    """The agent that the user last started in that project."""
+    arguments: tuple[tuple[str, tuple[str, ...]], ...] = ()
+    """The extra arguments that are remembered for that project, by agent."""
 
 
 @frozen

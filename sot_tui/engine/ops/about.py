@@ -46,6 +46,7 @@ async def version(control: Control, _asked: Asked) -> Reply:
         "uptime_s": int(now - control.begun),
         "comm_home": control.home.path,
         "program": "sot-tui",
+        "row_arguments": True,
     }
     gone = [{"identity": identity, "since_s": int(seconds)} for identity, seconds in control.roster.gone()]
     return Reply(

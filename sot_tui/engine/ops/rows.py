@@ -12,15 +12,16 @@ import binascii
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
-from sot_tui.agents import catalog
+from sot_tui.agents import arguments, catalog
 from sot_tui.agents.report import BLOCKED
 from sot_tui.base import paths, processes
+from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry
 from sot_tui.engine.ops.mail import unless_own_name
-from sot_tui.engine.ops.request import Asked, Control, Reply, refusal, refused
+from sot_tui.engine.ops.request import Asked, BadPayload, Control, Reply, refusal, refused
 from sot_tui.engine.ops.window_ops import unless_person
 from sot_tui.engine.rows.row import Phase, Refused, Row, Wanted
-from sot_tui.session import person
+from sot_tui.session import person, start_defaults
 from sot_tui.wake import dialog
 
 if TYPE_CHECKING:
@@ -76,16 +77,35 @@ async def create(control: Control, asked: Asked) -> Reply:
         folder=asked.text("folder", ""),
         # A request from another machine arrives through sshd, whose environment is nobody's terminal.
         asker=asked.peer.pid if asked.peer.hello.host.lower() == control.host.lower() else 0,
+        arguments=_arguments(asked),
+        replaces_ended=asked.switch("replace_ended"),
     )
     if denied := await unless_own_name(control, asked, wanted.agent_name):
         return denied
     author = await _author(control, asked)
+    from_user = bool(wanted.asker) and not author
+    table = catalog.table_of(wanted.agent or catalog.DEFAULT.key)
+    if why := arguments.problem(table, wanted.arguments, from_user=from_user):
+        return refused("bad_arguments", why)
     row = await control.rows.create(wanted)
     if isinstance(row, Refused):
         return refusal(row)
     _log(control, author, "started", row)
+    if from_user:
+        choice = (row.root, row.agent, row.arguments if "arguments" in asked.record() else None)
+        try:
+            await control.in_thread(lambda: start_defaults.remember(control.home, control.environ, *choice))
+        except SotError as error:
+            control.told(error.sentence, False)
     made = {"workspace_id": row.id, "slug": row.slug, "label": row.label, "project_root": row.root}
     return Reply({**made, "session_name": row.session_name}, control.roster.revision)
+
+
+def _arguments(asked: Asked) -> tuple[str, ...]:
+    words = asked.record().get("arguments", [])
+    if not isinstance(words, list) or not all(isinstance(word, str) for word in words):
+        raise BadPayload("arguments must be a list of strings")
+    return tuple(words)
 
 
 async def destroy(control: Control, asked: Asked) -> Reply:

@@ -13,6 +13,7 @@ import signal
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from sot_tui.engine.rows.agent_watch import ModeRecorder, SuspendGuard
 from sot_tui.engine.rows.foreground import Foreground
 from sot_tui.engine.rows.lane_answers import Answers, Place
 from sot_tui.engine.rows.lane_server import LaneServer
@@ -62,6 +63,8 @@ class Run:
         self.recording = recording
         self.record = record
         self.foreground = Foreground(clock, child, record.argv)
+        self.suspend_guard = SuspendGuard(child)
+        self._modes = ModeRecorder(voyage.disk, voyage.row)
         self.size = size
         """Columns and lines of the agent's terminal; the screen follows when it has read so far."""
         self.sized_by = ""
@@ -190,7 +193,11 @@ class Run:
         if self.emulation.faults != self._faults:
             self._faults = self.emulation.faults
             self.child.ask_to_redraw()
+        looks = self.foreground.due is not None and now >= self.foreground.due
         self.foreground.turn(self.emulation.told())
+        if looks:
+            self._modes.look(self.foreground.signs.program, self.screen)
+        self.suspend_guard.turn(now)
         if self._look_at is not None and now >= self._look_at and self.child.ended is None:
             self._hung_up, self._look_at = False, None
             self.pump()
@@ -233,7 +240,7 @@ class Run:
         """Return the moment of the next turn that has something to do, None when only an event brings one."""
         if self.emulation.waits:
             return self.clock.monotonic()
-        moments = [self._press_at, self._write_at, self._look_at, self.foreground.due]
+        moments = [self._press_at, self._write_at, self._look_at, self.foreground.due, self.suspend_guard.due]
         if self._ended_at is not None and not self._is_drained:
             moments += [min(self._quiet_since + DRAIN_SECS, self._ended_at + DRAIN_LIMIT_SECS)]
         return min((moment for moment in moments if moment is not None), default=None)

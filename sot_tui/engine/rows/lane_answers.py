@@ -291,6 +291,7 @@ class Answers:
             self._pasting, self._owed = None, self._owed + pasting.end
         if run.child.offer(self._owed + data):
             self._owed = b""
+            run.suspend_guard.see_input(data, run.clock.monotonic())
             if by_person and data:
                 run.typed_into()
         else:

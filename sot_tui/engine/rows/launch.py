@@ -15,13 +15,13 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog, conversations, custom_agents
+from sot_tui.agents import arguments, catalog, conversations, custom_agents, permission_modes, program_help
 from sot_tui.agents.doors import own_server
-from sot_tui.agents.table import Table, expanded
+from sot_tui.agents.table import Table, Words, expanded
 from sot_tui.base import paths, typed_values
 from sot_tui.base.program import folder as commands_folder
 from sot_tui.comm import names
-from sot_tui.engine.rows import foreign_environment
+from sot_tui.engine.rows import foreign_environment, resuming
 from sot_tui.hooks import install_targets, row_setup
 from sot_tui.setup import scripts
 from sot_tui.work import project
@@ -152,24 +152,59 @@ def plan(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resum
         return Launch((_found(row.command[0], environ, *table.search), *row.command[1:]), given)
     if not table.program:
         return Launch((environ["SHELL"] if _is_program(environ.get("SHELL", "")) else "/bin/sh",), given)
-    old = _conversation(home, row, table, given, paths.row_folder(environ, row.id)) if resumes or row.past else ""
+    row_folder = paths.row_folder(environ, row.id)
+    old = _conversation(home, row, table, given, row_folder) if resumes or row.past else ""
     forks = bool(row.past and row.past.fork)
-    conversation = old or (str(uuid.uuid4()) if any("{id}" in word for word in (*table.start, *table.new)) else "")
-    needs_no_id = resumes and table.resume and not any("{id}" in word for word in (*table.start, *table.resume))
-    said = (
-        word.replace("{id}", conversation).replace("{path}", given["PATH"])
-        for word in (*table.start, *(table.fork if forks else table.resume if old or needs_no_id else table.new))
-    )
-    head, first = (_found(table.program, environ, *table.search), *said), [*filter(None, [table.first_prompt])]
+    extra = arguments.repeatable(table, row.arguments) if resumes or row.past else row.arguments
+    selector = _selector(table, extra, is_old=bool(old), resumes=resumes, forks=forks)
+    conversation = old or (str(uuid.uuid4()) if any("{id}" in word for word in (*table.start, *selector)) else "")
+
+    def filled(words: Words) -> Words:
+        return tuple(word.replace("{id}", conversation).replace("{path}", given["PATH"]) for word in words)
+
+    extra, positional = arguments.split_at_separator(extra)
+    options = (*filled(table.start), *extra)
+    if old:
+        mode = resuming.last_mode(home, table, given, old, "" if row.past else row_folder)
+        options = permission_modes.restored(table, options, mode)
+    program = _found(row.program or table.program, environ, *table.search)
+    head = (program, *_private_server(table, program, options, given), *options, *filled(selector))
+    tail = (*filter(None, [table.first_prompt]), *positional)
     given |= row_setup.variables(home, table, given)
-    own, words = (*head, *first), (*head, *row_setup.arguments(home, table, given, row.cwd, conversation), *first)
-    if table.server and {*table.serverless, table.client[0]}.isdisjoint(own):
-        door = paths.door_socket(paths.row_folder(environ, row.id))
-        words = (*own_server.launcher(table.key, door), *words)
+    setup = row_setup.arguments(home, table._replace(start=options), given, row.cwd, conversation)
+    own, words = (*head, *tail), (*head, *setup, *tail)
+    if table.server and not arguments.has_any(table, own[1:], " ".join((*table.serverless, table.client[0]))):
+        if _needs_no_server(table, own[1:]):
+            words = (program, *table.serverless, *words[1:])
+        else:
+            words = (*own_server.launcher(table.key, paths.door_socket(row_folder)), *words)
     if table.joins_as:
         name = row.agent_name or default_handle(row, table.joins_as, here)
         words = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{here.program}/sot-tui", name, *words)
     return Launch(words, given, "" if forks else conversation, own)
+
+
+def _selector(table: Table, extra: Words, *, is_old: bool, resumes: bool, forks: bool) -> Words:
+    """Return the arguments that pick the conversation; none if the user's own arguments do."""
+    needs_no_id = resumes and table.resume and not any("{id}" in word for word in (*table.start, *table.resume))
+    if is_old or needs_no_id:
+        return table.fork if forks else table.resume
+    return () if arguments.has_any(table, extra, f"{table.options.selectors} {table.options.batch}") else table.new
+
+
+def _needs_no_server(table: Table, words: Words) -> bool:
+    """Tell whether the agent would refuse these arguments as a client. It then also cannot resume in another mode."""
+    options = table.options
+    changes_mode = arguments.has_any(table, words, options.selectors) and arguments.has_any(table, words, options.modes)
+    return changes_mode or arguments.has_any(table, words, options.local)
+
+
+def _private_server(table: Table, program: str, options: Words, environ: Mapping[str, str]) -> Words:
+    """Return the table's `private_server` option if this version has it and the user has not chosen a server."""
+    option = table.private_server
+    if not option or arguments.has_any(table, options, f"{option} {table.options.local}"):
+        return ()
+    return (option,) if program_help.lists_option(program, option, environ) else ()
 
 
 def default_handle(row: Row, joins_as: str, here: Place) -> str:
@@ -185,6 +220,8 @@ def prepare(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, re
     if row.account:
         install_targets.equip(home, catalog.table_of(row.agent), environ, row.account)
     if row.agent != catalog.SHELL.key:
+        extra = arguments.repeatable(catalog.table_of(row.agent), row.arguments)
+        conversations.keep_arguments(home, paths.row_folder(environ, row.id), row.agent, launch.conversation, extra)
         conversations.keep(home, paths.row_folder(environ, row.id), row.agent, launch.conversation)
     if row.past:
         conversations.follow(home, paths.row_folder(environ, row.id), row.agent, launch.conversation, row.past.folder)
@@ -208,20 +245,10 @@ def _conversation(home: Home, row: Row, table: Table, given: dict[str, str], row
             raise NotFound(f"your {table.key}.toml has no {{id}} in {'fork' if row.past.fork else 'resume'}")
         conversations.point_at(table, given, row.past.folder)
         return row.past.id
-    folder = table.folder_in(given)
     try:
-        kept = conversations.of_row(home, row_folder, row.agent)
-        moved = conversations.folder_of_row(home, row_folder, row.agent) or folder
+        return resuming.own_conversation(home, row, table, given, row_folder)
     except OSError as error:
         raise NotFound(f"which conversation it had could not be read in {row_folder}: {error.strerror}") from error
-    if kept is None:
-        return conversations.of_older_row(table, folder, row.root, row.created)
-    if conversations.can_resume(table, folder, kept):
-        return kept
-    if not conversations.can_resume(table, moved, kept):
-        return ""
-    conversations.point_at(table, given, moved)
-    return kept
 
 
 def _scripts_folder(environ: Mapping[str, str]) -> str:

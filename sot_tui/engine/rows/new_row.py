@@ -12,15 +12,16 @@ import time
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import custom_agents
+from sot_tui.agents import arguments, catalog, custom_agents
 from sot_tui.agents.table import expanded
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import FOLDERS_LIMIT, CreateRow, Folders
 from sot_tui.engine.rows import launch, start_checks
-from sot_tui.engine.rows.row import Refused, Wanted
-from sot_tui.session import identity, spawning
+from sot_tui.engine.rows.row import Refused, Row, Wanted
+from sot_tui.fleet import state as rules
+from sot_tui.session import identity, spawning, start_defaults
 from sot_tui.session.handle_owners import Holders
 from sot_tui.work import new_worktree
 
@@ -35,10 +36,21 @@ RECENT = 12
 LIST_SECS = 2.0
 """Seconds that a folder has to be listed in; a file server that hangs must not keep a person from typing on."""
 TASK_CHARS = 200
-"""Characters of a first task that become the row's own word for it; the whole text is mail."""
+"""Characters of a first task that become the row's own word for it; the whole text is a prompt."""
 
 
-def plan(home: Home, environ: Mapping[str, str], asked: CreateRow) -> spawning.Plan | Refused:
+def as_agent(home: Home, environ: Mapping[str, str], asked: CreateRow) -> tuple[CreateRow, str]:
+    """Turn a command that starts an agent, such as `claude --model opus`, into that agent. Also return its program."""
+    is_command = asked.agent == catalog.SHELL.key and asked.command
+    table = is_command and arguments.agent_of_command(asked.command, custom_agents.read(home.disk, environ).tables)
+    if not table:
+        return asked, ""
+    return replace(asked, agent=table.key, command=(), arguments=asked.command[1:]), asked.command[0]
+
+
+def plan(
+    home: Home, environ: Mapping[str, str], asked: CreateRow, present: Iterable[Row] = ()
+) -> spawning.Plan | Refused:
     """Return the row to make for what a person asks for, or the first thing against it."""
     folder = expanded(asked.root.strip(), environ)
     if refused := start_checks.no_folder(folder):
@@ -53,7 +65,10 @@ def plan(home: Home, environ: Mapping[str, str], asked: CreateRow) -> spawning.P
     book = registry.read(home)
     if isinstance(book, registry.Unread):
         return Refused("registry_unread", "FAILED: the registry could not be read; nothing was spawned")
-    handle = asked.agent_name or Holders(home, environ, project).free(book, names.raw_host(environ, home.procs))
+    if ended := start_checks.ended_row(present, project.root):
+        registry.forget_row(book, ended.id, ended.agent_name, host)  # in this copy: the row is about to be removed
+    over = spawning.ended_handles(home, environ, book, project)
+    handle = asked.agent_name or Holders(home, environ, project).free(book, names.raw_host(environ, home.procs), over)
     if fault := spawning.handle_fault(book, handle):
         return Refused("handle_in_use", f"{fault}. If it is an orphan: select it and press x")
     return spawning.Plan(project, host, label, handle, spawning.subfolder(project, folder))
@@ -85,6 +100,9 @@ def wanted(planned: spawning.Plan, asked: CreateRow) -> Wanted:
         folder=planned.folder,
         asker=asked.asker,
         size=asked.size,
+        past=asked.past,
+        arguments=asked.arguments,
+        replaces_ended=True,
     )
 
 
@@ -109,7 +127,12 @@ def with_project(home: Home, environ: Mapping[str, str], found: Folders, prefix:
     if start_checks.no_folder(folder):
         return found
     project = identity.project_of(home, {}, folder)
-    return replace(found, project=project.root, in_git=os.path.lexists(f"{project.folder}/.git"))
+    found = replace(found, project=project.root, in_git=os.path.lexists(f"{project.folder}/.git"))
+    try:
+        defaults = start_defaults.read(home, environ, project.root)
+    except SotError as error:
+        return replace(found, fault=error.sentence)
+    return replace(found, last_agent=defaults.agent, arguments=tuple(defaults.arguments.items()))
 
 
 def _below(parent: str, begun: str) -> Iterable[str]:
@@ -126,7 +149,7 @@ def _below(parent: str, begun: str) -> Iterable[str]:
 
 
 def _recent(fleet: Fleet) -> Iterable[str]:
-    taken = {os.path.realpath(row.root) for row in fleet.rows.values() if not row.beside}
+    taken = {os.path.realpath(row.root) for row in fleet.rows.values() if not row.beside and not rules.end_of(row)}
     here = (one for one in fleet.agents.values() if one.host.lower() == fleet.host.lower() and one.root.startswith("/"))
     roots = dict.fromkeys(
         one.root

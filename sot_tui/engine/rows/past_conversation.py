@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, conversations
+from sot_tui.base import paths
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import RowDone
 from sot_tui.engine.rows import environment_origin, launch, start_checks
@@ -46,7 +47,12 @@ def completed(home: Home, environ: Mapping[str, str], here: launch.Place, asked:
         # The session in which the conversation began may have joined, and keeps its handle.
         handle = Holders(home, environ, project).free(book, names.raw_host(environ, home.procs), book.agents)
     root = spawning.subfolder(project, asked.root) or project.root
-    return replace(asked, root=root, agent_name=handle, account=accounts.get(past.folder, ""))
+    try:
+        extra = conversations.arguments_of(home, os.path.dirname(paths.row_folder(environ, "x")), asked.agent, past.id)
+    except OSError as error:
+        return Refused("no_conversation", f"Its arguments could not be read: {error.filename}: {error.strerror}")
+    account = accounts.get(past.folder, "")
+    return replace(asked, root=root, agent_name=handle, account=account, arguments=asked.arguments or extra)
 
 
 async def in_place(rows: Rows, asked: CreateRow) -> RowDone:
@@ -55,6 +61,7 @@ async def in_place(rows: Rows, asked: CreateRow) -> RowDone:
     if not isinstance(row, Refused):
         folder = "" if asked.root == row.root else asked.root
         changes = {"agent": asked.agent, "account": asked.account, "folder": folder, "command": (), "task": ""}
+        changes |= {"arguments": asked.arguments, "program": row.program if row.agent == asked.agent else ""}
         row = await rows.refit(row.id, past=asked.past, **changes) or await rows.resume(row.id, asked.asker, asked.size)
     if isinstance(row, Refused):
         return RowDone(good=False, sentence=row.sentence, code=row.code)

@@ -64,6 +64,10 @@ class Row:
     account: str = ""
     command: tuple[str, ...] = ()
     """What a row without an agent runs in place of a shell."""
+    arguments: tuple[str, ...] = ()
+    """Extra arguments for its agent, as they were given for the first start."""
+    program: str = ""
+    """The agent's program as the user typed it in a command; empty for the one in its table."""
     phase: Phase = Phase.STOPPED
     activation_error: str = ""
     """Why the last start failed."""
@@ -136,3 +140,7 @@ class Wanted:
     size: tuple[int, int] | None = None
     beside: str = ""
     past: Past | None = None
+    arguments: tuple[str, ...] = ()
+    program: str = ""
+    replaces_ended: bool = False
+    """Whether a row in that folder whose agent has ended is removed to make room."""

@@ -179,71 +179,71 @@ class Voyage:
     """One run's folder, held by the process that writes it."""
 
     def __init__(self, disk: Disk, row: str, run: str, *, recorded: bool | None = None) -> None:
-        self._disk = disk
-        self._row = row
+        self.disk = disk
+        self.row = row
         self._run = run
         self._lock = -1
         self._is_recorded = is_recorded(disk) if recorded is None else recorded
 
     def open(self) -> Busy | None:
         """Make the folder and take its lock; raises the OSError of the step that failed."""
-        path = folder(self._row, self._run)
-        make_folder(self._disk, path)
-        self._lock = self._disk.open(f"{path}/{_LOCK}", os.O_RDWR | os.O_CREAT)
+        path = folder(self.row, self._run)
+        make_folder(self.disk, path)
+        self._lock = self.disk.open(f"{path}/{_LOCK}", os.O_RDWR | os.O_CREAT)
         try:
-            self._disk.lock(self._lock, _EXCLUSIVE_AT_ONCE)
+            self.disk.lock(self._lock, _EXCLUSIVE_AT_ONCE)
         except BlockingIOError:
             self.close()
             return Busy()
-        self._disk.flush_folder(os.path.dirname(path))
+        self.disk.flush_folder(os.path.dirname(path))
         return None
 
     def close(self) -> None:
         """Let go of its lock, which the process that runs it holds to its end."""
         if self._lock >= 0:
-            self._disk.close(self._lock)
+            self.disk.close(self._lock)
             self._lock = -1
 
     def write(self, said: Record) -> None:
         """Write `run.json` so that it stands; raises the OSError of the step that failed."""
-        path = folder(self._row, self._run)
-        stored_format.protect(self._disk, f"{path}/{_RECORD}")
-        _replace(self._disk, f"{path}/{_RECORD}", json.dumps(stored_format.numbered(said._asdict())) + "\n")
-        self._disk.flush_folder(path)
+        path = folder(self.row, self._run)
+        stored_format.protect(self.disk, f"{path}/{_RECORD}")
+        _replace(self.disk, f"{path}/{_RECORD}", json.dumps(stored_format.numbered(said._asdict())) + "\n")
+        self.disk.flush_folder(path)
 
     def keep_screen(self, screen: Screen) -> None:
         """Write the last screen so that it stands, unless it is too large or not wanted; raises OSError."""
         text = last_screen.text_of(screen) if self._is_recorded else ""
         if text:
-            path = folder(self._row, self._run)
-            _replace(self._disk, f"{path}/{last_screen.FILE}", text)
-            self._disk.flush_folder(path)
+            path = folder(self.row, self._run)
+            _replace(self.disk, f"{path}/{last_screen.FILE}", text)
+            self.disk.flush_folder(path)
 
     def point(self) -> None:
         """Make this the row's current run; raises the OSError of the step that failed."""
-        _replace(self._disk, f"{self._row}/{_POINTER}", self._run + "\n")
-        self._disk.flush_folder(self._row)
+        _replace(self.disk, f"{self.row}/{_POINTER}", self._run + "\n")
+        self.disk.flush_folder(self.row)
 
     def unmake(self) -> None:
         """Take the folder of a run away whose agent never ran."""
         with suppress(OSError):
-            self._remove_files(folder(self._row, self._run))
+            self._remove_files(folder(self.row, self._run))
 
     def recording(self, clock: Clock, columns: int, lines: int) -> Recording:
         """Return what the agent's output is given to."""
-        return Recording(self._disk, clock, folder(self._row, self._run) if self._is_recorded else "", columns, lines)
+        return Recording(self.disk, clock, folder(self.row, self._run) if self._is_recorded else "", columns, lines)
 
     def prune(self) -> None:
         """Remove what was made here of all runs but the newest; what cannot be removed stays, and is tried again."""
         with suppress(OSError):
-            runs = sorted(filter(RUN_ID.fullmatch, self._disk.listdir(f"{self._row}/voyages")), reverse=True)
+            runs = sorted(filter(RUN_ID.fullmatch, self.disk.listdir(f"{self.row}/voyages")), reverse=True)
             for run in [run for run in runs if run != self._run][RUNS_KEPT - 1 :]:
                 with suppress(OSError):
-                    self._remove(folder(self._row, run))
+                    self._remove(folder(self.row, run))
 
     def _remove(self, path: str) -> None:
         """Remove the folder of a run that nobody writes and that holds nothing but what is made here."""
-        disk = self._disk
+        disk = self.disk
         found = disk.stat(path)
         names = set(disk.listdir(path)) if stat.S_ISDIR(found.st_mode) and found.st_uid == os.geteuid() else {""}
         if not names <= _MADE_HERE or any(not stat.S_ISREG(disk.stat(f"{path}/{name}").st_mode) for name in names):
@@ -260,10 +260,10 @@ class Voyage:
                 disk.close(lock)
 
     def _remove_files(self, path: str) -> None:
-        for name in sorted(self._disk.listdir(path), key=_LOCK.__eq__):  # the lock last: until then it is seen held
+        for name in sorted(self.disk.listdir(path), key=_LOCK.__eq__):  # the lock last: until then it is seen held
             if name in _MADE_HERE:
-                self._disk.unlink(f"{path}/{name}")
-        self._disk.rmdir(path)
+                self.disk.unlink(f"{path}/{name}")
+        self.disk.rmdir(path)
 
 
 def _replace(disk: Disk, path: str, text: str) -> None:

@@ -10,16 +10,16 @@ import os
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog
+from sot_tui.agents import arguments, catalog
 from sot_tui.base import paths
 from sot_tui.comm import names
 from sot_tui.engine.rows import launch, store
-from sot_tui.engine.rows.row import Phase, Refused, Row, Wanted
+from sot_tui.engine.rows.row import LATCHED, Phase, Refused, Row, Wanted
 from sot_tui.session import spawning
 from sot_tui.session.rows import SIDE_SHELL
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Iterable, Mapping, Sequence
 
     from sot_tui.comm.home import Home
 
@@ -39,16 +39,19 @@ def check(
         return _side_shell(home, environ, present, wanted)
     present = [row for row in present if not row.beside]
     slug = _slug(wanted, present)
+    ids = {row.id for row in present}
+    ended = ended_row(present, wanted.root) if wanted.replaces_ended else None
+    present = [row for row in present if row is not ended]
     same = next((row for row in present if row.slug == slug), None)
     refused = (
         _folder_taken(wanted.root, slug, present)
-        or _label_taken(home, environ, here, slug, same)
+        or (None if ended and ended.slug == slug else _label_taken(home, environ, here, slug, same))
         or _unfit(wanted, environ)
     )
     if refused:
         return refused
     row = Row(
-        id=same.id if same else _new_id(home, environ, slug, {row.id for row in present}),
+        id=same.id if same else _new_id(home, environ, slug, ids),
         slug=slug,
         label=wanted.label,
         root=wanted.root,
@@ -58,12 +61,20 @@ def check(
         task=wanted.task,
         account=wanted.account,
         command=wanted.command,
+        arguments=wanted.arguments,
+        program=wanted.program,
         folder=wanted.folder,
         past=wanted.past,
         phase=Phase.STARTING,
     )
     others = [other for other in present if other is not same]
     return _cannot_run(home, environ, here, row) or _with_handle(row, others, here, names.raw_host(environ, home.procs))
+
+
+def ended_row(present: Iterable[Row], root: str) -> Row | None:
+    """Return the row of a project if its agent has ended, which leaves the folder free for a new one."""
+    ended = (row for row in present if row.phase in LATCHED and not row.beside)
+    return next((row for row in ended if os.path.realpath(row.root) == os.path.realpath(root)), None)
 
 
 def _side_shell(home: Home, environ: Mapping[str, str], present: Sequence[Row], wanted: Wanted) -> Row:
@@ -146,6 +157,10 @@ def _unfit(wanted: Wanted, environ: Mapping[str, str]) -> Refused | None:
         return Refused("bad_agent_name", words)
     if wanted.agent and not catalog.is_known(wanted.agent, environ):
         return Refused("bad_agent", f"unknown agent kind '{wanted.agent}' (want {' | '.join(catalog.SHIPPED)})")
+    if wanted.arguments and (wanted.agent == catalog.SHELL.key or not (wanted.agent or wanted.autostart_claude)):
+        return Refused("bad_arguments", "a shell takes no arguments")
+    if why := arguments.problem(catalog.table_of(wanted.agent), wanted.arguments, from_user=True):
+        return Refused("bad_arguments", why)
     if wanted.runtime not in {"", "capsule"}:
         return Refused("bad_runtime", f'unknown runtime "{wanted.runtime}" (want "capsule" or "")')
     if wanted.account and not names.is_file_safe(wanted.account):

@@ -11,7 +11,7 @@ import json
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.agents import catalog
+from sot_tui.agents import arguments, catalog
 from sot_tui.base import config, paths, saved_text, stored_format
 from sot_tui.comm import names
 from sot_tui.engine.rows.row import Row
@@ -102,9 +102,7 @@ def parse(text: str, slug: str) -> Row:
         stored_format.check(own)
     except stored_format.Newer as error:
         raise ValueError(error.strerror) from error
-    command = own.get("command", [])
-    if not isinstance(command, list) or not all(isinstance(word, str) for word in command):
-        raise ValueError("its command is no list of words")
+    command, extra = _words(own, "command"), _words(own, "arguments")
     row_id = _text(said, "workspace_id")
     if not row_id or not names.is_file_safe(row_id):
         raise ValueError("it has no workspace_id")
@@ -116,6 +114,10 @@ def parse(text: str, slug: str) -> Row:
     agent = _text(said, "agent") or (catalog.DEFAULT if said.get("autostart_claude") is True else catalog.SHELL).key
     if not names.is_file_safe(agent):
         raise ValueError("its agent is no agent's name")
+    program = _text(own, "program")
+    # Earlier releases stored `claude --model opus` as a plain command.
+    if agent == catalog.SHELL.key and (table := arguments.agent_of_command(command, catalog.SHIPPED)):
+        agent, program, extra, command = table.key, command[0], command[1:], ()
     created = said.get("created", 0)
     handle, name = _text(said, "agent_handle"), _text(said, "agent_name")
     return Row(
@@ -129,7 +131,9 @@ def parse(text: str, slug: str) -> Row:
         agent_handle=handle if names.is_file_safe(handle) else "",
         task=_text(said, "task"),
         account=_text(said, "account"),
-        command=tuple(command),
+        command=command,
+        arguments=extra,
+        program=program,
         folder=_text(own, "folder"),
         beside=_text(own, "beside"),
     )
@@ -154,9 +158,10 @@ def text_of(row: Row, foreign: str = "") -> str:
     ]
     lines = [f"{key} = {_value(value)}" for key, value in keys]
     lines += ["", f"[{_OWN_TABLE}]", f"{stored_format.KEY} = {stored_format.FORMAT}"]
-    if row.command:
-        lines += [f"command = [{', '.join(_value(word) for word in row.command)}]"]
-    lines += [f"{key} = {_value(value)}" for key, value in (("folder", row.folder), ("beside", row.beside)) if value]
+    lists = (("command", row.command), ("arguments", row.arguments))
+    lines += [f"{key} = [{', '.join(map(_value, words))}]" for key, words in lists if words]
+    texts = (("folder", row.folder), ("beside", row.beside), ("program", row.program))
+    lines += [f"{key} = {_value(value)}" for key, value in texts if value]
     return "\n".join([*lines, ""]) + (f"\n{foreign}" if foreign else "")
 
 
@@ -195,6 +200,13 @@ def one_holder(rows: list[Row], bound: Mapping[str, str]) -> list[Row]:
 def _text(said: dict[str, Any], key: str) -> str:
     value = said.get(key, "")
     return value if isinstance(value, str) else ""
+
+
+def _words(table: dict[str, Any], key: str) -> tuple[str, ...]:
+    words = table.get(key, [])
+    if not isinstance(words, list) or not all(isinstance(word, str) for word in words):
+        raise ValueError(f"its {key} is no list of words")
+    return tuple(words)
 
 
 def _value(value: str | bool | int) -> str:

@@ -174,6 +174,9 @@ class Rows(CapsuleCare):
             checked = await self._blocking(lambda: start_checks.check(self._home, environ, self.here, present, wanted))
             if isinstance(checked, Refused):
                 return checked
+            ended = await self._blocking(lambda: start_checks.ended_row(present, wanted.root))
+            if wanted.replaces_ended and ended and (refused := await self._make_room(ended)):
+                return refused
             before = self._rows.get(checked.id)
             kept = before or Kept(checked)
             async with kept.lock:
@@ -186,9 +189,20 @@ class Rows(CapsuleCare):
                     return refused
         self._watch(kept)
         self._say("created", kept.row)
+        for shell in self.listed():
+            if wanted.replaces_ended and ended and shell.beside == ended.cwd:
+                await self.refit(shell.id, beside=checked.id)
         return kept.row
 
-    async def destroy(self, key: str) -> Gone | Refused:
+    async def _make_room(self, old: Row) -> Refused | None:
+        """Remove an ended row. Its side shell may hold work, so that stays, as a shell of the folder."""
+        for shell in self.listed():
+            if shell.beside == old.id and (refused := await self.refit(shell.id, beside=old.cwd)):
+                return refused
+        gone = await self.destroy(old.id, only_if_ended=True)
+        return gone if isinstance(gone, Refused) else None
+
+    async def destroy(self, key: str, *, only_if_ended: bool = False) -> Gone | Refused:
         """End a row's run, prove that it has ended, and remove the row (docs/wire.md)."""
         if (kept := self._kept(key)) is None:
             return _unknown(key)
@@ -196,6 +210,8 @@ class Rows(CapsuleCare):
             row = kept.row
             if row.id not in self._rows:  # removed while this call waited for the lock
                 return Gone(row)
+            if only_if_ended and row.phase not in LATCHED:
+                return Refused("duplicate_root", f"row '{row.slug}' has just been started again")
             not_ended = await self._ended(kept, f"workspace '{row.slug}' deleted")
             if not_ended:
                 return Refused("capsule_end_not_reached", f"capsule workspace could not be safely deleted: {not_ended}")

@@ -1,8 +1,8 @@
-"""The form "Start an agent": a folder, an agent with its account or command, where, a first task and a name.
+"""The form "Start an agent": a task, and defaults for the rest: folder, agent, arguments, worktree and name.
 
 A refusal stands in the form, the field that it is about has the keys, and the form is kept, also when it is closed.
 The folder is completed from the disk, in a thread; until one is typed the recent projects are listed. No worktree is
-made that the form did not show. The first task is a draft that is sent once a session has joined in the row.
+made that the form did not show. The engine queues the task as the agent's first prompt.
 """
 
 from __future__ import annotations
@@ -45,8 +45,8 @@ AGENTS = (
 _KNOWN_LINES = 6
 _LOW_KNOWN_LINES = 3
 """Folders that are listed at once, and where the window is low."""
-_FIELDS = ("folder", "account", "command", "branch", "name")
-_ORDER = ("folder", "agent", "account", "command", "where", "branch", "task", "name")
+_FIELDS = ("folder", "account", "command", "arguments", "branch", "name")
+_ORDER = ("folder", "task", "agent", "account", "command", "arguments", "where", "branch", "name")
 _WHERES = (Option(HERE, "this folder"), Option(WORKTREE, "a new worktree"))
 
 
@@ -69,6 +69,7 @@ class SpawnScreen(Dialog[str]):
         self._folders = Folders()
         self._listed: str | None = None
         """What stood in the folder's field when those folders were asked for."""
+        self._shown_arguments = self._form.arguments(self._folders)
         self._starting = False
         self._fault = ""
 
@@ -79,14 +80,16 @@ class SpawnScreen(Dialog[str]):
             yield show.Words(Content.styled("Start an agent", "b"), id="spawn-title")
             yield _line("folder", Field(form.folder, "/ or ~ …", id="spawn-folder", compact=True))
             yield _line("known", Lines(self._paint_known, id="spawn-known"), label=False)
+            yield Writing(form.task, id="spawn-task", show_line_numbers=False)
             yield _line("agent", Pick(AGENTS, form.agent, self._agent_chosen, self._go_on, id="spawn-agent"))
             yield _line("account", Field(form.account, "default", id="spawn-account", compact=True))
             yield _line("accounts", Lines(self._paint_known, id="spawn-accounts"), label=False)
             yield _line("command", Field(form.command, "A program and its arguments", id="spawn-command", compact=True))
+            extra = self._shown_arguments
+            yield _line("arguments", Field(extra, "Optional, such as --model NAME", id="spawn-arguments", compact=True))
             yield _line("where", Pick(_WHERES, HERE, self._where_chosen, self._go_on, id="spawn-where"))
             prefix = show.Words(Content(BRANCHES), id="spawn-prefix")
             yield _line("branch", prefix, Field(form.branch, id="spawn-branch", compact=True))
-            yield Writing(form.task, id="spawn-task", show_line_numbers=False)
             yield _line("name", Field(form.name, "Optional; only you see it", id="spawn-name", compact=True))
             yield show.Words(id="spawn-result")
             with Horizontal(id="spawn-buttons"):
@@ -95,7 +98,7 @@ class SpawnScreen(Dialog[str]):
             yield KeyLine(Where.SPAWN)
 
     def on_mount(self) -> None:
-        """Show the form as it was left, and give the keys to the folder."""
+        """Show the form as it was left, and focus the task."""
         for name in _FIELDS:
             field = self.piece(f"spawn-{name}", Field)
             field.keys, field.ending = frozenset({"tab", "enter"}), self._next_field
@@ -112,8 +115,10 @@ class SpawnScreen(Dialog[str]):
             self._account_taken,
             self.piece("spawn-accounts-line", Horizontal),
         )
-        self.piece("spawn-task", Writing).border_title = Content("First task (optional)")
-        self.set_focus(folder)
+        task = self.piece("spawn-task", Writing)
+        task.border_title = Content("Task (optional)")
+        task.move_cursor(task.document.end)
+        self.set_focus(task)
         folder.select_all()
         self._show_fields()
         self._show_result()
@@ -134,6 +139,9 @@ class SpawnScreen(Dialog[str]):
         if self.is_open and typed == self.piece("spawn-folder", Field).value:
             self._folders, self._listed = found, typed
             self.piece("spawn-agent", Pick).add(Option(*agent) for agent in self._folders.agents)
+            self._form.propose_agent(found)
+            self.piece("spawn-agent", Pick).preset(self._form.agent)
+            self._show_arguments()
             self._show_fields()
             self._show_known()
 
@@ -264,9 +272,22 @@ class SpawnScreen(Dialog[str]):
             self.focus_next()
 
     def _agent_chosen(self, agent: str) -> None:
-        self._form.agent = agent
+        self._form.agent, self._form.chose_agent = agent, True
+        self._show_arguments()
         self._say_fault("")
         self._show_fields()
+
+    def _show_arguments(self) -> None:
+        field, text = self.piece("spawn-arguments", Field), self._form.arguments(self._folders)
+        if field.value == self._shown_arguments != text or not field.has_focus:
+            with field.prevent(Input.Changed):
+                field.value = text
+        self._shown_arguments = text
+
+    @on(Input.Changed, "#spawn-arguments")
+    def _arguments_changed(self, event: Input.Changed) -> None:
+        if event.value != self._shown_arguments:
+            self._form.typed_arguments[self._form.agent] = self._shown_arguments = event.value
 
     def _where_chosen(self, where: str) -> None:
         self._form.where = where
@@ -278,9 +299,10 @@ class SpawnScreen(Dialog[str]):
         fleet, project = self.desk.fleet, self._folders.project
         for line in self.desk.glance.lines.values() if project and self._listed == self._form.folder else ():
             if row := rules.row_of(fleet, line.one):
-                root = "" if row.beside else row.root
+                root = "" if row.beside or rules.end_of(row) else row.root
             else:
-                counts = self._form.agent not in {"none", "command"} and line.one.handle != fleet.operator
+                has_ended = (link := fleet.links.get(line.one.handle)) is not None and link.gone
+                counts = self._form.is_agent and line.one.handle != fleet.operator and not has_ended
                 root = line.one.root if counts and rules.is_here(fleet, line.one) else ""
             if root == project:
                 return line.name
@@ -293,6 +315,7 @@ class SpawnScreen(Dialog[str]):
             bool(catalog.table_of(self._form.agent).accounts) and chooses
         )
         self.piece("spawn-command-line", Horizontal).display = self._form.agent == "command"
+        self.piece("spawn-arguments-line", Horizontal).display = self._form.is_agent
         if self._starting:  # the new agent itself takes the folder
             return
         where = self._form.where or (WORKTREE if self._folders.in_git and self._taken_by() else HERE)
@@ -361,11 +384,26 @@ class SpawnScreen(Dialog[str]):
         """Start the row, once."""
         if self._starting:
             return
-        wish = self._form.wish()
+        where = self.piece("spawn-where", Pick).chosen
+        if self._listed != self._form.folder and self._form.folder.strip():
+            self._start_when_listed(where)
+        else:
+            self._start_now(where)
+
+    @work(group=OPENING, exit_on_error=False)
+    async def _start_when_listed(self, where: str) -> None:
+        """Wait for the project's agent and arguments. `where` is what the form showed at the key press."""
+        typed = self._form.folder
+        await self._read_folders(typed)
+        if self.is_open and not self._starting and self._listed == typed:
+            self._start_now(where)
+
+    def _start_now(self, where: str) -> None:
+        wish = self._form.wish(self._folders)
         if isinstance(wish, Missing):
             self._refuse(wish.words, wish.field)
             return
-        if self.piece("spawn-where", Pick).chosen == WORKTREE:
+        if where == WORKTREE:
             if self._listed == self._form.folder and self._folders.project and not self._folders.in_git:
                 self._refuse("A worktree needs a git repository, and this folder is not in one", "where")
                 return
@@ -373,14 +411,14 @@ class SpawnScreen(Dialog[str]):
             wish = replace(wish, worktree=branch or self.piece("spawn-branch", Field).placeholder)
         self._starting = True
         self._say_fault("")
-        # A worker of the app: a row that was made must not lose its first task because this window was closed.
+        # A worker of the app: a row that was made must get its name even if this window was closed.
         self.app.run_worker(self._start(replace(wish, size=self._terminal)), group=OPENING, exit_on_error=False)
 
     async def _start(self, wish: CreateRow) -> None:
         try:
             done = await self.desk.client.do(wish)
             if done.good:
-                await self._started(done.row, done.worktree or wish.root, wish.task)
+                await self._started(done.row, done.worktree or wish.root)
                 return
             if done.code in TAKEN:
                 self._listed, self._folders = self._form.folder, await self.desk.client.do(ListFolders(wish.root))
@@ -396,20 +434,13 @@ class SpawnScreen(Dialog[str]):
         else:
             self.desk.refuse(words)
 
-    async def _started(self, row: str, folder: str, task: str) -> None:
+    async def _started(self, row: str, folder: str) -> None:
         desk, key = self.desk, rules.row_key(row)
         desk.form = Form(agent=self._form.agent)  # whoever starts one more wants its like
         if name := self._form.name.strip():
             desk.mark(key, name=name)
         await desk.listed(row)
-        await self._keep_task(row, task)
         line = desk.line(key)
         desk.tell(f"Started {line.name if line else 'an agent'} in {folder}")
         if self.is_open:
             self.dismiss(row)
-
-    async def _keep_task(self, row: str, task: str) -> None:
-        """Keep the first task as a draft; it is sent once a session has joined in the row."""
-        if task.strip():
-            seen = self.desk.fleet.rows.get(row)
-            await self.desk.drafts.keep(self.desk.drafts.wait_for_session(row, seen.handle if seen else "", task))

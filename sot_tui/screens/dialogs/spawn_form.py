@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field as dataclass_field
 from itertools import count
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents import catalog
+from sot_tui.agents import arguments, catalog
 from sot_tui.base.typed_values import command as command_words, path
 from sot_tui.engine.client import CreateRow
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import RowDone
+    from sot_tui.engine.client import Folders, RowDone
     from sot_tui.fleet.values import Fleet
 
 HERE, WORKTREE = "here", "worktree"
@@ -53,6 +54,24 @@ class Form:
     """Empty until the person chooses: a taken folder then proposes a worktree."""
     branch: str = ""
     prefilled: str = ""
+    chose_agent: bool = False
+    """Until the user chooses, the form proposes the agent that was last used in the project."""
+    typed_arguments: dict[str, str] = dataclass_field(default_factory=dict)
+    """By agent. Where the user has typed nothing, the form proposes those that are remembered for the project."""
+
+    @property
+    def is_agent(self) -> bool:
+        """Tell whether an agent is chosen, and not a shell or a command."""
+        return self.agent not in {catalog.SHELL.key, "command"}
+
+    def propose_agent(self, known: Folders) -> None:
+        """Take the agent that was last used in the project, if it is still installed and the user has chosen none."""
+        if not self.chose_agent and known.last_agent in dict(known.agents):
+            self.agent = known.last_agent
+
+    def arguments(self, known: Folders) -> str:
+        """Return the extra arguments for the chosen agent, as they are shown."""
+        return self.typed_arguments.get(self.agent, shlex.join(dict(known.arguments).get(self.agent, ())))
 
     def prefill(self, folder: str) -> None:
         """Begin in a folder, else in the dashboard's own; a form that somebody has written in keeps its folder."""
@@ -68,7 +87,7 @@ class Form:
         used = {row.root.rpartition("-wt-")[2] for row in fleet.rows.values()}
         return "-".join(words[:3]) or next(name for name in map(str, count(2)) if name not in used)
 
-    def wish(self) -> CreateRow | Missing:
+    def wish(self, known: Folders) -> CreateRow | Missing:
         """Return the row that is asked for, or why nobody can be asked."""
         command: tuple[str, ...] = ()
         if not self.folder.strip():
@@ -80,15 +99,22 @@ class Form:
                 return Missing("command", f"Check the command: {error}")
             if not command:
                 return Missing("command", "Type the command to run")
+            if self.task.strip() and not arguments.agent_of_command(command, catalog.SHIPPED):
+                return Missing("task", "This command is not a known agent, so it cannot take a task. Leave it empty")
+        try:
+            extra = tuple(command_words(self.arguments(known), os.environ)) if self.is_agent else ()
+        except ValueError as error:
+            return Missing("arguments", f"Check the arguments: {error}")
         if self.agent == "none" and self.task.strip():
             return Missing("task", "A shell cannot take a task. Leave it empty, or choose an agent")
         return CreateRow(
             "",
             full_path(self.folder).rstrip("/") or "/",
             "none" if self.agent == "command" else self.agent,
-            task=self.task,
+            task=self.task.strip(),
             account=self.account.strip() if catalog.table_of(self.agent).accounts else "",
             command=command,
+            arguments=extra,
         )
 
 
@@ -104,6 +130,7 @@ def refusal(done: RowDone, wish: CreateRow, taken_by: str, *, in_git: bool) -> M
         "registry_unread": ("", "The address book cannot be read. Run sot-tui doctor"),
         "no_worktree": ("branch", f"Could not create the worktree: {done.sentence}"),
         "unknown_account": ("account", f"There is no account named {wish.account}"),
+        "bad_arguments": ("command" if wish.command else "arguments", f"Check the arguments: {done.sentence}"),
         "bad_agent": ("agent", f"There is no agent named {wish.agent}"),
         "unsupported_agent_on_this_host": (program, not_found if searched else done.sentence),
     }.get(done.code, ("folder" if done.code in TAKEN else "", f"Not started: {done.sentence}"))

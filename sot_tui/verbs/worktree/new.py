@@ -18,7 +18,7 @@ from sot_tui.session import identity, rows, spawning
 from sot_tui.session.handle_owners import Holders
 from sot_tui.verbs.shared.command_output import Relay
 from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
-from sot_tui.verbs.spawn import told
+from sot_tui.verbs.spawn import print_lost_task, split_arguments, told
 from sot_tui.wire import endpoints
 from sot_tui.work import new_worktree, project as projects, worktrees
 
@@ -30,12 +30,14 @@ USAGE = """\
 Examples:
   sot-tui worktree-new rotation                          branch off the main checkout's branch
   sot-tui worktree-new rotation --base v2                branch off v2
-  sot-tui worktree-new rotation --task 'turn the axes'   describe the new agent's task
+  sot-tui worktree-new rotation --task 'turn the axes'   give the new agent its first prompt
+  sot-tui worktree-new rotation -- --model opus          pass arguments to the agent
 
-Usage: sot-tui worktree-new SHORTNAME [--base BRANCH] [--agent AGENT] [--task TEXT] [--no-row]
+Usage: sot-tui worktree-new SHORTNAME [--base BRANCH] [--agent AGENT] [--task TEXT] [--no-row] [-- ARGS...]
 
 Creates the folder <repo>-wt-SHORTNAME on a new branch, wt/SHORTNAME. Its agent is @<repo>-wt-SHORTNAME-<host>.
-If you have joined and a dashboard or daemon is running, the agent is started too; --no-row skips that.
+If a dashboard or daemon is running, and you have joined or give --task or ARGS, the agent is started too;
+--no-row skips that. The task and ARGS work as in `sot-tui spawn`.
 Ignored files named in .worktreeinclude are copied, and the command in `git config sot-tui.setup` runs first.
 Once the work is merged, `sot-tui worktree-clean` removes the worktree.
 """
@@ -46,13 +48,19 @@ _NO_ROW = "--no-row"
 def main(argv: list[str]) -> int:
     """Make the worktree, and say where it lies; the exit code is 0, 1 (nothing was made) or 2 (usage)."""
     given = options.read(argv, USAGE)
-    values, words, wrong = given.values, given.words, given.wrong
+    values, wrong = given.values, given.wrong
+    words, extra = split_arguments(argv, given)
+    agent, task = values.get("--agent", catalog.DEFAULT.key), values.get("--task", "")
     if wrong or len(words) != 1:
-        return misused(USAGE, f"{_SAYS} {wrong or 'say one short name'}")
-    if not worktrees.is_shortname(words[0]):
-        return misused(USAGE, f"{_SAYS} a short name has letters, digits, '.', '_' and '-', 40 at most")
-    if not catalog.is_known(values.get("--agent", catalog.DEFAULT.key), os.environ):
-        return misused(USAGE, f"{_SAYS} no such agent: {values['--agent']}")
+        wrong = wrong or "say one short name"
+    elif not worktrees.is_shortname(words[0]):
+        wrong = "a short name has letters, digits, '.', '_' and '-', 40 at most"
+    elif not catalog.is_known(agent, os.environ):
+        wrong = f"no such agent: {agent}"
+    elif extra and (given.has(_NO_ROW) or agent == catalog.SHELL.key):
+        wrong = "no agent is started, so nothing takes the arguments after --"
+    if wrong:
+        return misused(USAGE, f"{_SAYS} {wrong}")
     home = home_here()
     here = who_am_i(home)
     if here.refusal:
@@ -63,15 +71,19 @@ def main(argv: list[str]) -> int:
         return failed(f"{_SAYS} {error.sentence}")
     tell(*(f"{_SAYS} {fault}" for fault in faults))
     answer(f"made {path} on {worktrees.branch(words[0])}, from {base}")
-    may_start = here.name or here.row.endswith(rows.SIDE_SHELL)
+    may_start = here.name or here.row.endswith(rows.SIDE_SHELL) or task.strip() or extra
     if not given.has(_NO_ROW) and may_start and endpoints.of_this_box(home, os.environ).endpoint:
-        return _row(home, here, path, values)
+        return _row(home, here, spawning.Wish(path, agent=agent, task=task, arguments=extra))
     if why := _set_up(path):
         return failed(f"{_SAYS} {why}")
     book, project = registry.read(home), identity.make_project(os.path.realpath(path))
     free = "" if isinstance(book, registry.Unread) else Holders(home, os.environ, project).free(book, here.handle_host)
     handle = free or names.derived(project.folder, here.handle_host, 1)
     answer(f"  its session is @{handle}: start an agent there, and it joins by itself")
+    if task.strip() or extra:
+        tell(f"{_SAYS} no agent was started: {'--no-row was given' if given.has(_NO_ROW) else rows.NO_DAEMON}")
+        print_lost_task(task)
+        return Exit.OK if given.has(_NO_ROW) else Exit.FAILED
     return Exit.OK
 
 
@@ -87,10 +99,10 @@ def _set_up(path: str) -> str:
     return ""
 
 
-def _row(home: Home, here: Context, path: str, values: dict[str, str]) -> Exit:
+def _row(home: Home, here: Context, wish: spawning.Wish) -> Exit:
     """Ask the daemon for a row in the worktree; one that does not come leaves the worktree as it is."""
-    wish = spawning.Wish(path, agent=values.get("--agent", catalog.DEFAULT.key), task=values.get("--task", ""))
-    code = told(spawning.spawn(home, os.environ, here, wish))
-    if code != Exit.OK:
-        tell(f"{_SAYS} the worktree stands; sot-tui spawn {path} asks again")
+    outcome = spawning.spawn(home, os.environ, here, wish)
+    code = told(outcome)
+    if isinstance(outcome, spawning.Failed) and not outcome.started:
+        tell(f"{_SAYS} the worktree stands; sot-tui spawn {wish.folder} asks again")
     return code

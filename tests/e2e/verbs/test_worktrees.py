@@ -124,6 +124,7 @@ def test_new_when_the_box_has_a_daemon_then_it_is_asked_for_a_row_there(repo: Re
     named = {"workspace_id": "ws-w-1", "slug": "w"}
     version = {"daemon": {"app_version": "0.6.6", "protocol": 3, "host": "box"}, "clients": [], "disconnected": []}
     answers = {"version.query": version, "workspace.list": {"workspaces": []}, "workspace.create": made}
+    answers["tui.do"] = {"ok": True, "outcome": {"good": True}}
     with Peer(repo.box.comm.parent / "d.sock", answers) as peer:
         repo.box.env["SOT_SOCKET"] = str(peer.path)
         out, _ = repo.run("worktree-new", "x", "--agent", "codex", "--task", "turn")

@@ -1,9 +1,8 @@
-"""A new row: the form is filled by keys and by clicks, refused in plain words, kept, and its task is mail."""
+"""A new row: the form is filled by keys and by clicks, refused in plain words, kept, and remembers its choices."""
 
 from __future__ import annotations
 
 import asyncio
-import json
 import os
 import signal
 import subprocess
@@ -14,7 +13,7 @@ import pytest
 from textual.events import Key
 from textual.widgets import Input, TextArea
 
-from sot_tui.engine.client import CreateRow, Folders, KeepDraft, ListFolders, Outcome, RowDone, Send
+from sot_tui.engine.client import CreateRow, Folders, ListFolders, RowDone
 from sot_tui.fleet import state as rules
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.help import HelpScreen
@@ -24,7 +23,7 @@ from sot_tui.screens.show import Words
 from sot_tui.screens.widgets.lines import Lines
 from sot_tui.screens.widgets.radio_choice import Pick
 from tests.rows.supervised import capsules_below
-from tests.screens.fleets import ROWS, FakeClient, agents, entry, fleet, with_rows
+from tests.screens.fleets import FakeClient, with_rows
 from tests.screens.list.scenes import cockpit, press
 from tests.screens.real import Opened, joined
 
@@ -90,12 +89,12 @@ async def test_new_when_filled_by_keys_then_its_row_runs_and_is_selected(comm_ho
     async with joined(comm_home, ROOMY) as opened:
         await opened.pilot.press("n")
         await until_open(opened)
-        await opened.pilot.press(*f"{folder.parent}/")
+        await opened.pilot.press("shift+tab", *f"{folder.parent}/")
         known = form(opened).query_one("#spawn-known", Lines)
         await opened.until(lambda: list(known.keys) == [str(folder), f"{folder.parent}/Web"], "the folders there are")
         await opened.pilot.press("down", "up", "tab")
         assert form(opened).query_one("#spawn-folder", Input).value == f"{folder}/"
-        await opened.pilot.press("enter", "left", "enter")
+        await opened.pilot.press("enter", "tab", "left", "enter")
         await opened.until(lambda: form(opened).focused is form(opened).query_one("#spawn-command"), "the command")
         await opened.pilot.press(*SHELL, "ctrl+s")
         row = await until_started(opened)
@@ -110,6 +109,7 @@ async def test_new_when_filled_by_clicks_then_its_row_runs(comm_home: Path, monk
     async with joined(comm_home, ROOMY) as opened:
         await opened.click_key("new agent")
         await until_open(opened)
+        await opened.pilot.click("#spawn-folder")
         form(opened).query_one("#spawn-folder", Input).value = f"{folder.parent}/A"
         known = form(opened).query_one("#spawn-known", Lines)
         await opened.until(lambda: list(known.keys) == [str(folder)] and known.region.height, "the folder")
@@ -144,15 +144,15 @@ async def test_new_when_the_folder_is_taken_then_a_worktree_is_proposed_and_each
         await opened.pilot.press("n")
         await opened.until(lambda: opened.says("#spawn-result") == "This folder is in use by Api")
         assert "● a new worktree" in opened.says("#spawn-where")
-        await refused("Start in a new worktree", "where", "enter", "enter", *"nope", "enter", "left")
+        await refused("Start in a new worktree", "where", "tab", "enter", *"nope", "enter", "left")
         await refused("there is a branch wt/2 already", "branch", "right")
         await refused("a branch name has up to", "branch", *"../x")
         assert not tree.parent.exists()
-        await refused("nope was not found", "command", "ctrl+u", "enter", "tab", *"Fix login")
+        await refused("nope was not found", "command", "ctrl+u", "enter", *"Fix login")
         await opened.pilot.press("escape", "n")
         await until_open(opened)
         assert form(opened).query_one("#spawn-folder").value == str(tree)
-        await opened.pilot.press("enter", "enter", *"cat", "ctrl+s")
+        await opened.pilot.press("tab", "enter", *"cat", "ctrl+s")
         await until_started(opened, tree.name)
         assert opened.app.desk.said.sentence == f"Started Fix login in {tree}"
         assert list(tree.parent.iterdir()) == [tree]
@@ -163,10 +163,10 @@ async def test_folder_when_the_form_opens_then_is_the_selected_project_above_the
     async with cockpit({"a": "o", "b": "o"}, (50, 20)) as opened:
         opened.engine.answers[ListFolders] = Folders(recent=("/old",), agents=(("copilot", "GitHub Copilot CLI"),))
         for keys, folder in (
-            ("n tab", "/src/a"),
-            ("j n enter", "/src/b"),
+            ("n shift+tab tab", "/src/a"),
+            ("j n shift+tab enter", "/src/b"),
             ("G n", os.getcwd()),
-            ("n down enter", "/old/"),
+            ("n shift+tab down enter", "/old/"),
         ):
             await press(opened, *keys.split())
             assert left(opened).folder == folder
@@ -185,42 +185,50 @@ async def test_keys_when_typed_behind_the_start_then_wait_for_the_new_agent(monk
             return RowDone(good=True, sentence="", row="new")
 
         scene.answers[CreateRow] = made
-        for key in ("n", "/", "ctrl+s", "enter", "x"):
+        for key in ("n", "t", "ctrl+s", "enter", "x"):
             opened.app.post_message(Key(key, key if len(key) == 1 else None))
         await opened.until(lambda: scene.asked_for(CreateRow))
         go.set()
         await opened.until(lambda: "new" in scene.viewers and scene.viewers["new"].typed)
-        assert (scene.asked_for(CreateRow)[0].root, scene.viewers["a"].typed) == ("/", [])
+        assert (scene.asked_for(CreateRow)[0].task, scene.viewers["a"].typed) == ("t", [])
 
 
-JOINS = "/bin/sh -c 'read go < {gate}; sot-tui join; read x'"
-
-
-async def test_first_task_when_a_session_joins_then_is_filed_and_until_then_is_not_sent(comm_home: Path) -> None:
-    folder = project(comm_home)
-    gate = comm_home.parent / "gate"
-    os.mkfifo(gate)
+async def test_form_when_an_agent_has_ended_there_then_a_task_starts_the_same_agent_and_arguments(
+    comm_home,
+):
+    folder, log = project(comm_home), comm_home.parent / "starts"
+    program = comm_home.parent / "home/.local/bin/pi"
+    program.parent.mkdir(parents=True)
+    program.write_text(f'#!/bin/sh\nprintf "%s|" "$@" >> {log}; echo >> {log}\n')
+    program.chmod(0o755)
     async with joined(comm_home, ROOMY) as opened:
-        task = "Look at the login\n\nIt fails for new users."
-        opened.app.desk.form = Form(str(folder), "command", command=JOINS.format(gate=gate), task=task)
+        await opened.until(lambda: opened.engine.rows)
+        opened.app.desk.form = Form(str(folder), "pi")
+        await opened.pilot.press("n", "tab", "tab", *"--model 'a b' hello", "ctrl+s")
+        first = await until_started(opened)
+        await opened.until(lambda: rules.end_of(opened.fleet.rows[first]), "it has ended")
+        opened.app.desk.form = None  # as in a new window
         await opened.pilot.press("n")
-        await until_open(opened)
-        await opened.pilot.press("ctrl+s")
-        row = await until_started(opened)
-        await opened.until(opened.app.desk.drafts.unsent)
-        state = comm_home.parent / "state"
-        (kept,) = [path for path in state.rglob("*") if path.is_file() and b"fails for new users" in path.read_bytes()]
-        inbox = comm_home / "inbox" / "Api-box.jsonl"
-        assert not inbox.exists()
-        gate.write_text("go\n")
-        await opened.until(lambda: inbox.exists() and inbox.read_text(), "the task in the inbox")
-        await opened.until(lambda: not opened.app.desk.drafts.unsent(), "nothing unsent")
-        (line,) = inbox.read_text().splitlines()
-        said = json.loads(line)
-        assert (said["from"], said["to"], said["msg"]) == ("operator-box", "Api-box", task)
-        await opened.until(lambda: not kept.exists() or b"fails for new users" not in kept.read_bytes())
-        await opened.until(lambda: opened.lines.selected == "Api-box", "the selection went along")
-        assert selected_row(opened) == row
+        await opened.until(lambda: "--model 'a b'" in opened.screen_text(), "the remembered arguments")
+        assert "● this folder" in opened.says("#spawn-where")
+        await opened.pilot.press(*"go on", "ctrl+s")
+        await opened.until(lambda: log.read_text().count("\n") == 2, "the second start")
+        assert log.read_text().splitlines() == ["--model|a b|hello|", "--model|a b|"]
+        await opened.until(lambda: len(opened.fleet.rows) == 1 and first not in opened.fleet.rows, "a new row")
+
+
+async def test_arguments_when_typed_then_another_projects_do_not_replace_them() -> None:
+    client = FakeClient(with_rows())
+    remembered = (("claude", ("--model", "opus")), ("codex", ("--search",)))
+    client.answers[ListFolders] = Folders(project="/a", arguments=remembered)
+    client.answers[CreateRow] = RowDone(good=False, sentence="no")
+    app = SotApp(client)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("n", "tab", "right", "ctrl+s", "left", "tab", "ctrl+u", "ctrl+s")
+        app.screen.query_one("#spawn-folder", Input).value = "/other"
+        await pilot.press("ctrl+s")
+        asked = [(one.agent, one.arguments) for one in client.asked_for(CreateRow)]
+        assert asked == [("codex", ("--search",)), ("claude", ()), ("claude", ())]
 
 
 # -- with what a client answers ---------------------------------------------------------------------------------------
@@ -233,6 +241,12 @@ async def test_first_task_when_a_session_joins_then_is_filed_and_until_then_is_n
         (Form("/a", "command"), "command", "Type the command to run"),
         (Form("/a", "command", command="a 'b"), "command", "Check the command: No closing quotation"),
         (Form("/a", "none", task="x"), "task", "A shell cannot take a task. Leave it empty, or choose an agent"),
+        (
+            Form("/a", "command", command="vi", task="x"),
+            "task",
+            "This command is not a known agent, so it cannot take a task. Leave it empty",
+        ),
+        (Form("/a", typed_arguments={"claude": "'"}), "arguments", "Check the arguments: No closing quotation"),
         (Form("/a", where="worktree"), "where", "A worktree needs a git repository, and this folder is not in one"),
     ],
 )
@@ -242,7 +256,7 @@ async def test_new_when_nobody_can_be_asked_then_says_what_is_missing(filled, fi
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         app.desk.form = filled
-        await pilot.press("n", "enter", "ctrl+s")
+        await pilot.press("n", "ctrl+s")
         assert (str(app.screen.query_one("#spawn-result").content), app.focused.id) == (words, f"spawn-{field}")
         assert not client.asked_for(CreateRow)
 
@@ -279,7 +293,7 @@ async def test_help_when_a_field_has_the_keys_then_f1_shows_it_and_the_key_line_
         await pilot.pause()
         await pilot.press("n", "question_mark")
         assert isinstance(app.screen, SpawnScreen)
-        assert app.screen.query_one("#spawn-folder", Input).value == "?"
+        assert app.screen.query_one("#spawn-task", TextArea).text == "?"
         assert "F1 help" in str(app.screen.query_one("#keys", Words).content)
         await pilot.press("f1")
         await pilot.pause()
@@ -297,10 +311,10 @@ async def test_folder_when_it_is_completed_then_the_next_tab_goes_into_it(comm_h
         await until_open(opened)
         field = form(opened).query_one("#spawn-folder", Input)
         # As fast as a person may press them: none of them knows yet what there is.
-        await opened.pilot.press(*f"{folder.parent}/A", "tab", "tab")
+        await opened.pilot.press("shift+tab", *f"{folder.parent}/A", "tab", "tab")
         await opened.until(lambda: field.value == f"{folder}/docs/", "the folder in it")
         await opened.pilot.press("tab")
-        await opened.until(lambda: form(opened).focused is form(opened).query_one(Pick), "nothing lies in that one")
+        await opened.until(lambda: form(opened).focused.id == "spawn-task", "nothing lies in that one")
 
 
 async def test_folder_when_an_older_list_comes_after_tab_then_none_of_it_is_taken() -> None:
@@ -316,7 +330,7 @@ async def test_folder_when_an_older_list_comes_after_tab_then_none_of_it_is_take
     client.answers[ListFolders] = listed
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
-        await pilot.press("n")
+        await pilot.press("n", "shift+tab")
         screen = app.screen
         assert isinstance(screen, SpawnScreen)
         field = screen.query_one("#spawn-folder", Input)
@@ -325,7 +339,7 @@ async def test_folder_when_an_older_list_comes_after_tab_then_none_of_it_is_take
         screen.action_complete()
         await pilot.pause()
         assert field.value == "/new"
-        assert app.focused is screen.query_one(Pick)
+        assert app.focused is screen.query_one("#spawn-task")
 
 
 async def test_account_when_there_are_several_then_one_is_chosen_as_a_folder_is(comm_home: Path) -> None:
@@ -340,7 +354,7 @@ async def test_account_when_there_are_several_then_one_is_chosen_as_a_folder_is(
             form(opened).query_one("#spawn-accounts", Lines),
         )
         await opened.until(lambda: form(opened).query_one("#spawn-account-line").display, "the accounts are known")
-        await opened.pilot.press(*f"{folder}", "enter", "enter")
+        await opened.pilot.press("shift+tab", *f"{folder}", "enter", "tab", "enter")
         await opened.until(lambda: form(opened).focused is account, "the account")
         await opened.until(lambda: list(known.keys) == ["default", "wife", "work"], "all of them")
         await opened.pilot.press("w")
@@ -352,7 +366,7 @@ async def test_account_when_there_are_several_then_one_is_chosen_as_a_folder_is(
         assert form_left.account == "work"
         assert not form(opened).query_one("#spawn-accounts-line").display
         await opened.pilot.press("tab")
-        assert form(opened).focused is form(opened).query_one("#spawn-where")
+        assert form(opened).focused is form(opened).query_one("#spawn-arguments")
 
 
 async def test_account_when_there_is_only_one_then_none_is_asked_for() -> None:
@@ -362,8 +376,8 @@ async def test_account_when_there_is_only_one_then_none_is_asked_for() -> None:
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("n")
         assert not app.screen.query_one("#spawn-account-line").display
-        await pilot.press("enter", "enter", "enter")
-        assert app.focused is app.screen.query_one("#spawn-task")
+        await pilot.press("tab", "enter")
+        assert app.focused is app.screen.query_one("#spawn-arguments")
 
 
 @pytest.mark.parametrize(
@@ -377,7 +391,7 @@ async def test_account_when_there_is_only_one_then_none_is_asked_for() -> None:
     ],
 )
 def test_form_when_whole_then_asks_for_what_its_agent_has(filled: Form, wish: CreateRow) -> None:
-    assert filled.wish() == wish
+    assert filled.wish(Folders()) == wish
 
 
 async def test_new_when_its_folder_cannot_be_listed_then_says_why_and_can_be_started() -> None:
@@ -386,72 +400,19 @@ async def test_new_when_its_folder_cannot_be_listed_then_says_why_and_can_be_sta
     client.answers[CreateRow] = RowDone(good=True, sentence="", row=next(iter(client.fleet.rows)))
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
-        await pilot.press("n", "slash", "x")
+        await pilot.press("n", "shift+tab", "slash", "x")
         assert str(app.screen.query_one("#spawn-result").content) == "/x: Permission denied"  # type: ignore[attr-defined]
         await pilot.press("ctrl+s")
         assert client.asked_for(CreateRow) == [CreateRow("", "/x", "claude", size=app.nav.terminal_size())]
         assert isinstance(app.screen, NavScreen)
 
 
-async def test_first_task_when_the_row_is_over_before_anybody_joined_then_stays_unsent_and_says_so() -> None:
-    client = FakeClient(with_rows())
-    client.answers[CreateRow] = RowDone(good=True, sentence="started", row="ws-fit-63")
-    app = SotApp(client)
-    async with app.run_test(size=(80, 24)) as pilot:
-        app.desk.form = Form("/a", "claude", task="look")
-        await pilot.press("n", "ctrl+s")
-        assert client.asked_for(KeepDraft)
-        over = ROWS["ws-fit-63"]._replace(phase="ended_no_respawn", ended="exit 1")
-        client.show(client.fleet._replace(rows=ROWS | {"ws-fit-63": over}))
-        await pilot.pause()
-        (draft,) = app.desk.drafts.unsent()
-        assert draft.refused == "Not sent: the agent ended before it could get messages"
-        assert not client.asked_for(Send)
-
-
-async def test_first_task_when_its_session_is_only_announced_then_waits_on() -> None:
-    client = FakeClient(with_rows())
-    client.answers[CreateRow] = RowDone(good=True, sentence="started", row="ws-fit-63")
-    app = SotApp(client)
-    async with app.run_test(size=(80, 24)) as pilot:
-        app.desk.form = Form("/a", "claude", task="look")
-        await pilot.press("n", "ctrl+s")
-        said = {"fit-box": entry(workspace_id="ws-fit-63", status="spawning")}
-        client.show(fleet(rows=client.fleet.rows, agents=agents(said)))
-        await pilot.pause()
-        assert not client.asked_for(Send)
-        said = {"fit-box": entry(workspace_id="ws-fit-63", status="idle")}
-        client.show(fleet(rows=client.fleet.rows, agents=agents(said)))
-        await pilot.pause()
-        assert client.asked_for(Send) == [Send("fit-box", "look")]
-        client.show(client.fleet)
-        await pilot.pause()
-        assert len(client.asked_for(Send)) == 1
-
-
-async def test_first_task_when_it_is_refused_then_is_kept_and_not_tried_again_by_itself() -> None:
-    client = FakeClient(with_rows())
-    client.answers[CreateRow] = RowDone(good=True, sentence="started", row="ws-fit-63")
-    client.answers[Send] = Outcome(good=False, sentence="FAILED -> @fit-box: its inbox is being written")
-    app = SotApp(client)
-    async with app.run_test(size=(80, 24)) as pilot:
-        app.desk.form = Form("/a", "claude", task="look")
-        await pilot.press("n", "ctrl+s")
-        said = {"fit-box": entry(workspace_id="ws-fit-63", status="idle")}
-        for _ in range(3):
-            client.show(fleet(rows=client.fleet.rows, agents=agents(said)))
-            await pilot.pause()
-        assert client.asked_for(Send) == [Send("fit-box", "look")]
-        (draft,) = app.desk.drafts.unsent()
-        assert (draft.to, draft.refused) == ("fit-box", "FAILED -> @fit-box: its inbox is being written")
-
-
-async def test_task_when_written_then_what_is_pasted_acts_on_nothing() -> None:
+async def test_task_when_the_form_opens_then_has_focus_and_is_kept() -> None:
     app = SotApp(FakeClient(with_rows()))
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("n")
         task = app.screen.query_one("#spawn-task", TextArea)
-        task.focus()
+        assert app.focused is task
         await pilot.press(*"hi")
         assert app.desk.form is not None
         assert app.desk.form.task == "hi"

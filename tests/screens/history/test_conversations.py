@@ -50,7 +50,7 @@ async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_ha
         await look_for(opened, "ox")
         await opened.click_in(opened.app.screen.lines, "1", times=2)
         await opened.until(lambda: starts() and opened.app.screen is opened.nav)
-        assert starts()[0].startswith(f"{machine.project} [] --resume one ")
+        assert starts()[0].startswith(f"{machine.project} [] --permission-mode acceptEdits --resume one ")
         (row,) = opened.fleet.rows
 
         await look_for(opened, "ox")
@@ -75,7 +75,7 @@ async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_ha
         await sees(opened, "is already running in this folder")
         await opened.pilot.press("right", "enter")
         await opened.until(lambda: starts()[2:] and opened.app.screen is opened.nav)
-        assert starts()[2].startswith(f"{machine.project} [{account}] --resume two ")
+        assert starts()[2].startswith(f"{machine.project} [{account}] --permission-mode acceptEdits --resume two ")
         assert "--resume two" in (await opened.engine.do(ResumeLine(row))).text
 
 
@@ -120,4 +120,4 @@ async def test_conversation_when_begun_where_no_row_can_be_then_it_gets_a_folder
         assert not (machine.home / "conversations").exists()
         await opened.pilot.press("enter")
         await opened.until(lambda: starts() and opened.app.screen is opened.nav)
-        assert starts()[0].startswith(f"{machine.home}/conversations/one [] --resume one ")
+        assert starts()[0].startswith(f"{machine.home}/conversations/one [] --permission-mode acceptEdits --resume one ")

@@ -1,0 +1,82 @@
+"""Two things that a capsule does for the agent in its terminal: undo Ctrl+Z, and note the permission mode."""
+
+from __future__ import annotations
+
+import os
+import re
+import signal
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import catalog, permission_modes
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.base.disk import Disk
+    from sot_tui.engine.rows.agent_process import Child
+    from sot_tui.wake.terminal import Screen
+
+CONTINUE_AFTER_SECS = (0.2, 0.5, 1.0, 2.0, 4.0, 8.0)
+"""When SIGCONT is sent after Ctrl+Z. Nothing shows when an agent has begun to wait for it, so it is repeated."""
+
+_CTRL_Z = re.compile(rb"\x1a|\x1b\[122(?::\d*)*;(?:5|69|133|197)(?::\d)?u|\x1b\[27;5;122~")
+"""The plain key, and its forms in the kitty keyboard protocol and with modifyOtherKeys."""
+
+
+class SuspendGuard:
+    """Continues an agent that suspends itself at Ctrl+Z: it has no shell above it in which to type `fg`.
+
+    A job of a shell in the row is left alone, because there `fg` works.
+    """
+
+    def __init__(self, child: Child) -> None:
+        self._child = child
+        self._moments: list[float] = []
+
+    @property
+    def due(self) -> float | None:
+        """Return when `turn` has something to do."""
+        return self._moments[0] if self._moments else None
+
+    def see_input(self, data: bytes, now: float) -> None:
+        """Note what was typed."""
+        if _CTRL_Z.search(data):
+            with suppress(OSError):
+                if os.tcgetpgrp(self._child.fd) == self._child.pid:
+                    self._moments = [now + secs for secs in CONTINUE_AFTER_SECS]
+
+    def turn(self, now: float) -> None:
+        """Send the signal if it is due."""
+        if self._moments and now >= self._moments[0]:
+            del self._moments[0]
+            if self._child.ended is None:
+                with suppress(OSError):
+                    os.killpg(self._child.pid, signal.SIGCONT)
+
+
+class ModeRecorder:
+    """Stores the permission mode that the agent shows, whenever it changes."""
+
+    def __init__(self, disk: Disk, row_folder: str) -> None:
+        self._disk, self._row_folder = disk, row_folder
+        self._stored = ("", "")
+        self._revision = -1
+
+    def look(self, program: str, screen: Callable[[], Screen]) -> None:
+        """Read the footer of `program`, if it is an agent that shows a mode."""
+        table = catalog.running(program)
+        if table is None or not table.modes or (shown := screen()).revision == self._revision:
+            return
+        lines: list[str] = []
+        for row in reversed(shown.rows):
+            if line := "".join(cell.data for cell in row).rstrip():
+                lines.insert(0, line)
+            if len(lines) == permission_modes.FOOTER_LINES:
+                break
+        mode = permission_modes.on_screen(table, lines)
+        with suppress(OSError):  # the next look tries again
+            if mode and (table.key, mode) != self._stored:
+                permission_modes.note(self._disk, self._row_folder, table, mode)
+                self._stored = (table.key, mode)
+            self._revision = shown.revision

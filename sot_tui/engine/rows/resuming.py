@@ -1,0 +1,63 @@
+"""Works out what a row resumes: its conversation, and the permission mode that this was last in."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import conversations, permission_modes, unreported_conversations
+from sot_tui.base.errors import Unreadable
+from sot_tui.engine.rows import last_screen, run_folder
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.agents.table import Table
+    from sot_tui.comm.home import Home
+    from sot_tui.engine.rows.row import Row
+
+_UNFLUSHED_SECS = 60.0
+"""How much of the end of a recording a power cut may take."""
+
+
+def own_conversation(home: Home, row: Row, table: Table, given: dict[str, str], row_folder: str) -> str:
+    """Return the row's newest conversation, or "" if it has none; raises OSError.
+
+    `given` is the agent's environment. It is changed to point at the folder that holds the conversation.
+    """
+    folder = table.folder_in(given)
+    kept = conversations.of_row(home, row_folder, row.agent)
+    moved = conversations.folder_of_row(home, row_folder, row.agent) or folder
+    if table.farewell and (newest := _of_last_run(home, row, table, given, row_folder)) is not None:
+        return newest if table.resume else ""
+    if kept is None:
+        return conversations.of_older_row(table, folder, row.root, row.created)
+    if conversations.can_resume(table, folder, kept):
+        return kept
+    if not conversations.can_resume(table, moved, kept):
+        return ""
+    conversations.point_at(table, given, moved)
+    return kept
+
+
+def last_mode(home: Home, table: Table, given: Mapping[str, str], conversation: str, row_folder: str) -> str | None:
+    """Return a conversation's last permission mode. `row_folder` is empty for one that did not run in this row."""
+    if not table.modes:
+        return None
+    transcripts = conversations.files_of(table, table.folder_in(given), conversation)
+    return permission_modes.last(home.disk, table, transcripts, row_folder)
+
+
+def _of_last_run(home: Home, row: Row, table: Table, given: Mapping[str, str], row_folder: str) -> str | None:
+    record = screen = None
+    with suppress(Unreadable):  # then the stored id is all that is known
+        if run := run_folder.pointer(home.disk, row_folder):
+            record = run_folder.record(home.disk, row_folder, run)
+            screen = last_screen.read(home.disk, run_folder.folder(row_folder, run))
+    if record is None:
+        return None
+    lines = ["".join(cell.data for cell in cells) for cells in screen.rows] if screen else []
+    ended = record.ended or home.clock.now()
+    with suppress(OSError):
+        ended = min(ended, home.disk.stat(run_folder.cast_file(row_folder, record.run)).st_mtime + _UNFLUSHED_SECS)
+    return unreported_conversations.last_of_run(table, given, row.cwd, (record.began, ended), lines)

@@ -1,0 +1,269 @@
+"""Extra arguments, permission modes and the newest conversation, at a start and at a resume."""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+import sqlite3
+import time
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from sot_tui.agents import arguments, catalog, conversations, permission_modes, unreported_conversations
+from sot_tui.base import paths
+from sot_tui.base.errors import SotError
+from sot_tui.comm.home import Home
+from sot_tui.engine.rows import launch, store
+from sot_tui.engine.rows.row import Row
+from sot_tui.session import start_defaults
+
+HERE = launch.Place("/h/.sot-comm", "box", "", "/opt/sot/bin")
+HOME = Home("/nowhere")
+ID, OTHER = "11111111-2222-4333-8444-555555555555", "99999999-2222-4333-8444-555555555555"
+TRANSCRIPTS = {
+    "claude": f".claude/projects/p/{ID}.jsonl",
+    "codex": f".codex/sessions/2026/01/01/rollout-x-{ID}.jsonl",
+    "gemini": f".gemini/tmp/p/chats/session-x-{ID[:8]}.jsonl",
+    "copilot": f".copilot/session-state/{ID}/events.jsonl",
+}
+
+
+@pytest.fixture
+def environ(_away_from_home):
+    folder = _away_from_home / "bin"
+    folder.mkdir()
+    for name in catalog.SHIPPED:
+        write(folder / name, "#!/bin/sh\n").chmod(0o755)
+    return {"PATH": str(folder), "HOME": str(_away_from_home / "home")}
+
+
+def write(path, text, at=None):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+    if at:
+        os.utime(path, (at, at))
+    return path
+
+
+def row_of(agent, words=""):
+    return Row("ws-api-1", "api", "api", "/src/api", 1, agent, "api-box", arguments=tuple(shlex.split(words)))
+
+
+def line(launched):
+    """Return the agent's arguments without the PATH that Codex is given."""
+    words = launched.own[3:] if launched.own[0].endswith("codex") else launched.own[1:]
+    return shlex.join(words).replace(launched.conversation or ID, "ID")
+
+
+def resumed(environ, agent, words, *, recorded="", shown="", shown_later=False):
+    row = row_of(agent, words)
+    folder = paths.row_folder(environ, row.id)
+    conversations.keep(HOME, folder, agent, ID)
+    if agent in TRANSCRIPTS:
+        records = [{"permissionMode": recorded}] * bool(recorded) + [{"toolUseResult": {"permissionMode": "auto"}}]
+        at = time.time() + (-100 if shown_later else 100)
+        write(Path(environ["HOME"], TRANSCRIPTS[agent]), "\n".join(map(json.dumps, records)), at)
+    if shown:
+        permission_modes.note(HOME.disk, folder, catalog.SHIPPED[agent], shown)
+    return line(launch.plan(HOME, row, environ, HERE, resumes=True))
+
+
+@pytest.mark.parametrize(
+    ("agent", "given", "first", "again"),
+    [
+        ("claude", "--model opus", "--model opus --session-id ID", "--model opus --resume ID"),
+        ("claude", "--verbose hi", "--verbose hi --session-id ID", "--verbose --resume ID"),
+        ("claude", "--add-dir a b -- -hi", "--add-dir a b --session-id ID -- -hi", "--add-dir a b --resume ID"),
+        ("claude", "-c -w x --model=a", "-c -w x --model=a", "--model=a --resume ID"),
+        ("claude", "--resume old --fork-session go", "--resume old --fork-session go", "--resume ID"),
+        ("claude", "--system-prompt '- {id}'", None, "--system-prompt '- {id}' --resume ID"),
+        ("codex", "-m a -s read-only -c approval_policy=never hi", None, "-m a resume ID"),
+        ("codex", "resume --last -c a=b -i x.png", "resume --last -c a=b -i x.png", "-c a=b resume ID"),
+        ("gemini", "-m a -i hi -r latest", "-m a -i hi -r latest", "-m a --resume ID"),
+        ("copilot", "--plan --model a -i hi", "--plan --model a -i hi --session-id ID", "--model a --resume=ID"),
+        ("opencode", "--auto --prompt hi -c", "--auto --prompt hi -c", "--auto --session ID"),
+        ("pi", "-nt @notes.md hi --thinking low", "-nt @notes.md hi --thinking low", "-nt --thinking low --session ID"),
+    ],
+)
+def test_arguments_when_resumed_then_no_prompt_or_choice_of_conversation_repeats(environ, agent, given, first, again):
+    assert first in {None, line(launch.plan(HOME, row_of(agent, given), environ, HERE, resumes=False))}
+    assert resumed(environ, agent, given) == again
+
+
+@pytest.mark.parametrize(
+    ("agent", "given", "recorded", "shown", "shown_later", "expected"),
+    [
+        ("claude", "--permission-mode auto", "plan", "", False, "--permission-mode plan"),
+        ("claude", "", "default", "", False, "--permission-mode default"),
+        ("claude", "", "plan", "acceptEdits", True, "--permission-mode acceptEdits"),
+        ("claude", "", "auto", "plan", False, "--permission-mode plan"),
+        ("claude", "", "plan", "auto", False, "--permission-mode plan"),
+        ("claude", "", "bypassPermissions", "", False, ""),
+        ("claude", "", "--help", "", False, ""),
+        ("claude", "--permission-mode plan", "", "", False, "--permission-mode plan"),
+        (
+            "claude",
+            "--dangerously-skip-permissions",
+            "plan",
+            "",
+            False,
+            "--allow-dangerously-skip-permissions --permission-mode plan",
+        ),
+        ("gemini", "--yolo", "", "plan", False, "--approval-mode plan"),
+        ("gemini", "-y", "", "yolo", False, "--approval-mode yolo"),
+        ("gemini", "", "", "yolo", False, ""),
+    ],
+)
+def test_mode_when_resumed_then_is_the_last_one(environ, agent, given, recorded, shown, shown_later, expected):
+    found = resumed(environ, agent, given, recorded=recorded, shown=shown, shown_later=shown_later)
+    assert found == f"{expected} --resume ID".strip()
+
+
+def test_agent_file_when_it_sets_a_mode_and_a_prompt_then_a_resume_keeps_the_conversations_mode(environ):
+    write(
+        Path(catalog.own_folder(environ), "claude.toml"), 'start = ["--permission-mode", "auto"]\nfirst_prompt = "hi"'
+    )
+    first = launch.plan(HOME, row_of("claude"), environ, HERE, resumes=False)
+    assert line(first) == "--permission-mode auto --session-id ID hi"
+    assert resumed(environ, "claude", "", recorded="plan") == "--permission-mode plan --resume ID hi"
+
+
+@pytest.mark.parametrize(
+    ("agent", "lines", "mode"),
+    [
+        ("claude", ["───", "❯", "───", "  my status line", "  ⏸ plan mode on (shift+tab to cycle)"], "plan"),
+        ("claude", ["───", "  ⏵⏵ auto mode on", "───", "❯", "───"], None),
+        ("gemini", ["───", " auto-accept edits Shift+Tab to plan", "▄▄▄", " >   Type", "▀▀▀", " ~/src"], "auto_edit"),
+        ("gemini", [" YOLO Ctrl+Y", "▄▄▄", " > hi", "▀▀▀", " Shift+Tab to accept edits", "▄▄▄", " > a"], "default"),
+    ],
+)
+def test_mode_when_on_screen_then_only_the_footer_counts(agent, lines, mode):
+    assert permission_modes.on_screen(catalog.SHIPPED[agent], lines) == mode
+
+
+@pytest.mark.parametrize(
+    ("given", "has_server"), [("-m a", True), ("--add-dir /x", False), ("-s read-only resume x", False)]
+)
+def test_codex_when_a_client_would_refuse_its_arguments_then_it_runs_without_a_server(environ, given, has_server):
+    words = launch.plan(HOME, row_of("codex", given), environ, HERE, resumes=False).words
+    assert ("sot_tui.agents.doors.own_server" in words, "--no-daemon" in words) == (has_server, not has_server)
+
+
+def test_opencode_when_its_version_has_a_background_service_then_the_row_does_not_use_it(environ):
+    assert line(launch.plan(HOME, row_of("opencode"), environ, HERE, resumes=False)) == ""
+    write(Path(environ["HOME"], "two/opencode"), "#!/bin/sh\necho '  --standalone  Run alone'\n").chmod(0o755)
+    environ["PATH"] = f"{environ['HOME']}/two"
+    assert line(launch.plan(HOME, row_of("opencode"), environ, HERE, resumes=False)) == "--standalone"
+    assert line(launch.plan(HOME, row_of("opencode", "--server u"), environ, HERE, resumes=False)) == "--server u"
+
+
+@pytest.mark.parametrize(
+    ("command", "agent"),
+    [
+        ("/opt/claude --model opus", "claude"),
+        ("codex resume --last", "codex"),
+        ("claude -p hi", "none"),
+        ("claude --verbose mcp list", "none"),
+        ("codex -m a exec hi", "none"),
+        ("vim claude", "none"),
+    ],
+)
+def test_stored_command_when_it_starts_an_agent_then_it_is_loaded_as_that_agent(command, agent):
+    words = tuple(command.split())
+    row = store.parse(store.text_of(replace(row_of("none"), command=words)), "api")
+    assert (row.agent, row.command or (row.program, *row.arguments)) == (agent, words)
+    assert store.parse(store.text_of(row), "api") == row
+
+
+@pytest.mark.parametrize(
+    ("agent", "given", "is_refused"),
+    [
+        ("claude", "--model opus --verbose --add-dir=/x", False),
+        ("claude", "hello", True),
+        ("claude", "--model opus -- --hello", True),
+        ("claude", "--new-switch hello", True),
+        ("gemini", "--prompt-interactive=hello", True),
+        ("gemini", "-yi=hello", True),
+        ("opencode", "--prompt=hello", True),
+    ],
+)
+def test_arguments_when_not_from_the_user_then_nothing_in_them_may_be_a_prompt(agent, given, is_refused):
+    table = catalog.SHIPPED[agent]
+    assert bool(arguments.problem(table, given.split(), from_user=False)) == is_refused
+    assert arguments.problem(table, given.split(), from_user=True) is None
+
+
+@pytest.mark.parametrize("word", ["a\0b", "\udcff", "x" * 40_000], ids=["nul", "not UTF-8", "long"])
+def test_arguments_when_they_cannot_be_stored_then_are_refused(word):
+    assert arguments.problem(catalog.DEFAULT, [word], from_user=True)
+
+
+def test_arguments_when_the_conversation_is_cleared_then_the_new_one_has_them_in_the_history(environ):
+    launch.prepare(HOME, row_of("claude", "--model opus hi"), environ, HERE, resumes=False)
+    folder = paths.row_folder(environ, "ws-api-1")
+    conversations.follow(HOME, folder, "claude", ID)
+    launch.prepare(HOME, row_of("claude"), environ, HERE, resumes=False)
+    conversations.follow(HOME, folder, "claude", OTHER)
+    assert conversations.arguments_of(HOME, os.path.dirname(folder), "claude", ID) == ("--model", "opus")
+    assert conversations.arguments_of(HOME, os.path.dirname(folder), "claude", OTHER) == ()
+
+
+def test_defaults_when_a_worktree_is_asked_then_they_are_its_projects_and_a_damaged_file_is_kept(environ, tmp_path):
+    write(tmp_path / "tree/.git", f"gitdir: {tmp_path}/api/.git/worktrees/tree\n")
+    start_defaults.remember(HOME, environ, f"{tmp_path}/api", "claude", ["--model", "a", "-c", "hi"])
+    start_defaults.remember(HOME, environ, f"{tmp_path}/tree", "codex", None)
+    assert start_defaults.read(HOME, environ, f"{tmp_path}/tree") == ("codex", {"claude": ("--model", "a")})
+    assert start_defaults.read(HOME, environ, f"{tmp_path}/web") == ("", {})
+    path = write(Path(paths.own_state(environ), "start-defaults.json"), "{")
+    with pytest.raises(SotError, match="damaged"):
+        start_defaults.remember(HOME, environ, "/api", "claude", [])
+    assert path.read_text() == "{"
+
+
+def stored(environ, agent, name, at, folder="/src/api", said="hello"):
+    """Store a conversation as that agent does."""
+    home, stamp = Path(environ["HOME"]), time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(at))
+    if agent == "gemini":
+        project = write(home / ".gemini/tmp" / os.path.basename(folder) / ".project_root", folder).parent
+        records = [
+            {"sessionId": name, "startTime": stamp, "kind": "main"},
+            {"type": "user", "content": [{"text": said}]},
+        ]
+        write(project / f"chats/session-{name}.jsonl", "\n".join(map(json.dumps, records)), at)
+    elif agent == "pi":
+        head = json.dumps({"id": name, "timestamp": stamp, "cwd": folder})
+        write(home / f".pi/agent/sessions/-{folder.replace('/', '-')}--/x_{name}.jsonl", head, at)
+    else:
+        (home / ".local/share/opencode").mkdir(parents=True, exist_ok=True)
+        with closing(sqlite3.connect(home / ".local/share/opencode/opencode.db")) as database, database:
+            database.execute(
+                "CREATE TABLE IF NOT EXISTS session_v2 (id, time_created, time_updated, directory, parent_id)"
+            )
+            database.execute("INSERT INTO session_v2 VALUES (?, ?, ?, ?, NULL)", (name, at * 1000, at * 1000, folder))
+
+
+@pytest.mark.parametrize(
+    ("agent", "mine", "farewell"),
+    [("gemini", ID, "gemini --resume"), ("pi", ID, "pi --session"), ("opencode", "ses_1", "opencode -s")],
+)
+def test_unreported_conversation_when_a_run_is_over_then_is_the_one_it_named_or_last_wrote(
+    environ, agent, mine, farewell
+):
+    def last(screen=()):
+        return unreported_conversations.last_of_run(catalog.SHIPPED[agent], environ, "/src/api", (1000, 2000), screen)
+
+    stored(environ, agent, "before", 900)
+    stored(environ, agent, "after", 2100)
+    stored(environ, agent, "elsewhere", 1900, "/src/web")
+    assert last() is None
+    stored(environ, agent, mine, 1100)
+    stored(environ, agent, "cleared", 1500)
+    assert last() == "cleared"
+    assert last([f"To resume: {farewell} {mine}"]) == mine
+    if agent == "gemini":
+        stored(environ, agent, "empty", 1600, said="<session_context>")
+        assert last() == ""
