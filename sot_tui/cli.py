@@ -33,6 +33,7 @@ VERBS = {
     "despawn": "stop an agent and remove it from the list",
     "probe": "start a shell in a scratch folder",
     "session-start": "join at the start of a session",
+    "setup": "set up the agents in your other terminals",
     "hook": "handle an agent's event (agents run this themselves)",
     "prompt-channel": "carry prompts to Claude Code (its plugin runs this)",
     "hooks": "install, check or remove the agents' hooks",

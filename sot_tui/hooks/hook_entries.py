@@ -19,6 +19,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import NAME
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
     from typing import Any
 
     Settings = dict[str, Any]
@@ -64,10 +65,7 @@ def installed(settings: Settings, agent: str, program: str, *, notify: bool = Fa
         return None
 
     events = _filtered(settings, keep)
-    for entry, handler in left.items():
-        group = {"matcher": entry.matcher} if entry.matcher else {}
-        events.setdefault(entry.event, []).append({**group, "hooks": [handler]})
-    return {**settings, "hooks": events}
+    return {**settings, "hooks": _added(events, left)}
 
 
 def uninstalled(settings: Settings, *, only_notify: bool = False) -> Settings:
@@ -113,6 +111,46 @@ def is_older_install(settings: Settings, agent: str, program: str, *, notify: bo
     return there >= {(one.event, f"{program} {one.verb} {one.words}") for one in had if one.words}
 
 
+def as_settings(entries: Iterable[Entry], agent: str, program: str) -> Settings:
+    """Return settings that hold just these entries, exactly as an install writes them."""
+    return {"hooks": _added({}, {entry: _handler(entry, agent, program) for entry in entries})}
+
+
+def equivalents(settings: Settings, agent: str) -> list[tuple[Entry, str, str]]:
+    """Return the table's entries that the settings hold in any version, each with its program word and its command.
+
+    Raises Refused for settings of another shape.
+    """
+    older = dict(HOOKED[agent].newer_hooks)
+    found: list[tuple[Entry, str, str]] = []
+
+    def look(event: str, _: str, handler: Settings) -> Settings:
+        program, _, words = handler["command"].rpartition(_ELSE_SILENT)[2].rpartition(f" {HOOK} ")
+        found.extend(
+            (entry, program, handler["command"])
+            for entry in HOOKED[agent].hooks
+            if program
+            and entry.event == event
+            and words.removesuffix(_THEN_NOTIFY) in {entry.words, older.get(entry.words)}
+        )
+        return handler
+
+    _filtered(settings, look)
+    return found
+
+
+def command_of(entry: Entry, program: str) -> str:
+    """Return an entry's command, which is silent where the program is absent (decision 0038)."""
+    return f"test -x {program}{_ELSE_SILENT}{program} {entry.verb} {entry.words}"
+
+
+def _added(events: dict[str, list[Any]], handlers: dict[Entry, Settings]) -> dict[str, list[Any]]:
+    for entry, handler in handlers.items():
+        group = {"matcher": entry.matcher} if entry.matcher else {}
+        events.setdefault(entry.event, []).append({**group, "hooks": [handler]})
+    return events
+
+
 def pushes_dialogs(settings: Settings) -> bool:
     """Tell whether an entry, ours or another's, pushes when a dialog waits. Raises Refused as `wanted` does."""
     return "Notification" in _notified(settings)
@@ -135,8 +173,7 @@ def _notified(settings: Settings) -> dict[str, str]:
 
 
 def _handler(entry: Entry, agent: str, program: str) -> Settings:
-    """Return an entry that is silent where the program is absent; only a shell can be (decision 0038)."""
-    command = f"test -x {program}{_ELSE_SILENT}{program} {entry.verb} {entry.words}"
+    command = command_of(entry, program)
     timeout = entry.timeout_s * HOOKED[agent].timeouts_per_second
     return {"type": "command", "command": command, "timeout": timeout, **(_WAKES if entry.wakes else {})}
 

@@ -12,7 +12,7 @@ from sot_tui.agents import catalog
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import refuse_cache
-from sot_tui.hooks import hook_entries, settings, skills
+from sot_tui.hooks import hook_entries, plugin, settings, skills
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -43,12 +43,16 @@ class Target(NamedTuple):
         """Return the file that holds its hooks."""
         return settings.place(self.environ, self.table.key)
 
-    def files(self, *, sandbox: bool = False) -> dict[str, str]:
-        """Return name and path of what goes beside the hooks; sandbox rules only if asked for, now or earlier."""
+    def files(self, *, sandbox: bool = False, with_plugin: bool = False) -> dict[str, str]:
+        """Return name and path of what goes beside the hooks; rules and plugin only if asked for, now or earlier."""
         rules = self.table.sandbox_rules
         agreed = sandbox or os.path.isfile(f"{self.folder}/{rules}")
-        names = (*skills.SKILLS, self.table.extension, rules if agreed else "")
+        names = (*skills.SKILLS, self.table.extension, rules if agreed else "", *self._plugin_files(asked=with_plugin))
         return {name: skills.place(self.environ, self.table.key, name) for name in names if name}
+
+    def _plugin_files(self, *, asked: bool) -> tuple[str, ...]:
+        wanted = plugin.is_installed(self.folder) or (asked and not plugin.is_name_taken(self.folder))
+        return plugin.INSTALLED_FILES if plugin.is_for(self.table) and wanted else ()
 
 
 def of(table: Table, environ: Mapping[str, str]) -> list[Target]:

@@ -2,7 +2,7 @@
 
 A skill that we wrote bears, as its last line, the hash of everything before it: that is the exact record of what is
 ours. One that a person wrote, or has changed since, bears none that fits; it is never written over and never removed.
-Copilot's extension and Codex' rules are kept in the same way.
+Claude Code's plugin, Copilot's extension and Codex' rules are kept in the same way.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ SKILLS = ("sot-comm", "sot-session-start")
 """Every skill there is, by the name of its folder."""
 
 _SEAL = b"<!-- written by sot-tui hooks install; sha256 "
-_END = b" -->\n"
+_END = b" -->"
 _PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 _LIMIT = 1 << 20
 
@@ -47,21 +47,34 @@ def place(environ: Mapping[str, str], agent: str, name: str) -> str:
     return f"{HOOKED[agent].folder_in(environ)}/{f'skills/{name}/SKILL.md' if name in SKILLS else name}"
 
 
-def source(name: str) -> bytes:
-    """Return one of `agents/files`, with `PATHS` replaced by a JSON list of this program's paths."""
-    own = program.lasting_path(os.environ)
-    found = json.dumps(list(dict.fromkeys((own, os.path.realpath(own)))), ensure_ascii=False)
-    with open(f"{_PACKAGE}/agents/files/{os.path.basename(name)}", "rb") as file:
-        return file.read().replace(b"PATHS", os.fsencode(found))
-
-
 def text(name: str) -> bytes:
-    """Return a skill, or one of `agents/files`, as it is written, its seal included."""
-    if name not in SKILLS:
-        return _sealed(source(name).rstrip() + b" ")  # the file ends in an open comment
-    path = f"{_PACKAGE}/skills/{name}/SKILL.md"
-    with open(path, "rb") as file:
-        return _sealed(file.read())
+    """Return a skill, or one of `agents/files`, as it is written, its seal included.
+
+    In the latter, `PATHS` stands for a list of this program's paths. JSON has no comments, so there `SEAL` marks a
+    string for the seal, and `PROGRAM` stands for this program in a command.
+    """
+    if name in SKILLS:
+        with open(f"{_PACKAGE}/skills/{name}/SKILL.md", "rb") as file:
+            return _sealed(file.read())
+    with open(f"{_PACKAGE}/agents/files/{os.path.basename(name)}", "rb") as file:
+        source = file.read()
+    own = program.lasting_path(os.environ)
+    if name.endswith(".json"):
+        word = os.fsencode(json.dumps(program.shell_word(own), ensure_ascii=False)[1:-1])
+        head, tail = (part.replace(b"PROGRAM", word) for part in source.split(b"SEAL"))
+        return _sealed(head, tail)
+    found = json.dumps(list(dict.fromkeys((own, os.path.realpath(own)))), ensure_ascii=False)
+    comment = b"\n// " if name.endswith(".ts") else b" "  # the others end in an open comment
+    return _sealed(source.rstrip().replace(b"PATHS", os.fsencode(found)) + comment)
+
+
+def has_seal(path: str) -> bool:
+    """Tell whether we wrote a file, even if it was edited since."""
+    with suppress(OSError):
+        if os.path.isfile(path):
+            with open(path, "rb") as file:
+                return _SEAL in file.read(_LIMIT)
+    return False
 
 
 def standing(home: Home, path: str, name: str) -> Skill:
@@ -77,8 +90,8 @@ def standing(home: Home, path: str, name: str) -> Skill:
     ours = text(name)
     if data == ours:
         return Skill.OURS
-    body = data[: data.rfind(_SEAL)] if _SEAL in data else data
-    return Skill.OTHER if _sealed(body) == data else Skill.FOREIGN
+    body, _, rest = data.rpartition(_SEAL)
+    return Skill.OTHER if _sealed(body, rest.partition(_END)[2]) == data else Skill.FOREIGN
 
 
 def install(home: Home, path: str, name: str) -> Skill:
@@ -109,5 +122,6 @@ def uninstall(home: Home, path: str, name: str) -> Skill:
     return found
 
 
-def _sealed(body: bytes) -> bytes:
-    return body + _SEAL + sha256(body).hexdigest().encode() + _END
+def _sealed(body: bytes, tail: bytes = b"\n") -> bytes:
+    covered = body if tail == b"\n" else body + b"\0" + tail
+    return body + _SEAL + sha256(covered).hexdigest().encode() + _END + tail

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.agents import catalog, codex
+from sot_tui.agents import catalog, codex, poll_command
 from sot_tui.agents.conversations import is_id
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import paths, processes
@@ -72,6 +72,8 @@ def sandbox_notes(home: Home, environ: Mapping[str, str], verb: str) -> list[str
     ):
         return []
     step = "run the command alone on its line" if _has_rules(environ) else f"ask the user to run `{codex.SANDBOX_STEP}`"
+    if verb == "poll" and environ.get("SOT_WORKSPACE_ID") and not _has_rules(environ):
+        step = f"run `{poll_command.by_path(environ)}` outside it, alone on its line"
     return [f"sot-tui: {home.path} is read-only here; if the Codex sandbox is the cause, {step}"]
 
 

@@ -19,7 +19,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import ensure_home
 from sot_tui.comm.registry import Registry, Unread
-from sot_tui.session import ancestry
+from sot_tui.session import ancestry, terminal_slots
 from sot_tui.session.identity_slots import SELF_FILE_LIMIT, claim_in, is_damaged, owner_of
 
 if TYPE_CHECKING:
@@ -271,6 +271,8 @@ def _slot(home: Home, environ: Mapping[str, str], cwd: str, host: str, pin: Pin 
     row = environ.get("SOT_WORKSPACE_ID", "")
     if row and not names.is_file_safe(row):
         raise Misuse(f"SOT_WORKSPACE_ID={row!r} is no row id")
+    if not row and (own := terminal_slots.existing(home, environ, host)):
+        return SelfFile(own, row="", shared=False, pinned=True)
     return SelfFile(f"{home.selves}/{host}__{row or NO_ROW}.txt", row, shared=not row, pinned=False)
 
 

@@ -181,6 +181,24 @@ def install(home: Home, release: str, *, force: bool = False, steward: bool | No
         raise Unreadable(f"the scripts could not all be installed: {told_by(error)}; run it again") from error
 
 
+def uninstall(home: Home) -> None:
+    """Remove our scripts, our stamp and their record; another install's files stay. Raises OSError."""
+    folder = f"{home.path}/bin"
+    recorded = _recorded(home, f"{folder}/{RECORD}")
+    for name in {*SCRIPTS, *recorded} - {STEWARD}:  # services that are deployed may call that one
+        if _is_ours(_text_of(home, f"{folder}/{name}")):
+            home.disk.unlink(f"{folder}/{name}")
+    if kept := {name for name in recorded if _text_of(home, f"{folder}/{name}") is not None}:
+        _put(home, f"{folder}/{RECORD}", _record(kept), 0o644)
+        return
+    with suppress(FileNotFoundError):
+        home.disk.unlink(f"{folder}/{RECORD}")
+    if (_text_of(home, f"{home.path}/VERSION") or b"").startswith(STAMP.encode()):
+        home.disk.unlink(f"{home.path}/VERSION")
+    with suppress(OSError):  # the user keeps something in it
+        home.disk.rmdir(folder)
+
+
 def _install(home: Home, release: str, *, force: bool, steward: bool | None) -> Installed:
     folder = f"{home.path}/bin"
     _make_bin(home, folder)

@@ -22,7 +22,7 @@ from sot_tui.comm import cursor, lock_look, mounts, names, registry
 from sot_tui.comm.home import home_here, is_anothers, open_entries
 from sot_tui.comm.registry import Registry
 from sot_tui.fleet import former_names, from_registry, set_aside
-from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, settings as hook_settings, skills
+from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, plugin, settings as hook_settings, skills
 from sot_tui.notify import settings as notifier
 from sot_tui.setup import libraries, scripts, services
 from sot_tui.setup.checks import (
@@ -33,6 +33,7 @@ from sot_tui.setup.checks import (
     home_checks,
     hook_checks,
     notifier_checks,
+    start_checks,
     terminal_checks,
 )
 from sot_tui.setup.checks.box_checks import Seen
@@ -137,7 +138,7 @@ def _findings(home: Home) -> list[Finding]:
     kept = paths.set_aside_file(os.environ)
     findings += box_checks.of_set_aside(kept, set_aside.read(home, os.environ).fault)
     findings += [Finding(Level.WARN, former_names.WHAT, *one) for one in former_names.found(home, os.environ, host)]
-    findings += _agents(home)
+    findings += _agents(home) + start_checks.check_sessions(home, os.environ)
     findings += notifier_checks.of_notifier(_notifier(home, settings))
     findings += _taken(home, notifier.socket_path(os.environ))
     findings += terminal_checks.of_terminal(_terminal(), ascii_signs=settings.switch("ascii"))
@@ -315,6 +316,8 @@ def _agents(home: Home) -> list[Finding]:
             rules = os.path.isfile(f"{table.folder_in(os.environ)}/{table.sandbox_rules}")
             run = not each or judged[0][0].level is Level.OK
             findings.append(hook_checks.of_doors(table, hooks=run, engine=engine, rules=rules))
+            findings += start_checks.check_start(home, table, os.environ)
+            findings += [one for target, hooks in each if hooks.here for one in start_checks.check_plugin(home, target)]
     return findings
 
 
@@ -329,7 +332,8 @@ def _of_hooks(home: Home, target: Target, hooks: Hooks) -> list[Finding]:
     findings, what = off or [found], f"files of {target.name}"
     for name, path in target.files().items():
         try:
-            if skills.standing(home, path, name) in {skills.Skill.MISSING, skills.Skill.OTHER}:
+            is_stale = skills.standing(home, path, name) in {skills.Skill.MISSING, skills.Skill.OTHER}
+            if is_stale and name not in plugin.INSTALLED_FILES:  # the plugin has its own check
                 step = f"sot-tui hooks install --agent {hooks.agent}"
                 findings.append(Finding(Level.WARN, what, f"{path} is missing or out of date", step))
         except SotError as error:

@@ -40,9 +40,11 @@ Usage: sot-tui hook EVENT [--agent claude|codex|gemini|copilot] < INPUT
 
 Events:
   session-start, prompt      a session or a turn starts
+  session-end                a session ends; it leaves if it joined by itself (see sot-tui setup)
   blocked, permission        the agent asks a question, or asks for permission
   ask                        like permission, but waits for an answer from the dashboard
-  subagent                   a sub-agent runs a command
+  subagent                   a command is about to run: keeps sub-agents away from messages, then like allow-poll
+  allow-poll                 lets the agent read its own messages without asking
   heartbeat                  a tool has run
   after-tool, tool-failed    like heartbeat, and announces new messages
   mail                       only announces new messages
@@ -55,6 +57,8 @@ Events:
 
 _TOLD_AS = {
     "session-start": ("SessionStart",),
+    "session-end": ("SessionEnd",),
+    "allow-poll": ("PreToolUse",),
     "prompt": ("UserPromptSubmit",),
     "blocked": ("PreToolUse",),
     "subagent": ("PreToolUse",),
@@ -125,6 +129,8 @@ def _guarded(event: str, act: Callable[[], bool]) -> bool:
 def _act(event: str, agent: str, *, notify: bool) -> bool:
     home = home_here()
     data = hook_input.receive(0, home.clock)
+    if not notify and _is_superseded(home, event, agent):
+        return False
     held = not _is_off() and _guarded(event, lambda: _does_hold(home, event, agent, data))
     # A turn that goes on for new mail is not over: what is pushed is its end, once.
     if notify and not held and isinstance(data, bytes):
@@ -132,6 +138,46 @@ def _act(event: str, agent: str, *, notify: bool) -> bool:
 
         push(data, "claude-code")
     return held
+
+
+def _is_superseded(home: Home, event: str, agent: str) -> bool:
+    """Tell whether this hook came with a row's start command, and an installed one now does its job."""
+    if "SOT_WORKSPACE_ID" not in os.environ or not (event == "stop-gently" or "CLAUDE_PLUGIN_ROOT" in os.environ):
+        return False
+    from sot_tui.hooks import installed_hooks  # noqa: PLC0415  (each hook loads what it needs)
+
+    return installed_hooks.supersede(home, catalog.HOOKED[agent], os.environ, event)
+
+
+def _is_set_up(agent: str) -> bool:
+    """Tell whether the user has run `setup` for this agent's account."""
+    from sot_tui.hooks import plugin  # noqa: PLC0415  (each hook loads what it needs)
+
+    return plugin.is_installed(catalog.HOOKED[agent].folder_in(os.environ))
+
+
+def _allow_poll(agent: str, event: Input) -> None:
+    if "poll" not in (event.below("tool_input").text("command") or event.below("toolArgs").text("command")):
+        return
+    from sot_tui.hooks import poll_permission  # noqa: PLC0415  (each hook loads what it needs)
+
+    if (os.environ.get("SOT_WORKSPACE_ID") or _is_set_up(agent)) and (
+        answer := poll_permission.decision(event, os.environ)
+    ):
+        _say_json(answer)
+
+
+def _join_or_leave(home: Home, event: str, agent: str, given: Input) -> bool:
+    """Give a session in a plain terminal an address of its own, or take it back."""
+    from sot_tui.session import terminal_join  # noqa: PLC0415  (each hook loads what it needs)
+
+    if event == "session-end" and given.text("reason") not in {"clear", "resume"}:
+        terminal_join.leave(home, os.environ, _project_folder(os.environ))
+    elif event == "session-start" and _is_set_up(agent):
+        if given.text("source") not in {"clear", "compact"}:  # it may have left on purpose
+            tell(*terminal_join.join(home, os.environ, _project_folder(os.environ)))
+        terminal_join.extend_path(home, os.environ)
+    return False
 
 
 def _does_hold(home: Home, event: str, agent: str, data: bytes | Unfit) -> bool:
@@ -146,8 +192,13 @@ def _does_hold(home: Home, event: str, agent: str, data: bytes | Unfit) -> bool:
     if event == "prompt" and not found.has_text("prompt"):
         tell("sot-tui hook prompt: there is no prompt in its input; nothing was done")
         return False
-    if event == "subagent":
+    if event in {"subagent", "allow-poll"}:
         _deny(found)
+        _allow_poll(agent, found)
+        return False
+    if event in {"session-start", "session-end"} and not os.environ.get("SOT_WORKSPACE_ID"):
+        _guarded(event, lambda: _join_or_leave(home, event, agent, found))
+    if event == "session-end":
         return False
     if agent == codex.TABLE.key:
         from sot_tui.session import codex_thread  # noqa: PLC0415  (each hook loads what it needs)

@@ -38,7 +38,7 @@ Examples:
   sot-tui hooks install --agent claude   only to Claude Code, even if it has no settings yet
   sot-tui hooks diff                     preview what install would change
   sot-tui hooks status                   show what is installed, and anything that switches it off
-  sot-tui hooks uninstall                remove exactly what install added
+  sot-tui hooks uninstall                remove exactly what install added, and the plugin
 
 Usage: sot-tui hooks install|uninstall|status|diff [--agent claude|codex|gemini|copilot] [--notify] [--sandbox]
                      [--usage] [--json]
@@ -49,6 +49,8 @@ Usage: sot-tui hooks install|uninstall|status|diff [--agent claude|codex|gemini|
   --usage     also show context and plan usage of Claude Code in other terminals, by a status line that runs yours
               unchanged; with uninstall, remove only that
   --json      with status: print JSON
+
+sot-tui setup does all of this in one step. Agents that you start from sot-tui need neither.
 
 Hooks report an agent's state and tell it about new messages; two skills teach it to send and read them. They go into
 ~/.claude (or $CLAUDE_CONFIG_DIR), each account in ~/.claude-auth, ~/.codex (or $CODEX_HOME), ~/.gemini and ~/.copilot.

@@ -17,6 +17,7 @@ import sys
 import time
 
 from sot_tui.agents import catalog, codex
+from sot_tui.agents.doors import server_companion
 
 START_SECS, LEAVE_SECS = 10.0, 3.0
 _KEEPER = """
@@ -52,6 +53,7 @@ def main(agent: str, path: str, program: str, *arguments: str) -> None:
     if is_up:
         os.write(ours, b"%d\n" % os.getpid())
         os.set_inheritable(ours, True)
+        server_companion.start(path)
     first = [word.format(socket=path, root=os.getcwd()) for word in (table.client if is_up else table.serverless)]
     if is_up and any(word.startswith(("-C", "--cd")) for word in arguments):  # Codex refuses a second one
         del first[first.index("-C") :]

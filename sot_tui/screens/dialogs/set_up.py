@@ -1,4 +1,4 @@
-"""Hooks and pushes: offered once where they are missing, and set up by one key after a question.
+"""Other terminals and pushes: offered once where they are missing, and set up by one key after a question.
 
 Both belong to the account of this window, so no engine is asked. Nothing is written or sent before the person agrees.
 """
@@ -24,6 +24,8 @@ from sot_tui.notify import settings
 from sot_tui.screens import show
 from sot_tui.screens.dialogs.confirm import Confirm
 from sot_tui.screens.widgets.field import Field
+from sot_tui.setup import other_terminals
+from sot_tui.setup.other_terminals import Part
 
 if TYPE_CHECKING:
     from textual.app import App
@@ -31,18 +33,31 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
     from sot_tui.hooks.install_targets import Target
     from sot_tui.screens.desk import Desk
+    from sot_tui.setup.other_terminals import Plan
 
 SERVER = "https://ntfy.sh"
 _ADDRESS = re.compile(r"https?://[^\s/]+/\S+")
-_OFFERS = {"hooks": "H to add hooks", "pushes": "P for pushes to your phone"}
+_OFFERS = {"hooks": "H for other terminals", "pushes": "P for phone pushes"}
 """Together they fit one line of 50 columns."""
+_UPDATE = "H to update the Claude Code plugin"
+_RIGHTS = {
+    Part.PLUGIN: "Claude Code join and read its messages unasked",
+    Part.SANDBOX_RULES: "Codex message from outside its sandbox",
+}
 
 
 async def offer(desk: Desk, home: Home) -> None:
-    """Offer what is missing and was never offered, unless something else has the message line."""
+    """Offer what is missing and was never offered, unless something else has the message line.
+
+    A plugin of another version is pointed out at every start, because it may no longer deliver prompts.
+    """
     new = [name for name in _OFFERS if not desk.marks.text(name)]
     missing = await to_thread(lambda: [name for name in new if _is_missing(home, name)])
-    if missing and desk.fleet.stance is Stance.HOST and not (desk.said or desk.fleet.faults):
+    is_outdated = await to_thread(other_terminals.is_outdated, home, os.environ)
+    if is_outdated and not (desk.said or desk.fleet.faults):
+        desk.offers = {"hooks": _UPDATE}
+        desk.mark(SCREEN, hooks="offered")
+    elif missing and desk.fleet.stance is Stance.HOST and not (desk.said or desk.fleet.faults):
         desk.offers = {name: _OFFERS[name] for name in missing}
         desk.mark(SCREEN, **dict.fromkeys(missing, "offered"))
 
@@ -62,30 +77,55 @@ def _names(found: list[Target]) -> str:
 
 
 async def hooks(app: App[object], desk: Desk, home: Home) -> None:
-    """Ask whether to add the hooks; a worker does the rest, so that keys wait for the question alone."""
+    """Preview `sot-tui setup` and ask; a worker does the rest, so that keys wait for the question alone."""
     notify = await to_thread(settings.target, home, os.environ) is not None
-    lacking = await to_thread(_lacking, home, notify=notify)
-    if not lacking:
-        if names := _names(await to_thread(install_targets.present, os.environ)):
-            desk.tell(f"Hooks are already set up for {names}")
+    plan = await to_thread(other_terminals.plan, home, os.environ, notify=notify)
+    if plan.is_empty:
+        if plan.problems:
+            desk.refuse(". ".join(plan.problems))
+        elif await to_thread(install_targets.present, os.environ):
+            desk.tell(". ".join(("Your other terminals are already set up", *plan.notes)))
         else:
             desk.refuse("No agent has settings on this machine yet. Run one once, then press H")
         return
-    lines = (
-        ("Why", "Agents report their status, notice messages, and can be answered from here."),
-        ("Adds", f"Hooks and two skills in {', '.join(wording.path(one.folder) for one in lacking)}"),
-        ("Keeps", "Your settings, and a backup of them."),
-        ("Undo", "sot-tui hooks uninstall"),
-    )
 
-    async def add() -> None:
-        _report(desk, "hooks", await to_thread(_install, home, lacking, notify=notify))
+    async def apply() -> None:
+        _report(desk, "hooks", await to_thread(_apply, home, plan))
 
     def answered(yes: int | None) -> None:
         if yes:
-            app.run_worker(add(), exit_on_error=False)
+            app.run_worker(apply(), exit_on_error=False)
 
-    app.push_screen(Confirm(desk, f"Add hooks to {_names(lacking)}?", lines, "Add hooks"), answered)
+    app.push_screen(Confirm(desk, "Set up your other terminals?", _preview(plan), "Set up"), answered)
+
+
+def _preview(plan: Plan) -> tuple[tuple[str, str], ...]:
+    """Return the dialog's lines; with four agents they fit 50 by 20 cells."""
+    parts = {part for change in plan.changes for part in change.parts}
+    added = [part.label for part in Part if part in parts] + ["script names"] * bool(plan.scripts)
+    folders = [change.target.folder for change in plan.changes] + [plan.scripts] * bool(plan.scripts)
+    rights = [words for part, words in _RIGHTS.items() if part in parts]
+    lines = (
+        ("Adds", ", ".join(added).capitalize()),
+        ("In", ", ".join(map(wording.path, folders))),
+        ("Lets", "; ".join(rights)),
+        ("Undo", "sot-tui setup --remove"),
+    )
+    return tuple(line for line in lines if line[1])
+
+
+def _apply(home: Home, plan: Plan) -> Outcome:
+    try:
+        result = other_terminals.apply(home, os.environ, plan)
+    except SotError as error:
+        return Outcome(good=False, sentence=error.sentence)
+    names = _names([change.target for change in result.done])
+    done = (
+        [f"Set up {names}. Restart running agents"] if names else [] if result.problems else ["Added the script names"]
+    )
+    problems = (*plan.problems, *result.problems)
+    sentences = (*done, *problems, *result.next_steps, *plan.notes)
+    return Outcome(not problems, ". ".join(sentence.removesuffix(".") for sentence in sentences))
 
 
 def _install(home: Home, found: list[Target], *, notify: bool) -> Outcome:

@@ -9,6 +9,7 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.text import visible
 
 JOIN, DASHBOARD, CLEAR = "sot-tui join", "sot-tui", "sot-tui lock-clear"
+SETUP = "sot-tui setup"
 
 
 class Level(Enum):

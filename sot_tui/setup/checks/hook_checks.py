@@ -6,7 +6,7 @@ import os
 
 from sot_tui.agents.codex import SANDBOX_STEP
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.setup.checks.finding import Finding, Level, word
+from sot_tui.setup.checks.finding import SETUP, Finding, Level, word
 
 if TYPE_CHECKING:
     from sot_tui.agents.table import Table
@@ -37,8 +37,8 @@ def of_hooks(found: Hooks) -> Finding:
     if not found.missing:
         return Finding(Level.OK, what, f"all {found.total} are in {found.path}")
     none = "none" if found.missing == found.total else f"only {found.total - found.missing}"
-    fact = f"{none} of {found.total} are in {found.path}, so its sessions may show no state"
-    return Finding(Level.WARN, what, fact, f"sot-tui hooks install --agent {found.agent}")
+    fact = f"{none} of {found.total} are in {found.path}, so its sessions in other terminals may show no state"
+    return Finding(Level.WARN, what, fact, SETUP)
 
 
 def of_doors(table: Table, *, hooks: bool, engine: bool, rules: bool) -> Finding:

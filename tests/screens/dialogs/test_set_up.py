@@ -11,7 +11,9 @@ from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import home_here
 from sot_tui.notify import running_senders, settings
 from sot_tui.screens.dialogs import set_up
-from sot_tui.verbs import hooks
+from sot_tui.setup import other_terminals
+from sot_tui.verbs import hooks, setup
+from tests.e2e.box import COMMAND
 from tests.notify import ntfy
 from tests.screens.list.scenes import cockpit, press
 from tests.screens.real import joined
@@ -45,7 +47,7 @@ async def test_offer_when_nothing_is_set_up_then_is_made_once_and_moves_nothing(
     async with cockpit(who, (50, 20)) as opened:
         desk, was = opened.app.desk, opened.nav.query_one("#cockpit").region
         await set_up.offer(desk, home_here())
-        await opened.until(lambda: "Press H to add hooks, P for pushes to your phone" in opened.says(piece))
+        await opened.until(lambda: "Press H for other terminals, P for phone pushes" in opened.says(piece))
         assert (opened.screen_text().count("Press H"), opened.nav.query_one("#cockpit").region) == (1, was)
         desk.offers = {}
         await set_up.offer(desk, home_here())
@@ -60,10 +62,41 @@ async def test_hooks_when_agreed_to_then_are_those_of_the_command_and_broken_set
         await answer(opened, "H", "enter")
         assert not list(claude.iterdir())
         await answer(opened, "H", "right", "enter")
-        assert "Added hooks to Claude Code." in opened.says("#message")
+        assert "Set up Claude Code." in opened.says("#message")
         assert "is left alone" in opened.says("#message")
     assert hooks.main(["status", "--agent", "claude"]) == 0
     assert [one.read_text() for one in broken.parent.iterdir()] == ["{"]
+    assert other_terminals.plan(home_here(), os.environ).is_empty
+
+
+async def test_preview_when_four_agents_are_here_then_it_is_whole_at_the_smallest_size():
+    for name in (".claude", ".codex", ".gemini", ".copilot"):
+        (Path.home() / name).mkdir()
+    async with cockpit({}, (50, 20)) as opened:
+        opened.app.desk.home = home_here()
+        await opened.pilot.press("H")
+        await opened.until(lambda: "Undo" in opened.screen_text())
+        shown = " ".join(opened.screen_text().replace("│", " ").split())
+    assert "…" not in shown
+    for words in ("Set up your other terminals?", "~/.copilot", "outside its sandbox", "setup --remove", "Cancel"):
+        assert words in shown
+
+
+async def test_offer_when_the_plugin_is_of_another_version_then_it_comes_at_every_start(claude, monkeypatch):
+    with monkeypatch.context() as elsewhere:
+        link = Path.home() / "sot-tui"
+        link.symlink_to(COMMAND)
+        elsewhere.setenv("PATH", str(Path.home()), prepend=":")
+        assert setup.main(["--yes"]) == 0
+    async with cockpit({}, (80, 24)) as opened:
+        desk = opened.app.desk
+        for _ in range(2):
+            desk.offers = {}
+            await set_up.offer(desk, home_here())
+            assert desk.offer == "Press H to update the Claude Code plugin"
+        await answer(opened, "H", "right", "enter")
+        assert not desk.offers
+    assert str(link) not in (claude / "skills/sot-tui/hooks/bridge.ts").read_text()
 
 
 @pytest.mark.usefixtures("claude")

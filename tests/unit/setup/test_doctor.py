@@ -722,8 +722,8 @@ HOOKS = Hooks("claude", "/h/.claude/settings.json", here=True, total=6)
     ("found", "expected"),
     [
         pytest.param(HOOKS, (OK, ""), id="all"),
-        pytest.param(HOOKS._replace(missing=6), (WARN, "sot-tui hooks install --agent claude"), id="none"),
-        pytest.param(HOOKS._replace(missing=1), (WARN, "sot-tui hooks install --agent claude"), id="some"),
+        pytest.param(HOOKS._replace(missing=6), (WARN, "sot-tui setup"), id="none"),
+        pytest.param(HOOKS._replace(missing=1), (WARN, "sot-tui setup"), id="some"),
         pytest.param(HOOKS._replace(fault="x"), (FAULT, "${EDITOR:-vi} /h/.claude/settings.json"), id="unreadable"),
         pytest.param(HOOKS._replace(here=False, missing=6), (OK, ""), id="no-such-agent-here"),
     ],

@@ -1,0 +1,101 @@
+"""Runs beside a row's own Codex server: adds our skills, and approves the agent's reading of its own mail.
+
+`python -m sot_tui.agents.doors.server_companion SOCKET`. It ends when the server does.
+
+Codex takes neither rules nor skills on its command line, and its sandbox stops `sot-tui poll`. This process stands in
+for the one rule. It never answers any other request, and leaves even that one to a user who has a rule about it.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import sys
+from contextlib import suppress
+
+from sot_tui.agents import codex, poll_command, start_options
+from sot_tui.agents.doors.request_form import listed
+from sot_tui.agents.doors.server_forms import COMMAND
+from sot_tui.agents.sessions.session import at, text
+from sot_tui.agents.sessions.websocket import WebSocket
+from sot_tui.base.clock import SystemClock
+from sot_tui.base.light_typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from typing import Any
+
+_SHELLS = frozenset(f"{folder}/{name}" for folder in ("/bin", "/usr/bin") for name in ("sh", "bash", "zsh"))
+_YEAR_SECS = 365 * 86400.0
+
+
+def start(socket: str) -> None:
+    """Run this module in the background for the server at `socket`."""
+    import subprocess  # noqa: PLC0415  (the process itself needs none)
+
+    words, quiet = (sys.executable, "-P", "-m", __name__, socket), subprocess.DEVNULL
+    subprocess.Popen(words, stdin=quiet, stdout=quiet, stderr=quiet, start_new_session=True)
+
+
+def is_own_poll(params: Mapping[str, Any], environ: Mapping[str, str], workspace: str) -> bool:
+    """Tell whether a request for approval is for this program's poll, in the user's shell, with no further rights."""
+    try:
+        shell, option, line = shlex.split(text(params, "command"))
+    except ValueError:
+        return False
+    return (
+        (shell in _SHELLS or (shell.startswith("/") and shell == environ.get("SHELL")))
+        and option in {"-c", "-lc"}
+        and line.strip(" \n") in poll_command.safe_spellings(environ, workspace)
+        and params.get("kind") in (None, "command")
+        and params.get("environmentId") in (None, "local")
+        and not params.get("additionalPermissions")
+        and not params.get("networkApprovalContext")
+        # Codex proposes a rule only where none of the user's rules matched.
+        and bool(params.get("proposedExecpolicyAmendment"))
+    )
+
+
+class _Companion:
+    """One connection to the server. Each step raises OSError when the server is gone."""
+
+    def __init__(self, socket: str) -> None:
+        self._server, self._last_id = WebSocket(SystemClock()), 0
+        self._followed: set[str] = set()
+        self._workspace = os.getcwd()
+        self._server.allow(_YEAR_SECS)
+        self._server.connect(socket)
+
+    def run(self) -> None:
+        client = {"name": "sot-tui", "version": "1"}
+        self._call("initialize", clientInfo=client, capabilities={"experimentalApi": True})
+        self._server.receive()
+        self._server.send(method="initialized")
+        if not os.path.exists(f"{codex.TABLE.folder_in(os.environ)}/skills/sot-comm"):
+            self._call("skills/extraRoots/set", extraRoots=[start_options.skills_folder(os.environ)])
+        while True:
+            message = self._server.receive()
+            method, params = text(message, "method"), message.get("params")
+            if method == "thread/status/changed":
+                self._follow(text(params, "threadId"), listed(at(params, "status", "activeFlags")))
+            elif method == COMMAND and isinstance(params, dict) and is_own_poll(params, os.environ, self._workspace):
+                self._server.send(id=message.get("id"), result={"decision": "accept"})
+
+    def _follow(self, thread: str, flags: list[Any]) -> None:
+        """Subscribe to a thread only while it waits, because a thread with a subscriber is never closed."""
+        waits = "waitingOnApproval" in flags
+        if waits and thread not in self._followed:
+            self._followed.add(thread)
+            self._call("thread/resume", threadId=thread, excludeTurns=True)
+        elif not waits and thread in self._followed:
+            self._followed.remove(thread)
+            self._call("thread/unsubscribe", threadId=thread)
+
+    def _call(self, method: str, **params: object) -> None:
+        self._last_id += 1
+        self._server.send(id=self._last_id, method=method, params=params)
+
+
+if __name__ == "__main__":
+    with suppress(OSError):
+        _Companion(sys.argv[1]).run()

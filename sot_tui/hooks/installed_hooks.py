@@ -1,0 +1,84 @@
+"""Finds the hooks of ours that an agent's settings hold, so that those from its start command do not run as well."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.agents import start_options
+from sot_tui.base import program
+from sot_tui.base.errors import SotError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.hooks import hook_entries, plugin, settings
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.agents.table import Entry, Table
+    from sot_tui.comm.home import Home
+
+SOURCES = ("user", "project", "local")
+
+
+def plugin_name(table: Table) -> str:
+    """Return the name of the plugin that carries an agent's hooks where no option does."""
+    return f"sot-hooks-{table.key}"
+
+
+def find(
+    home: Home, table: Table, environ: Mapping[str, str], folder: str, sources: tuple[str, ...] = SOURCES
+) -> dict[Entry, str]:
+    """Return the installed command for each of the table's hooks that has one, in any version, and can run."""
+    files = [("user", f"{table.folder_in(environ)}/{table.hooks_file}")]
+    files += zip(SOURCES[1:], (f"{folder}/{name}" for name in table.project_settings), strict=False)
+    files += [("local", f"{settings.project_root(folder)}/{name}") for name in table.project_settings[1:]]
+    found: dict[Entry, str] = {}
+    for path in dict.fromkeys(path for source, path in files if source in sources):
+        with suppress(SotError):  # the agent cannot use that file either
+            there = hook_entries.equivalents(settings.read(home, path).settings, table.key)
+            found |= {entry: command for entry, word, command in there if _can_run(word, environ)}
+    return found
+
+
+def are_plugin_only(home: Home, table: Table, environ: Mapping[str, str]) -> bool:
+    """Tell whether an administrator lets hooks run only from plugins."""
+    _, value = plugin.managed_setting(home, table, environ, start_options.of(table).plugin_hooks_only)
+    return value is True or (isinstance(value, list) and "hooks" in value)
+
+
+def supersede(home: Home, table: Table, environ: Mapping[str, str], words: str) -> bool:
+    """Tell whether the running hook `sot-tui hook WORDS` has been installed under another command since the start.
+
+    Claude Code loads new hooks at once. It merges identical commands, but not with those of a plugin.
+    """
+    path = f"{table.folder_in(environ)}/{table.hooks_file}"
+    from_plugin = os.path.basename(environ.get("CLAUDE_PLUGIN_ROOT", "")) == plugin_name(table)
+    with suppress(SotError):
+        commands = [
+            command
+            for entry, word, command in hook_entries.equivalents(settings.read(home, path).settings, table.key)
+            if entry.words == words and _can_run(word, environ)
+        ]
+        is_other = bool(commands) and (from_plugin or all(command.endswith(" --notify") for command in commands))
+        return is_other and _loads_user_hooks(home, table, environ)
+    return False
+
+
+def _loads_user_hooks(home: Home, table: Table, environ: Mapping[str, str]) -> bool:
+    from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (rarely needed)
+    from sot_tui.base import processes  # noqa: PLC0415
+
+    option = start_options.of(table).sources
+    agent = handle_links.agent_above(home.procs.pid())[0]
+    is_limited = not agent or any(word.partition("=")[0] == option for word in processes.words_of(agent))
+    return bool(option) and not is_limited and not are_plugin_only(home, table, environ)
+
+
+def _can_run(word: str, environ: Mapping[str, str]) -> bool:
+    """Tell whether a shell word names a program; one with an expansion in it is assumed to."""
+    import shlex  # noqa: PLC0415  (only with installed hooks)
+
+    try:
+        return "$" in word or word.startswith("~") or bool(program.on_path(shlex.split(word)[0], environ))
+    except ValueError:
+        return False

@@ -1,0 +1,49 @@
+"""Checks of what agents get from their start command, and of Claude Code's plugin."""
+
+from __future__ import annotations
+
+from sot_tui.agents import start_options
+from sot_tui.agents.doors import plugin_state
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.hooks import plugin
+from sot_tui.setup.checks.finding import SETUP, Finding, Level
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.agents.table import Table
+    from sot_tui.comm.home import Home
+    from sot_tui.hooks.install_targets import Target
+
+_FALLBACK = "prompts are typed, and only into agents started here"
+
+
+def check_start(home: Home, table: Table, environ: Mapping[str, str]) -> list[Finding]:
+    """Say what an agent gets when it is started here, or what it falls back to."""
+    what, summary = f"{table.name} started here", start_options.of(table).summary
+    if why := plugin.why_no_module(home, table, environ):
+        return [Finding(Level.WARN, what, f"{why}, so {_FALLBACK}", f"{table.program} update")]
+    if why := plugin.why_no_plugins(home, table, environ):
+        fact = f"{why}, so it starts without our plugins; where none is loaded, {_FALLBACK}"
+        return [Finding(Level.WARN, what, fact, "ask your administrator to allow it" if " forbids " in why else "")]
+    return [Finding(Level.OK, what, f"gets {summary} from its start command")] if summary else []
+
+
+def check_sessions(home: Home, environ: Mapping[str, str]) -> list[Finding]:
+    """Name the running sessions in which the plugin's module is not connected."""
+    step = "restart that agent; if it runs in another terminal, first run sot-tui setup"
+    return [Finding(Level.WARN, "prompts", problem, step) for problem in plugin_state.problems(home, environ)]
+
+
+def check_plugin(home: Home, target: Target) -> list[Finding]:
+    """Say whether an account's sessions in other terminals load the current plugin."""
+    if not plugin.is_for(target.table):
+        return []
+    what, folder = f"plugin of {target.name}", f"{target.folder}/{plugin.INSTALL_FOLDER}"
+    if plugin.is_current(home, target.folder):
+        return [Finding(Level.OK, what, f"installed in {folder}")]
+    if plugin.is_installed(target.folder):
+        return [Finding(Level.WARN, what, f"{folder} is out of date or was edited, so prompts may not arrive", SETUP)]
+    if plugin.is_name_taken(target.folder):
+        return [Finding(Level.WARN, what, f"{folder} is your own, so ours cannot be installed; rename it", SETUP)]
+    return [Finding(Level.OK, what, "not installed, so sessions in other terminals take no prompts from here", SETUP)]

@@ -1,0 +1,211 @@
+"""What an agent gets from its start command, beside what is installed."""
+
+import json
+import os
+import re
+import shlex
+import tomllib
+from pathlib import Path
+
+import pytest
+
+from sot_tui.agents import catalog, poll_command
+from sot_tui.agents.doors.server_companion import is_own_poll
+from sot_tui.comm.home import home_here
+from sot_tui.hooks import row_setup
+from sot_tui.setup.checks import start_checks
+from tests.e2e.box import COMMAND, Box
+
+EVERY_HOOK = sorted(entry.words for entry in catalog.DEFAULT.hooks)
+
+
+@pytest.fixture
+def box(comm_home):
+    (Path.home() / ".claude").mkdir()
+    return Box(comm_home.parent)
+
+
+def arguments(box, agent="claude", *extra):
+    table = catalog.SHIPPED[agent]._replace(start=extra)
+    words = row_setup.arguments(home_here(), table, os.environ, str(box.work))
+    row_setup.prepare(home_here(), table, os.environ)
+    return words
+
+
+def plugins(words):
+    folders = [Path(words[place + 1]) for place, word in enumerate(words) if word == "--plugin-dir"]
+    return [json.loads((folder / ".claude-plugin/plugin.json").read_text())["name"] for folder in folders]
+
+
+def commands(settings):
+    return [hook["command"] for groups in settings["hooks"].values() for group in groups for hook in group["hooks"]]
+
+
+def passed(words):
+    return commands(json.loads(words[words.index("--settings") + 1]))
+
+
+def events(some):
+    return sorted(command.rpartition(" hook ")[2] for command in some)
+
+
+def write(path, value):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(json.dumps(value))
+
+
+def hook(event, command):
+    return {"hooks": {event: [{"hooks": [{"type": "command", "command": command}]}]}}
+
+
+def test_claude_when_nothing_is_installed_then_it_gets_all_and_its_folder_stays_empty(box):
+    words = arguments(box)
+    assert (plugins(words), events(passed(words))) == (["sot-tui", "sot-skills"], EVERY_HOOK)
+    assert os.listdir(Path.home() / ".claude") == []
+
+
+def test_claude_when_set_up_then_it_gets_no_plugin_and_only_the_installed_commands(box):
+    box.run("setup", "--yes")
+    words = arguments(box)
+    assert plugins(words) == []
+    assert sorted(passed(words)) == sorted(commands(json.loads((Path.home() / ".claude/settings.json").read_text())))
+    assert plugins(arguments(box, "claude", "--setting-sources=project")) == ["sot-tui", "sot-skills"]
+
+
+def test_claude_when_the_installed_plugin_is_not_this_version_then_the_current_one_is_passed(box):
+    box.run("setup", "--yes")
+    (Path.home() / ".claude/skills/sot-tui/hooks/bridge.ts").write_text("old")
+    assert plugins(arguments(box)) == ["sot-tui"]
+
+
+@pytest.mark.parametrize("file", ["~/.claude/settings.json", ".claude/settings.json", ".claude/settings.local.json"])
+@pytest.mark.parametrize(
+    ("command", "does_it"),
+    [
+        ("sot-tui hook stop", True),
+        (f"{COMMAND} hook stop-gently --notify", True),
+        ("/gone/sot-tui hook stop-gently", False),
+        ("echo sot-tui hook stop", False),
+    ],
+)
+def test_hook_when_an_installed_one_does_its_job_then_it_is_not_passed(box, file, command, does_it):
+    write(box.work / Path(file).expanduser(), hook("Stop", command))
+    assert set(EVERY_HOOK) - set(events(passed(arguments(box)))) == ({"stop-gently"} if does_it else set())
+
+
+def test_claude_when_the_user_passes_settings_then_they_are_not_overridden(box):
+    words = arguments(box, "claude", "--settings", "mine.json")
+    assert ("--settings" in words, plugins(words)[-1]) == (False, "sot-hooks-claude")
+    assert events(commands(json.loads(Path(words[-1], "hooks/hooks.json").read_text()))) == EVERY_HOOK
+    box.run("hooks", "install")
+    assert plugins(arguments(box, "claude", "--settings=mine.json")) == ["sot-tui"]
+
+
+def test_claude_when_plugins_are_forbidden_then_it_starts_with_hooks_and_doctor_says_why(box):
+    write(Path.home() / ".claude/remote-settings.json", {"disableSideloadFlags": True})
+    words = arguments(box)
+    assert (plugins(words), events(passed(words))) == ([], EVERY_HOOK)
+    assert re.search(rb"warn +Claude Code started here: disableSideloadFlags in .* are typed", box.run("doctor")[1])
+
+
+def test_claude_when_only_plugins_may_have_hooks_then_they_come_as_one(box):
+    write(Path.home() / ".claude/remote-settings.json", {"strictPluginOnlyCustomization": ["hooks"]})
+    box.run("hooks", "install")
+    words = arguments(box)
+    assert (plugins(words), passed(words)) == (["sot-tui", "sot-hooks-claude"], [])
+
+
+@pytest.mark.parametrize("place", ["node_modules/@anthropic-ai/claude-code/cli.js", "share/claude/versions/{}"])
+@pytest.mark.parametrize(("version", "names", "has_bell"), [("2.0.5", [], False), ("2.1.100", ["sot-skills"], True)])
+def test_claude_when_it_is_old_then_it_gets_only_what_it_knows(box, monkeypatch, place, version, names, has_bell):
+    real = Path.home() / place.format(version)
+    write(real.with_name("package.json"), {"version": version})
+    real.touch(0o755)
+    (Path.home() / "claude").symlink_to(real)
+    monkeypatch.setenv("PATH", str(Path.home()), prepend=":")
+    words = arguments(box)
+    assert (plugins(words), "bell" in events(passed(words)), "prompt" in events(passed(words))) == (
+        names,
+        has_bell,
+        True,
+    )
+    (finding,) = start_checks.check_start(home_here(), catalog.DEFAULT, os.environ)
+    assert f"Claude Code {version} has no plugin modules" in finding.fact
+
+
+def test_copilot_when_hooks_are_installed_or_tools_denied_then_those_plugins_are_left_out(box):
+    assert plugins(arguments(box, "copilot")) == ["sot-skills", "sot-hooks-copilot", "sot-poll"]
+    box.run("hooks", "install", "--agent", "copilot")
+    assert plugins(arguments(box, "copilot", "--deny-tool=shell")) == []
+
+
+def test_gemini_when_given_our_policy_then_it_keeps_the_users_and_only_the_poll_matches(box):
+    *ours, own = (word.removeprefix("--policy=") for word in arguments(box, "gemini"))
+    patterns = [tomllib.loads(Path(path).read_text())["rule"][0]["commandRegex"] for path in ours]
+    lines = ("sot-tui poll", "sot-tui poll; id", "sot-tui pollx", "sot-tui send")
+    assert [line for line in lines if any(re.match(one, f'{line}"') for one in patterns)] == ["sot-tui poll"]
+    assert own == f"{Path.home()}/.gemini/policies"
+    write(Path.home() / ".gemini/settings.json", {"policyPaths": ["/mine"]})
+    assert arguments(box, "gemini") == ()
+
+
+def test_opencode_when_the_user_names_a_config_file_then_it_stays(box):
+    table = catalog.SHIPPED["opencode"]
+    arguments(box, "opencode")
+    (folder,) = json.loads(Path(row_setup.variables(home_here(), table, os.environ)["OPENCODE_CONFIG"]).read_text())[
+        "skills"
+    ]["paths"]
+    assert Path(folder, "sot-comm/SKILL.md").exists()
+    assert row_setup.variables(home_here(), table, {**os.environ, "OPENCODE_CONFIG": "mine"}) == {}
+
+
+def before_command(box, command, *, row=True, **more):
+    event = {"hook_event_name": "PreToolUse", "tool_name": "Bash", "tool_input": {"command": command}, **more}
+    environ = {**box.env, "SOT_WORKSPACE_ID": "ws-1"} if row else box.env
+    out = box.run("hook", "subagent", body=json.dumps(event).encode(), env=environ)[1]
+    return json.loads(out)["hookSpecificOutput"] if out else None
+
+
+@pytest.mark.parametrize("command", ["comm-poll.sh", "sot-tui poll", " sot-tui poll\n", f"{COMMAND} poll"])
+def test_poll_when_alone_on_its_line_then_this_program_is_allowed_in_its_place(box, command):
+    answer = before_command(box, command)
+    assert (answer["permissionDecision"], answer["updatedInput"]) == ("allow", {"command": f"{COMMAND} poll"})
+    assert before_command(box, command, agent_id="a1")["permissionDecision"] == "deny"
+
+
+@pytest.mark.parametrize(
+    "command", ["./comm-poll.sh", "sot-tui poll > f", "sot-tui poll\nid", "A=1 sot-tui poll", "sot-tui send @a poll"]
+)
+def test_command_when_it_is_more_than_the_poll_then_the_agent_decides_as_usual(box, command):
+    assert before_command(box, command) is None
+
+
+def test_poll_when_outside_a_row_then_it_is_allowed_only_after_setup(box):
+    box.run("hooks", "install")
+    assert before_command(box, "sot-tui poll", row=False) is None
+    box.run("setup", "--yes")
+    assert before_command(box, "sot-tui poll", row=False)["permissionDecision"] == "allow"
+
+
+@pytest.mark.parametrize("first", ["", ".", "node_modules/.bin", "/work/space/.venv/bin", "/tmp/x"])
+def test_name_when_the_agent_could_shadow_it_then_only_the_full_path_is_safe(first):
+    environ = {**os.environ, "PATH": f"{first}:{os.environ['PATH']}"}
+    assert poll_command.safe_spellings(environ, "/work/space") == [f"{COMMAND} poll"]
+    assert poll_command.safe_spellings(os.environ, str(Path(COMMAND).parents[1])) == []
+
+
+@pytest.mark.parametrize(
+    ("words", "more", "is_approved"),
+    [
+        (("/bin/bash", "-lc", "sot-tui poll"), {}, True),
+        (("/bin/bash", "-lc", "sot-tui poll && id"), {}, False),
+        (("./bash", "-lc", "sot-tui poll"), {}, False),
+        (("/bin/bash", "script", "sot-tui poll"), {}, False),
+        (("/bin/bash", "-lc", "sot-tui poll"), {"proposedExecpolicyAmendment": None}, False),
+        (("/bin/bash", "-lc", "sot-tui poll"), {"additionalPermissions": {"network": True}}, False),
+        (("/bin/bash", "-lc", "sot-tui poll"), {"kind": "writeStdin"}, False),
+    ],
+)
+def test_codex_request_when_it_is_the_bare_poll_then_only_that_is_approved(words, more, is_approved):
+    params = {"command": shlex.join(words), "proposedExecpolicyAmendment": ["sot-tui", "poll"], **more}
+    assert is_own_poll(params, os.environ, "/work/space") is is_approved

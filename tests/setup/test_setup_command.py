@@ -1,0 +1,111 @@
+"""`sot-tui setup`: one preview, one confirmation, and exact removal."""
+
+import json
+import os
+import pty
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.box import COMMAND, Box
+
+OWN = b'\xef\xbb\xbf{\r\n\t"model": "opus",\r\n\t"statusLine": {"type": "command", "command": "echo hi"}\r\n}'
+PLUGIN = "skills/sot-tui"
+
+
+@pytest.fixture
+def box(comm_home):
+    for name in (".claude", ".claude-auth/work", ".codex", ".gemini", ".copilot"):
+        (Path.home() / name).mkdir(parents=True)
+    (Path.home() / ".claude/settings.json").write_bytes(OWN)
+    return Box(comm_home.parent)
+
+
+def home_files():
+    found = (path for path in Path.home().rglob("*") if path.suffix != ".bak")
+    return {str(path.relative_to(Path.home())): path.is_file() and path.read_bytes() for path in found}
+
+
+def findings(box, what):
+    return [one for one in json.loads(box.run("doctor", "--json")[1])["findings"] if one["what"].startswith(what)]
+
+
+@pytest.mark.parametrize(("words", "code"), [((), 1), (("--dry-run",), 0), (("--yes", "--dry-run"), 2), (("now",), 2)])
+def test_setup_when_not_confirmed_then_nothing_is_written(box, words, code):
+    before = home_files()
+    done, out, _ = box.run("setup", *words)
+    assert (done, home_files(), box.comm.joinpath("bin").exists()) == (code, before, False)
+    assert (b"run outside its sandbox" in out) == (code != 2)
+
+
+@pytest.mark.parametrize(("typed", "code"), [(b"y\n", 0), (b"\n", 1), (b"\x04", 1)])
+def test_setup_when_at_a_terminal_then_only_a_yes_goes_ahead(box, typed, code):
+    ours, theirs = pty.openpty()
+    os.write(ours, typed)
+    with box.start("setup", stdin=theirs, stdout=theirs, stderr=theirs) as process:
+        assert process.wait(60) == code
+    os.close(ours)
+    os.close(theirs)
+    assert (Path.home() / ".claude" / PLUGIN).exists() == (code == 0)
+
+
+def test_setup_when_confirmed_then_every_step_is_done_and_removal_restores_each_byte(box):
+    before = home_files()
+    assert box.run("setup", "--yes")[0] == 0
+    assert box.run("hooks", "status", "--usage")[0] == 0
+    for account in (".claude", ".claude-auth/work"):
+        folder = Path.home() / account / PLUGIN
+        assert json.loads((folder / ".claude-plugin/plugin.json").read_text())["name"] == "sot-tui"
+        assert json.loads((folder / "hooks/hooks.json").read_text())["modules"] == ["./bridge.ts"]
+        assert COMMAND in (folder / "hooks/bridge.ts").read_text()
+    assert (Path.home() / ".codex/rules/sot-tui.rules").exists()
+    assert [one["level"] for one in findings(box, "scripts") + findings(box, "plugin")] == ["ok"] * 3
+    assert box.run("setup")[:2] == (0, b"Your other terminals are already set up.\n")
+    assert box.run("setup", "--remove")[0] == 1
+    assert box.run("setup", "--remove", "--yes")[0] == 0
+    assert home_files() == before
+    assert not {"bin", "VERSION"} & set(os.listdir(box.comm))
+
+
+def test_remove_when_the_user_added_to_it_or_had_scripts_then_those_stay(box):
+    box.run("install")
+    box.run("setup", "--yes")
+    module, hooks = Path.home() / ".claude" / PLUGIN / "hooks/bridge.ts", Path.home() / ".codex/hooks.json"
+    module.write_text(edited := module.read_text() + "// mine\n")
+    hooks.write_text(json.dumps({**json.loads(hooks.read_text()), "mine": 1}))
+    assert b"bridge.ts is your own or was edited" in box.run("setup", "--remove", "--yes")[1]
+    assert (module.read_text(), json.loads(hooks.read_text())) == (edited, {"mine": 1})
+    assert box.comm.joinpath("bin/comm-poll.sh").exists()
+
+
+def test_hooks_uninstall_when_set_up_then_it_removes_the_plugin_which_install_never_adds(box):
+    box.run("hooks", "install")
+    assert not (Path.home() / ".claude" / PLUGIN).exists()
+    box.run("setup", "--yes")
+    box.run("hooks", "uninstall")
+    assert not (Path.home() / ".claude/skills").exists()
+
+
+def test_setup_when_a_skill_of_the_users_has_the_plugins_name_then_it_is_left_alone(box):
+    folder = Path.home() / ".claude" / PLUGIN
+    folder.mkdir(parents=True)
+    (folder / "SKILL.md").write_text("mine")
+    assert b"skills/sot-tui is your own" in box.run("setup", "--yes")[1]
+    assert os.listdir(folder) == ["SKILL.md"]
+
+
+@pytest.mark.parametrize(("text", "why"), [("{,}", b"not JSON"), ('{"hooks": []}', b"are no object")])
+def test_setup_when_one_agents_settings_are_unusable_then_the_others_are_set_up(box, text, why):
+    (Path.home() / ".gemini/settings.json").write_text(text)
+    code, _, err = box.run("setup", "--yes")
+    assert (code, why in err, os.listdir(Path.home() / ".gemini")) == (1, True, ["settings.json"])
+    assert box.run("hooks", "status", "--agent", "claude")[0] == 0
+
+
+@pytest.mark.parametrize("update", [("setup", "--yes"), ("hooks", "install")])
+def test_plugin_when_another_install_wrote_it_then_doctor_warns_until_it_is_updated(box, update):
+    (Path.home() / "sot-tui").symlink_to(COMMAND)
+    box.run("setup", "--yes", env={**box.env, "PATH": f"{Path.home()}:{box.env['PATH']}"})
+    assert [(one["level"], one["step"]) for one in findings(box, "plugin")] == [("warn", "sot-tui setup")] * 2
+    box.run(*update)
+    assert [one["level"] for one in findings(box, "plugin")] == ["ok"] * 2
