@@ -8,6 +8,7 @@ was written in it under a name of its own, so none writes over another's, and wh
 
 from __future__ import annotations
 
+import asyncio
 import os
 import zlib
 from dataclasses import dataclass, replace
@@ -131,6 +132,9 @@ class DraftBox:
         self._say, self._filed = say, filed
         self._by_slot: dict[str, Draft] = {}
         self._window = os.urandom(4).hex()
+        self._in_order = asyncio.Lock()
+        """Held while a draft is written, removed or looked for: over the socket, commands can overtake each other."""
+        self._dropping: set[str] = set()
 
     def get(self, slot: str) -> Draft | None:
         """Return the draft of a slot, if there is one."""
@@ -179,8 +183,10 @@ class DraftBox:
     async def load(self, *, again: bool = False) -> None:
         """Take up what other windows keep, or kept; `again` also forgets what one of them has sent or deleted."""
         idle = {one.name: one.kept for one in self._by_slot.values() if not (one.writing or one.sending)}
+        # A draft that is sent meanwhile may still be in the answer, and must not come back.
+        names = self._dropping | {draft.name for draft in self._by_slot.values()}
         loaded = await self._client.do(LoadDrafts())
-        names = {draft.name for draft in self._by_slot.values()}
+        names |= {draft.name for draft in self._by_slot.values()}
         for kept in loaded.drafts:
             if kept.slot not in names:
                 slot = kept.slot.partition(_OF)[0]
@@ -211,9 +217,10 @@ class DraftBox:
             draft.name = f"{draft.slot}{_OF}{self._window}"
             now = draft.frozen()
         draft.kept, draft.at = now, stamp(self._client.now())
-        outcome = await self._client.do(KeepDraft(now))
+        async with self._in_order:
+            outcome = await self._client.do(KeepDraft(now))
         if outcome.good and taken:
-            outcome = await self._client.do(DropDraft(taken))
+            outcome = await self._remove(taken)
         if not outcome.good:
             draft.kept = None
             self._say(outcome)
@@ -224,7 +231,15 @@ class DraftBox:
             del self._by_slot[draft.slot]
         if draft.kept is not None:
             draft.kept = None
-            self._say(await self._client.do(DropDraft(draft.name)))
+            self._say(await self._remove(draft.name))
+
+    async def _remove(self, name: str) -> Outcome:
+        self._dropping.add(name)
+        try:
+            async with self._in_order:
+                return await self._client.do(DropDraft(name))
+        finally:
+            self._dropping.discard(name)
 
     async def settle(self) -> None:
         """Keep what is not kept yet: the dashboard ends."""
@@ -259,7 +274,8 @@ class DraftBox:
         """Tell whether another window has sent or deleted a draft. If so it is marked as refused, once."""
         if draft.kept is None:
             return False
-        loaded = await self._client.do(LoadDrafts())
+        async with self._in_order:
+            loaded = await self._client.do(LoadDrafts())
         if loaded.faults or draft.name in {kept.slot for kept in loaded.drafts}:
             return False
         draft.kept, draft.refused = None, _SENT_ELSEWHERE

@@ -17,8 +17,6 @@ if TYPE_CHECKING:
     from sot_tui.screens.messages.drafts import Draft
 
 GONE = "it is no longer in the list"
-_UNKNOWN_COMMAND = "there is no command"
-_OLD_DAEMON = "an older version is still running. Run `sotd restart`, or close the older dashboard"
 
 
 async def send_text(desk: Desk, recipient: str, text: str, source: str) -> PromptOutcome:
@@ -41,8 +39,7 @@ async def send_text(desk: Desk, recipient: str, text: str, source: str) -> Promp
         return PromptOutcome(good=False, sentence=error.sentence)
     if outcome.good:
         return PromptOutcome(good=True, id=outcome.id or prompt_id, delivered=outcome.delivered)
-    reason = outcome.sentence.removeprefix("Not sent: ")
-    return PromptOutcome(good=False, sentence=_OLD_DAEMON if reason.startswith(_UNKNOWN_COMMAND) else reason)
+    return PromptOutcome(good=False, sentence=outcome.sentence.removeprefix("Not sent: "))
 
 
 def describe_sent(outcome: PromptOutcome, what: str, name: str) -> str:

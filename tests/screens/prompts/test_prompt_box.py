@@ -10,6 +10,7 @@ from sot_tui.engine.client import (
     AnswerDialog,
     EditPrompt,
     KeptDraft,
+    LoadDrafts,
     Outcome,
     PromptOutcome,
     Send,
@@ -116,14 +117,14 @@ async def test_refusal_when_the_user_has_moved_on_then_the_box_stays_closed_and_
 
     async def refuse(_):
         await answer.wait()
-        return PromptOutcome(False, "there is no command 'send_prompt'")
+        return PromptOutcome(False, "Not sent: the queue is full")
 
     async with cockpit(IDLE) as one:
         one.engine.answers[SendPrompt] = refuse
         await press(one, "r", *"go", "enter", "j")
         assert kept(one.engine) == ["go"]
         answer.set()
-        await one.until(lambda: "an older version is still running" in one.says("#message"))
+        await one.until(lambda: "Not sent to a: the queue is full" in one.says("#message"))
         assert (typed(one), one.lines.selected, kept(one.engine)) == (None, "b-box", ["go"])
 
 
@@ -136,6 +137,28 @@ async def test_prompt_when_the_dashboard_is_closed_at_once_then_it_is_still_sent
         one.engine.answers[SendPrompt] = slowly
         await press(one, "r", "1", "enter", "r", "2", "enter")
     assert (prompts(one.engine), kept(one.engine)) == ([("row:a", "1"), ("row:a", "2")], [])
+
+
+async def test_draft_when_it_is_sent_while_the_drafts_are_being_read_then_it_does_not_come_back():
+    class SlowToLoad(Scene):
+        loaded = None
+
+        async def do(self, command):
+            answer = await super().do(command)
+            if isinstance(command, LoadDrafts) and (loaded := self.loaded):
+                self.loaded = None
+                await loaded.wait()
+            return answer
+
+    async with cockpit(SlowToLoad(IDLE)) as one:
+        await press(one, "r", *"go", "escape")
+        loaded = one.engine.loaded = asyncio.Event()
+        loading = asyncio.create_task(one.app.desk.drafts.load(again=True))
+        await press(one, "r", "enter")
+        loaded.set()
+        await loading
+        await press(one, "r")
+        assert (typed(one), prompts(one.engine)) == ("", [("row:a", "go")])
 
 
 async def test_marked_agents_when_one_refuses_then_only_that_one_is_tried_again():

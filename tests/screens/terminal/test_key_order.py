@@ -6,7 +6,7 @@ import pytest
 from textual._xterm_parser import XTermParser
 
 from sot_tui.base import config
-from sot_tui.engine.client import AnswerDialog, Folders, Key, ListFolders, OpenShell, Send
+from sot_tui.engine.client import AnswerDialog, Folders, Key, ListFolders, OpenShell, SendPrompt
 from sot_tui.screens import key_queue
 from sot_tui.screens.list import entering
 from sot_tui.screens.terminal import own_keys, question
@@ -40,7 +40,7 @@ async def test_burst_when_it_crosses_terminals_a_filter_and_a_letter_then_each_g
     async with cockpit(Slow(TWO), size) as one:
         await burst(one, f"\rqxn\x1b[200~pasted\x1b[201~{BRACKET}j\rcm{F12}/a-\rrnq/\x13")
         assert (typed(one, "a"), typed(one, "b")) == ("qxnpasted", "cm")
-        assert one.engine.asked_for(Send) == [Send("a-box", "nq/")]
+        assert [(sent.to, sent.text) for sent in one.engine.asked_for(SendPrompt)] == [("row:a", "nq/")]
 
 
 @pytest.mark.parametrize(("size", "key"), [((50, 20), F12), ((120, 40), "\x1b[20~")], ids=["F12", "F9"])
