@@ -9,11 +9,18 @@ import pytest
 from sot_tui.agents import catalog
 from sot_tui.comm.home import home_here
 from sot_tui.hooks import row_setup
+from tests.e2e.box import COMMAND
 from tests.live.stand_in import Call
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]
 MAIL = "numbers please"
+
+
+@pytest.fixture(autouse=True)
+def _program_first(machine, monkeypatch):  # noqa: ARG001
+    """The test's home is below /tmp, where Codex could put a namesake; so its bin must not come first."""
+    monkeypatch.setenv("PATH", os.path.dirname(COMMAND), prepend=":")
 
 
 def escalated(command):
@@ -87,7 +94,7 @@ def test_claude_when_set_up_then_a_plain_session_joins_reads_mail_and_leaves(mac
     (machine.home / ".claude").mkdir(exist_ok=True)
     machine.run("setup", "--yes")
     machine.start()
-    api.calls["You have new mail"] = Call("Bash", {"command": "sot-tui poll"})
+    api.script.append(Call("Bash", {"command": "sot-tui poll"}))
     session = machine.plain("claude --permission-mode default")
     session.becomes("idle", handle="Api-term-box")
     until(lambda: "the plugin does not run" not in machine.run("doctor"))

@@ -3,7 +3,7 @@
 `python -m sot_tui.agents.doors.own_server AGENT SOCKET PROGRAM ARGUMENTS...`.
 
 Told to end, Codex' server would finish its turns first, and a row can be killed. So a shell beside it waits on a pipe
-that only the terminal program holds open, and ends the server when that closes.
+that stays open as long as the terminal program runs, and ends the server when that closes.
 A server that crashes takes the terminal program along, which would otherwise try to reconnect for ever.
 Where no server comes up, the agent runs without one.
 """
@@ -53,7 +53,7 @@ def main(agent: str, path: str, program: str, *arguments: str) -> None:
     if is_up:
         os.write(ours, b"%d\n" % os.getpid())
         os.set_inheritable(ours, True)
-        server_companion.start(path)
+        server_companion.start(path, ours)
     first = [word.format(socket=path, root=os.getcwd()) for word in (table.client if is_up else table.serverless)]
     if is_up and any(word.startswith(("-C", "--cd")) for word in arguments):  # Codex refuses a second one
         del first[first.index("-C") :]

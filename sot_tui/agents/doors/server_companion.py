@@ -1,6 +1,7 @@
 """Runs beside a row's own Codex server: adds our skills, and approves the agent's reading of its own mail.
 
-`python -m sot_tui.agents.doors.server_companion SOCKET`. It ends when the server does.
+`python -m sot_tui.agents.doors.server_companion SOCKET PARENT`. It ends when its parent, the terminal program, does.
+Until then it holds open the pipe that keeps the server alive, because npm's launcher closes the terminal program's end.
 
 Codex takes neither rules nor skills on its command line, and its sandbox stops `sot-tui poll`. This process stands in
 for the one rule. It never answers any other request, and leaves even that one to a user who has a rule about it.
@@ -9,8 +10,11 @@ for the one rule. It never answers any other request, and leaves even that one t
 from __future__ import annotations
 
 import os
+import select
 import shlex
 import sys
+import threading
+import time
 from contextlib import suppress
 
 from sot_tui.agents import codex, poll_command, start_options
@@ -29,12 +33,12 @@ _SHELLS = frozenset(f"{folder}/{name}" for folder in ("/bin", "/usr/bin") for na
 _YEAR_SECS = 365 * 86400.0
 
 
-def start(socket: str) -> None:
-    """Run this module in the background for the server at `socket`."""
+def start(socket: str, pipe: int) -> None:
+    """Run this module in the background for the server at `socket`, holding `pipe` open while this process lives."""
     import subprocess  # noqa: PLC0415  (the process itself needs none)
 
-    words, quiet = (sys.executable, "-P", "-m", __name__, socket), subprocess.DEVNULL
-    subprocess.Popen(words, stdin=quiet, stdout=quiet, stderr=quiet, start_new_session=True)
+    words, quiet = (sys.executable, "-P", "-m", __name__, socket, str(os.getpid())), subprocess.DEVNULL
+    subprocess.Popen(words, stdin=quiet, stdout=quiet, stderr=quiet, start_new_session=True, pass_fds=[pipe])
 
 
 def is_own_poll(params: Mapping[str, Any], environ: Mapping[str, str], workspace: str) -> bool:
@@ -96,6 +100,20 @@ class _Companion:
         self._server.send(id=self._last_id, method=method, params=params)
 
 
-if __name__ == "__main__":
+def _serve(socket: str) -> None:
     with suppress(OSError):
-        _Companion(sys.argv[1]).run()
+        _Companion(socket).run()
+
+
+def _wait_for_exit(parent: int) -> None:
+    with suppress(AttributeError, OSError):  # only Linux has this; elsewhere, poll
+        handle = os.pidfd_open(parent)
+        if os.getppid() == parent:
+            select.select([handle], [], [])
+    while os.getppid() == parent:
+        time.sleep(0.2)
+
+
+if __name__ == "__main__":
+    threading.Thread(target=_serve, args=[sys.argv[1]], daemon=True).start()
+    _wait_for_exit(int(sys.argv[2]))
