@@ -1,0 +1,100 @@
+"""A real daemon, and a scripted Claude Code whose plugin is played by the test over the real `prompt-channel`."""
+
+import json
+import queue
+import subprocess
+import threading
+import time
+from uuid import uuid4
+
+import pytest
+
+from tests.e2e.box import COMMAND
+from tests.machine import DEADLINE_SECS, machine, until
+
+__all__ = ["machine"]
+
+
+class Session:
+    def __init__(self, machine, *, plugin=True):
+        self.machine, self.id, self.turns, self.instance = machine, str(uuid4()), 0, uuid4().hex
+        script = '"$0" prompt-channel; :' if plugin else "read -r _"
+        self.process = subprocess.Popen(
+            ["bash", "-c", 'exec -a claude bash -c "$@"', "-", script, COMMAND],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+        )
+        self._heard = queue.SimpleQueue()
+        self._reader = threading.Thread(target=lambda: [self._heard.put(line) for line in self.process.stdout])
+        self._reader.start()
+        self.line = f"session:claude:{self.id}"
+        self.plugin = plugin
+        self.becomes("idle")
+
+    def close(self):
+        self.process.stdin.close()
+        self.process.wait()
+        self._reader.join()
+        self.process.stdout.close()
+
+    def send(self, **message):
+        print(json.dumps(message, separators=(",", ":")), file=self.process.stdin, flush=True)
+
+    def becomes(self, status, reason="", ending=""):
+        written = {"sessionId": self.id, "cwd": str(self.machine.project), "status": status}
+        draft = self.machine.write(".claude/sessions/draft", written | {"statusUpdatedAt": int(time.time() * 1000)})
+        draft.rename(draft.with_name(f"{self.process.pid}.json"))
+        if self.plugin:
+            turn = {"number": self.turns, "reason": reason, "ending": ending}
+            self.send(type="state", instance=self.instance, status=status, turn=turn)
+
+    def finishes(self, reason="answer", ending="Done."):
+        self.turns += 1
+        self.becomes("idle", reason, ending)
+
+    def hears(self):
+        return json.loads(self._heard.get(timeout=DEADLINE_SECS))
+
+    def has_heard_nothing(self):
+        return self._heard.empty()
+
+    def takes(self):
+        """Begin a turn with the next prompt, and return its text."""
+        message = self.hears()
+        assert message["type"] == "prompt"
+        self.becomes("busy")
+        self.send(type="result", id=message["id"], result="delivered")
+        until(lambda: message["id"] in stored(self.machine)["delivered"])
+        return message["text"]
+
+    def prompt(self, text, **more):
+        return self.machine.do("send_prompt", to=self.line, text=text, **more)
+
+    def queue(self):
+        lines = self.machine.ask("tui.fleet").get("sessions", ())
+        return next((line["queue"] for line in lines if line["session_id"] == self.id), {"count": None, "paused": None})
+
+    def paused(self):
+        return until(lambda: self.queue()["paused"])
+
+
+def stored(machine):
+    return json.loads((machine.folder / "state/sot/tui/prompts.json").read_text())
+
+
+@pytest.fixture
+def start_session(machine):
+    machine.start()
+    started = []
+    yield lambda **options: started.append(Session(machine, **options)) or started[-1]
+    for session in started:
+        if not session.process.stdin.closed:
+            session.close()
+
+
+@pytest.fixture
+def busy(start_session):
+    session = start_session()
+    session.becomes("busy")
+    return session

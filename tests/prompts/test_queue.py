@@ -1,0 +1,159 @@
+"""The queue of prompts, through the control socket, the command and the plugin's channel."""
+
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from sot_tui.engine.client import PROMPT_CHARS
+from tests.e2e.box import COMMAND
+from tests.machine import until
+from tests.prompts.conftest import stored
+
+pytestmark = pytest.mark.e2e
+
+
+def restart(machine):
+    machine.daemon.kill()
+    machine.daemon.wait()
+    machine.daemon = None
+    machine.start()
+
+
+def command(*words, given=b""):
+    done = subprocess.run([COMMAND, "prompt", *words], input=given, capture_output=True, check=False)
+    return done.returncode, (done.stdout + done.stderr).decode()
+
+
+def test_queue_is_edited_reordered_and_handed_over_one_per_turn_also_after_a_kill(machine, busy):
+    first, second, third = (busy.prompt(text)["id"] for text in ("one", "two", "three"))
+    assert machine.do("edit_prompt", id=first, text="uno")["good"]
+    assert machine.do("move_prompt", id=third, position=0)["good"]
+    assert machine.do("remove_prompt", id=second)["good"]
+    restart(machine)
+    until(lambda: busy.queue()["count"] == 2)
+    assert busy.has_heard_nothing()
+    busy.finishes()
+    assert busy.takes() == "three"
+    assert (busy.queue()["count"], busy.has_heard_nothing()) == (1, True)
+    assert "already been sent" in machine.do("edit_prompt", id=third, text="late")["sentence"]
+    busy.finishes()
+    assert busy.takes() == "uno"
+
+
+@pytest.mark.parametrize(
+    ("reason", "ending", "words"),
+    [("aborted", "", "you stopped"), ("error", "", "failed"), ("answer", "Shall I **refuse them?**", "question")],
+)
+def test_stopped_turn_pauses_the_queue_until_it_is_resumed(busy, reason, ending, words):
+    busy.prompt("later")
+    busy.finishes(reason, ending)
+    assert words in busy.paused()
+    assert busy.has_heard_nothing()
+    assert command(busy.id, "--resume")[0] == 0
+    assert busy.takes() == "later"
+
+
+def test_new_prompt_for_an_idle_agent_goes_ahead_of_a_paused_queue(busy):
+    busy.prompt("later")
+    busy.finishes("aborted")
+    busy.paused()
+    with ThreadPoolExecutor() as pool:
+        pool.submit(busy.prompt, "no, do this")
+        assert busy.takes() == "no, do this"
+    busy.finishes()
+    assert busy.takes() == "later"
+
+
+def test_queue_that_the_user_paused_stays_paused_after_a_finished_turn(machine, busy):
+    busy.prompt("later")
+    assert machine.do("pause_queue", to=busy.line)["good"]
+    busy.finishes()
+    until(lambda: machine.ask("tui.fleet")["sessions"][0]["state"] == "idle")
+    assert (busy.paused(), busy.has_heard_nothing()) == ("you paused it", True)
+
+
+@pytest.mark.parametrize("arrived", [True, False])
+def test_engine_killed_during_a_delivery_asks_the_plugin_before_it_sends_again(machine, busy, arrived):
+    prompt = busy.prompt("once")["id"]
+    busy.finishes()
+    assert busy.hears()["type"] == "prompt"
+    restart(machine)
+    assert busy.hears() == {"type": "result", "id": prompt}
+    busy.send(type="result", id=prompt, result="delivered" if arrived else "not_now")
+    if not arrived:
+        assert busy.takes() == "once"
+    until(lambda: busy.queue()["count"] == 0)
+    assert busy.prompt("once", id=prompt)["delivered"]
+    assert (busy.queue()["count"], busy.has_heard_nothing()) == (0, True)
+
+
+def test_delivery_that_nobody_can_vouch_for_is_left_to_the_user(machine, busy):
+    busy.prompt("once")
+    busy.finishes()
+    busy.hears()
+    busy.instance = "reloaded"
+    busy.becomes("idle")
+    restart(machine)
+    assert "may or may not have arrived" in busy.paused()
+    assert [need["needs_you"] for need in machine.listed()["sessions"]] == ["undelivered"]
+    assert (busy.queue()["count"], busy.has_heard_nothing()) == (1, True)
+
+
+def test_prompt_that_the_agent_refuses_stays_queued_with_the_reason(busy):
+    busy.prompt("/nosuch")
+    busy.finishes()
+    busy.send(type="result", id=busy.hears()["id"], result="failed", reason="no such command")
+    assert busy.paused() == "a prompt was not delivered: no such command"
+
+
+def test_session_without_the_plugin_keeps_the_text_and_names_the_step(start_session):
+    session = start_session(plugin=False)
+    outcome = session.prompt("hello")
+    assert "sot-tui setup" in (session.paused() if outcome["good"] else outcome["sentence"])
+
+
+def test_queue_of_an_agent_that_is_removed_becomes_drafts_and_the_next_inherits_nothing(machine):
+    machine.write(".local/bin/pi", "#!/bin/sh\nexec cat").chmod(0o755)
+    row = machine.row("pi")
+    for text in ("one", "two"):
+        assert machine.do("send_prompt", to=f"row:{row.id}", text=text)["good"]
+    assert machine.do("end_row", row=row.id, remove=True)["good"]
+    after = machine.row("pi")
+    until(lambda: not stored(machine)["queues"])
+    assert sorted(draft["text"] for draft in machine.do("load_drafts")["drafts"]) == ["one", "two"]
+    assert after.line()["queue"]["count"] == 0
+
+
+def test_shell_takes_no_prompts(machine):
+    row = machine.row("none")
+    row.becomes("shell")
+    assert "takes no prompts" in machine.do("send_prompt", to=f"row:{row.id}", text="rm -r .")["sentence"]
+    assert "rm -r" not in row.text()
+
+
+def test_damaged_file_is_set_aside_and_prompts_work_again(machine, busy):
+    busy.prompt("precious")
+    machine.stop()
+    file = machine.folder / "state/sot/tui/prompts.json"
+    file.write_text(file.read_text()[:-20])
+    machine.start()
+    assert busy.prompt("next")["good"]
+    (aside,) = file.parent.glob("prompts.json.damaged-*")
+    assert "precious" in aside.read_text()
+
+
+def test_command_reads_a_file_as_windows_saves_it_and_refuses_bad_input(machine, busy):
+    assert command(busy.id, "--file", "-", given="\ufeffone\r\ntwo\r\n".encode("utf-16-le"))[0] == 0
+    (queue,) = stored(machine)["queues"].values()
+    assert [prompt["text"] for prompt in queue["prompts"]] == ["one\ntwo"]
+    assert command(busy.id)[0] == 2
+    for words, given, why in (
+        (("@nobody", "hello"), b"", "no @nobody"),
+        ((busy.id, "--file", "missing"), b"", "could not be read"),
+        ((busy.id, "--file", "-"), b" \n", "empty"),
+        ((busy.id, "--file", "-"), b"x" * (PROMPT_CHARS + 1), "up to 100,000"),
+    ):
+        code, output = command(*words, given=given)
+        assert (code, why in output, output.count("\n")) == (1, True, 1), output
+    assert busy.queue()["count"] == 1
