@@ -223,11 +223,6 @@ class SotApp(App[None]):
         self.desk.git = GitWatch(self.desk, home, self._changed)
         self.run_worker(self.desk.git.run(), group="git", exit_on_error=False)
 
-    def _send_first_tasks(self) -> None:
-        """Send what waits for a session to join in its row."""
-        if self.desk.drafts.waiting():
-            self.run_worker(self.desk.drafts.send_first_tasks(), group="tasks", exit_on_error=False)
-
     def _changed(self) -> None:
         self.post_message(FleetChanged())
 
@@ -255,7 +250,6 @@ class SotApp(App[None]):
     def on_fleet_changed(self) -> None:
         """Have every open screen show the newest fleet; what lies below a dialog is seen too."""
         self._load_drafts()
-        self._send_first_tasks()
         self._entitle()
         self._alert()
         self._look_for_pushes()

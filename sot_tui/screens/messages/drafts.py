@@ -1,4 +1,4 @@
-"""The messages that are not filed yet: what a person is writing, and what was refused.
+"""The messages and prompts that are not sent yet: what a person is writing, and what was refused.
 
 Every one of them is kept under the state root (by the engine) until its message is filed, so neither a refusal, nor a
 closed window, nor the end of the dashboard loses what a person has written. There is one for each thing that is
@@ -27,7 +27,6 @@ from sot_tui.engine.client import (
     Outcome,
     Send,
 )
-from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
@@ -49,17 +48,12 @@ def slot_of_reply(letter: Letter) -> str:
     return f"re:{letter.inbox}:{letter.line}:{letter.mark}"
 
 
-def slot_of_task(row: str) -> str:
-    """Return the slot of the first task of a row."""
-    return f"{_TASK}{row}"
-
-
 def slot_of_several(handles: tuple[str, ...]) -> str:
     """Return the slot of what is written to several handles."""
     return f"{_SEVERAL}{zlib.crc32(' '.join(sorted(handles)).encode())}"
 
 
-_TASK, _SEVERAL, _PROMPT, _EDIT = "task:", "several:", "prompt:", "prompt-edit:"
+_SEVERAL, _PROMPT, _EDIT = "several:", "prompt:", "prompt-edit:"
 _OF = "#"
 """What stands between a slot and the window that a draft was begun in; no slot has one."""
 _SENT_ELSEWHERE = "Not sent: another window has already sent or deleted it. Send again if you still want to"
@@ -84,8 +78,6 @@ class Draft:
     """How many the last try of a broadcast reached."""
     prefill: str = ""
     """The text it began with; as long as it says nothing else, there is nothing to keep."""
-    waits: bool = False
-    """It is the first task of a row, and is sent when a session has joined there; this dashboard started the row."""
     sending: bool = False
     writing: bool = False
     """Whether a person has it open: then it is not yet among what is not sent, unless it was refused."""
@@ -280,29 +272,6 @@ class DraftBox:
             return False
         draft.kept, draft.refused = None, _SENT_ELSEWHERE
         return True
-
-    def wait_for_session(self, row: str, to: str, text: str) -> Draft:
-        """Return the first task of a row, which is to be sent once a session has joined in it."""
-        draft = Draft(slot_of_task(row), to, text, waits=True)
-        self._by_slot.pop(draft.slot, None)
-        return self.open(draft)
-
-    def waiting(self) -> bool:
-        """Tell whether a first task waits for its session."""
-        return any(draft.waits for draft in self._by_slot.values())
-
-    async def send_first_tasks(self) -> None:
-        """Send the first task of every row in which a session has joined; one whose row is over waits no more."""
-        for draft in [one for one in self._by_slot.values() if one.waits]:
-            fleet, row = self._client.fleet, draft.slot.removeprefix(_TASK)
-            handle = rules.joined_as(fleet, row, self._client.now())
-            if handle:
-                draft.to, draft.waits = handle, False
-                await self.send(draft)
-            elif row not in fleet.rows or rules.end_of(fleet.rows[row]):
-                draft.waits, draft.refused = False, "Not sent: the agent ended before it could get messages"
-                await self.keep(draft)
-                self._say(Outcome(good=False, sentence=draft.refused))
 
     async def _send(self, draft: Draft) -> tuple[bool, str, list[str]]:
         outcome = await self._client.do(Send(draft.to, draft.text))

@@ -228,6 +228,14 @@ async def test_edit_when_left_unfinished_then_it_is_resumed_in_the_queue_and_is_
         assert (one.engine.asked_for(EditPrompt), kept(one.engine)) == ([EditPrompt("first", "first2")], [])
 
 
+async def test_first_task_when_a_release_kept_it_as_a_message_then_it_still_opens():
+    scene = Scene(IDLE)
+    scene.kept["task:a#0a1b2c3d"] = KeptDraft("task:a#0a1b2c3d", "a-box", "old task")
+    async with cockpit(scene) as one:
+        await press(one, "u", "enter", "ctrl+s")
+        assert (scene.asked_for(Send), kept(scene)) == ([Send("a-box", "old task")], [])
+
+
 @pytest.mark.parametrize("slot", [f"{UNSENT_PROMPT}1", "task:ws-old#0a1b2c3d"])
 async def test_draft_when_it_has_no_agent_then_it_can_be_copied_and_given_to_another(slot):
     scene = Scene(IDLE)
