@@ -130,6 +130,8 @@ async def test_refusal_when_the_user_has_moved_on_then_the_box_stays_closed_and_
 
 async def test_prompt_when_the_dashboard_is_closed_at_once_then_it_is_still_sent():
     async def slowly(_):
+        while one.app.is_running:  # noqa: ASYNC110  (nothing tells of the shutdown)
+            await asyncio.sleep(0.01)
         await asyncio.sleep(0.2)
         return PromptOutcome(good=True)
 
