@@ -96,7 +96,7 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     terminal.press("M")
     terminal.shows("Conflicts price.py")
     terminal.press("C-s", "r")
-    terminal.shows("Sent alpha/tax the task")
+    terminal.shows("Sent the task to alpha/tax as a message")
     turn("tax", f"{mail('tax').split('`')[1]}; echo 'RATE = 5' >price.py")
     terminal.shows("1 quiet")
     terminal.press("M")
