@@ -26,6 +26,7 @@ DIALOG = "it is waiting for an answer"
 NO_BOX = "its input box is not on the screen"
 SHELL_MODE = "its input box is in shell mode"
 DRAFT = "there is a draft in its input box"
+STARTING = "it is still starting"
 WORKING = "it is working"
 
 _BORDER = re.compile(r"─+(?: \S.* ─+)?|[╻╹]?(?:▄+|▀+)")
@@ -49,6 +50,8 @@ class InputBox(NamedTuple):
     right: int
     """The column behind its last one."""
     in_shell_mode: bool = False
+    is_loading: bool = False
+    """It does not name its model yet. It takes text, but ignores Enter."""
 
 
 def find(screen: Screen, style: BoxStyle) -> InputBox | None:
@@ -67,7 +70,9 @@ def why_not_empty(screen: Screen, style: BoxStyle) -> str:
         return mode
     if is_working(screen, style, box):
         return WORKING
-    return "" if _is_empty(screen, style, box) else DRAFT
+    if not _is_empty(screen, style, box):
+        return DRAFT
+    return STARTING if box.is_loading else ""
 
 
 def is_working(screen: Screen, style: BoxStyle, box: InputBox) -> bool:
@@ -185,9 +190,9 @@ def _beside_bar(screen: Screen) -> InputBox | None:
     while top > 0 and rows[top - 1][bar].data == _BAR and rows[top - 1][right - 1].data != _BAR:  # else a menu
         top -= 1
     filled = [row for row in range(cursor + 1, end) if _text(rows[row][bar + 1 : right]).strip()]
-    name = max((row for row in filled if row - 1 not in filled), default=end + 1)
+    name = max((row for row in filled if row - 1 not in {cursor, *filled}), default=0)
     is_padded = top < cursor and not _text(rows[top][bar + 1 : right]).strip()
-    return InputBox(top + is_padded, max(cursor, min(name - 2, end - 1)), bar + 1, right)
+    return InputBox(top + is_padded, max(cursor, name - 2), bar + 1, right, is_loading=not name)
 
 
 def _other_mode(screen: Screen, style: BoxStyle, box: InputBox, *, with_hint: bool = True) -> str:

@@ -48,7 +48,6 @@ LONGEST_SECS = 90.0
 
 UNKNOWN_BOX = "sot-tui does not know this agent's input box, so type the prompt in its terminal"
 NOT_RUNNING = "it is not running"
-STARTING = "it is still starting"
 USER_TYPES = "you are typing in its terminal"
 CHANGING = "its screen is still changing"
 _LEFT_IN_BOX = "the prompt was pasted but not sent: check its input box"
@@ -116,7 +115,7 @@ def _obstacle(seen: Snapshot, agent: str) -> str:
     style = input_boxes.style_of(agent, seen.signs.program)
     state = _reported_state(seen, agent)
     checks = (
-        (seen.phase == "starting", STARTING),
+        (seen.phase == "starting", input_box.STARTING),
         (seen.phase != "ready" or seen.signs.at_prompt, NOT_RUNNING),
         (state == BLOCKED, input_box.DIALOG),
         (state == WORKING, input_box.WORKING),
@@ -128,7 +127,7 @@ def _obstacle(seen: Snapshot, agent: str) -> str:
     if reason := input_box.why_not_empty(seen.screen, style):
         return reason
     if not modes_of(seen.screen).bracketed_paste:
-        return STARTING
+        return input_box.STARTING
     return USER_TYPES if _is_user_typing(seen) else ""
 
 

@@ -128,7 +128,7 @@ async def test_nothing_is_typed_into_the_shell_below_a_box_that_an_agent_has_lef
 
 async def test_nothing_is_typed_without_bracketed_paste(terminal):
     await terminal.start_puppet(BOX + "\x1b[?2004l")
-    assert await terminal.prompt("two\nlines") == Delivery(Status.NOT_NOW, keyboard.STARTING)
+    assert await terminal.prompt("two\nlines") == Delivery(Status.NOT_NOW, input_box.STARTING)
 
 
 async def test_first_prompt_waits_for_a_dialog_that_replaces_the_box_of_a_starting_agent(terminal, monkeypatch):

@@ -34,11 +34,11 @@ def draw(recorded):
     return terminal.snapshot(0)
 
 
-def screens(*situations):
+def screens(*situations, agent=""):
     """Parametrize a test with the recorded screens of these situations, or of all."""
     cases = [
         pytest.param(file.name.split("-")[0], recorded, id=f"{file.stem}-{recorded['situation']}-{recorded['size'][0]}")
-        for file in sorted((DATA / "input-boxes").glob("*.jsonl"))
+        for file in sorted((DATA / "input-boxes").glob(f"{agent}*.jsonl"))
         for recorded in map(json.loads, file.read_text().splitlines())
         if not situations or recorded["situation"] in situations
     ]
@@ -83,6 +83,16 @@ def test_screen_tells_how_the_last_turn_ended(agent, recorded):
 def test_conversation_that_speaks_of_keys_and_modes_is_no_dialog(agent, recorded):
     rows = [row.replace("Rename the parser", "NORMAL esc cancel") for row in recorded["rows"]]
     assert input_box.why_not_empty(draw({**recorded, "rows": rows}), STYLES[agent]) == ""
+
+
+@screens("fresh", agent="opencode")
+def test_box_that_names_no_model_yet_is_still_starting(agent, recorded):
+    _, cursor, _ = recorded["cursor"]
+    rows = [
+        row[: row.find("┃") + 1] if number > cursor + 1 and "┃" in row else row
+        for number, row in enumerate(recorded["rows"])
+    ]
+    assert input_box.why_not_empty(draw({**recorded, "rows": rows}), STYLES[agent]) == input_box.STARTING
 
 
 @screens("menu")
