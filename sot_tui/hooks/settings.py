@@ -130,7 +130,7 @@ def change(
         try:
             real = home.disk.real_path(path)
             earlier = None if make else _as_it_was(home, real, after)
-            backup = _replace(home, real, was.data, earlier or text_of(after, was.data))
+            backup = _replace(home, real, was.data, text_of(after, was.data) if earlier is None else earlier)
         except OSError as error:
             raise Unreadable(f"{path} could not be written, and stands as before: {error.strerror}") from error
         if backup is not None:

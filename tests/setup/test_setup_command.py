@@ -109,3 +109,12 @@ def test_plugin_when_another_install_wrote_it_then_doctor_warns_until_it_is_upda
     assert [(one["level"], one["step"]) for one in findings(box, "plugin")] == [("warn", "sot-tui setup")] * 2
     box.run(*update)
     assert [one["level"] for one in findings(box, "plugin")] == ["ok"] * 2
+
+
+def test_remove_when_the_settings_file_was_empty_then_it_is_empty_again(box):
+    settings = Path.home() / ".gemini/settings.json"
+    settings.touch()
+    box.run("setup", "--yes")
+    assert settings.read_bytes()
+    box.run("setup", "--remove", "--yes")
+    assert settings.read_bytes() == b""
