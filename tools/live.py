@@ -13,18 +13,23 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
+
+if TYPE_CHECKING:
+    from sot_tui.agents.table import Table
 
 KNOWN = {
     "claude": "2.1.358",
     "codex": "0.177.3",
     "gemini": "0.72.0",
     "copilot": "1.0.102",
-    "opencode": "1.19.5",
-    "pi": "0.73.1",
+    "opencode": "2.2.5",
+    "pi": "1.10.0",
 }
 """The versions with which the tests last passed."""
+NODE = 22
 
 
 def main(words: list[str]) -> int:
@@ -33,6 +38,7 @@ def main(words: list[str]) -> int:
     folder = Path(sys.prefix, "agents-pinned" if pinned else "agents-newest")
     tables = [catalog.SHIPPED[key] for key in KNOWN if not pinned or catalog.SHIPPED[key] in catalog.IN_CONTRACT]
     if shutil.which("npm"):
+        _remove_older_packages(folder, tables)
         packages = [f"{table.package}@{KNOWN[table.key] if pinned else 'latest'}" for table in tables]
         subprocess.run(
             ["npm", "install", "--loglevel=error", "--no-audit", "--no-fund", "--prefix", folder, *packages],
@@ -49,9 +55,18 @@ def main(words: list[str]) -> int:
         )
         if pinned and version != known:
             return 1
+    if not pinned and int(re.split(r"\D", _version("node"))[0] or 0) < NODE:
+        print(f"pi needs Node.js {NODE} or newer on the PATH, so its tests will fail", flush=True)
     more = [word for word in words if word != "--pinned"]
     command = [sys.executable, "-m", "pytest", "-n", "2", "-m", "quick" if pinned else "live", "tests/live", *more]
     return subprocess.run(command, check=False).returncode
+
+
+def _remove_older_packages(folder: Path, tables: list[Table]) -> None:
+    """Remove what an earlier run installed under a former name: it provides the same command."""
+    older = [name for table in tables for name in table.older_packages if (folder / "node_modules" / name).exists()]
+    if older:
+        subprocess.run(["npm", "uninstall", "--loglevel=error", "--prefix", folder, *older], check=False)
 
 
 def _version(program: str) -> str:

@@ -277,6 +277,5 @@ def test_other_agent_when_in_a_row_then_its_state_is_true_and_its_dialogs_are_an
         row.becomes("blocked", "Which colour")
         row.answer("2")
         row.becomes("idle")
-    if agent in {"gemini", "copilot"}:
-        assert "--resume" in row.again()
-        row.shows("touch one")
+    assert ("--resume" if agent in {"gemini", "copilot"} else "--session") in row.again()
+    row.shows(SLOWLY if agent == "pi" else "touch one")
