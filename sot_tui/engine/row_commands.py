@@ -98,7 +98,7 @@ class RowCommands:
 
     async def _created(self, rows: Rows, asked: CreateRow) -> RowDone:
         if asked.past:
-            complete = partial(past_conversation.completed, self._home, self._environ, rows.here, asked)
+            complete = partial(past_conversation.completed, self._home, self._environ, rows.here, asked, rows.listed())
             whole = await self._in_thread(complete)
             if isinstance(whole, Refused):
                 return RowDone(good=False, sentence=whole.sentence, code=whole.code)

@@ -11,7 +11,7 @@ __all__ = ["machine", "open_dashboard", "topic"]
 pytestmark = pytest.mark.e2e
 
 AGENT = r"""#!/bin/bash
-talk=${CLAUDE_CONFIG_DIR:-~/.claude}/projects/p/$4.jsonl; mkdir -p "${talk%/*}"; echo "$3" >>"$talk"
+talk=${CLAUDE_CONFIG_DIR:-~/.claude}/projects/p/$2.jsonl; mkdir -p "${talk%/*}"; echo "$1" >>"$talk"
 rule=$(printf '─%.0s' $(seq "$(tput cols)"))
 show() {
   printf '\e[2J\e[H%s\n\n%s\e[2;1H❯\u00a0' "$rule" "$rule"

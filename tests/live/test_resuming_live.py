@@ -28,12 +28,13 @@ AGENTS = {
 
 
 def at_rest(row):
-    until(lambda: row.line()["state"] in {"idle", "done"}, row.text)
+    until(lambda: row.line()["state"] in {"idle", "done"}, lambda: f"{row.line()}\n{row.text()}")
 
 
 def prompt(row, api, text):
     row.say(text)
-    until(lambda: text in json.dumps(api.asked), row.text)
+    # An agent that is still starting ignores Enter.
+    until(lambda: time.sleep(1) or text in json.dumps(api.asked) or row.type("\r"), row.text)
     at_rest(row)
 
 
@@ -51,6 +52,7 @@ def test_agent_when_its_terminal_is_killed_then_mode_arguments_and_newest_conver
     prompt(row, api, "first talk")
     row.type("\x1a")
     time.sleep(2)  # an agent drops what is typed while it hands the terminal back
+    row.type("\x15")  # for Gemini CLI it means undo, which brings the prompt back
     row.say(clear)
     until(lambda: "first talk" not in row.text(), row.text)
     time.sleep(1)

@@ -263,19 +263,21 @@ def test_other_agent_when_in_a_row_then_its_state_is_true_and_its_dialogs_are_an
         row.answer("1" if agent == "gemini" else "2")
         row.shows("Type your message" if agent == "gemini" else "/ commands")
     row.becomes("idle")
+    row.shows("Anthropic" if agent == "opencode" else "")  # until it has a model it ignores Enter
+    over = "done" if agent == "pi" else "idle"
     row.say(SLOWLY)
     row.becomes("working")
-    row.becomes("idle")
+    row.becomes(over)
     if agent != "pi":
         row.say("please make one")
         row.becomes("blocked", needs_you="blocked")
         row.answer("1")
         until((machine.project / "one").exists, row.text)
-        row.becomes("idle")
+        row.becomes(over)
     if agent in {"gemini", "opencode"}:
         row.say("please ask me")
         row.becomes("blocked", "Which colour")
         row.answer("2")
-        row.becomes("idle")
+        row.becomes(over)
     assert ("--resume" if agent in {"gemini", "copilot"} else "--session") in row.again()
     row.shows(SLOWLY if agent == "pi" else "touch one")

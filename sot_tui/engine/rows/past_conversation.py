@@ -20,14 +20,16 @@ from sot_tui.session import identity, spawning
 from sot_tui.session.handle_owners import Holders
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
     from sot_tui.comm.home import Home
     from sot_tui.engine.client import CreateRow
     from sot_tui.engine.rows.supervisor import Rows
 
 
-def completed(home: Home, environ: Mapping[str, str], here: launch.Place, asked: CreateRow) -> CreateRow | Refused:
+def completed(
+    home: Home, environ: Mapping[str, str], here: launch.Place, asked: CreateRow, present: Iterable[Row]
+) -> CreateRow | Refused:
     """Return the wish with the conversation's account and a free handle, or what is against it."""
     past, table = asked.past, catalog.table_of(asked.agent)
     if past is None or not conversations.is_id(past.id) or not past.folder.isprintable():
@@ -44,6 +46,8 @@ def completed(home: Home, environ: Mapping[str, str], here: launch.Place, asked:
     accounts = {os.path.realpath(folder): name for name, folder in catalog.accounts(table, environ).items()}
     project, book, handle = identity.project_of(home, {}, asked.root), registry.read(home), ""
     if not asked.worktree and not isinstance(book, registry.Unread):
+        if ended := start_checks.ended_row(present, project.root):
+            registry.forget_row(book, ended.id, ended.agent_name, here.host)  # in this copy, so its handle is free
         # The session in which the conversation began may have joined, and keeps its handle.
         handle = Holders(home, environ, project).free(book, names.raw_host(environ, home.procs), book.agents)
     root = spawning.subfolder(project, asked.root) or project.root

@@ -79,10 +79,10 @@ async def _placed(place: Place[None], wish: CreateRow) -> CreateRow | None:
     row = next((row for row in desk.fleet.rows.values() if row.root == folders.project and not row.beside), None)
     if row is None:
         return wish
-    is_free = (
-        rules.end_of(row) and row.agent == wish.agent and all(one.beside != row.id for one in desk.fleet.rows.values())
-    )
-    said = 2 if is_free else await _ask_for_room(place, row, can_branch=folders.in_git)
+    has_shell = any(one.beside == row.id for one in desk.fleet.rows.values())
+    if rules.end_of(row) and (has_shell or row.agent != wish.agent):
+        return wish  # the engine replaces the ended row and keeps the shell
+    said = 2 if rules.end_of(row) else await _ask_for_room(place, row, can_branch=folders.in_git)
     if said == 1:
         return replace(wish, worktree=f"{'fork' if wish.past and wish.past.fork else 'again'}-{os.urandom(2).hex()}")
     return replace(wish, instead_of=row.id) if said else None

@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import time
 
 import pytest
 
 from bench.shared.transcripts import write
+from sot_tui.agents import conversations
 from sot_tui.agents.conversations import Past
 from sot_tui.agents.sessions.session import Session
-from sot_tui.engine.client import CreateRow, ResumeLine
+from sot_tui.base import paths
+from sot_tui.comm.home import home_here
+from sot_tui.engine.client import CreateRow, EndRow, ResumeLine
+from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import Stance
 from sot_tui.screens.app import SotApp
 from tests.machine import machine
@@ -79,6 +84,26 @@ async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_ha
         assert "--resume two" in (await opened.engine.do(ResumeLine(row))).text
 
 
+async def test_conversation_when_another_agent_has_ended_in_its_folder_then_it_resumes_with_its_arguments(
+    machine, comm_home, starts
+):
+    write(machine.home, "claude", machine.project, "ox", session="one")
+    async with joined(comm_home) as opened:
+        await opened.until(lambda: opened.engine.rows)
+        wish = CreateRow("", str(machine.project), arguments=("--model", "opus", "--session-id", "one"))
+        first = (await opened.engine.do(wish)).row
+        await opened.until(starts)
+        conversations.follow(home_here(), paths.row_folder(os.environ, first), "claude", "one")
+        await opened.engine.do(EndRow(first, remove=False))
+        second = (await opened.engine.do(CreateRow("", str(machine.project), "none", command=("true",)))).row
+        await opened.until(lambda: rules.end_of(opened.fleet.rows.get(second)))
+        await look_for(opened, "ox")
+        await opened.pilot.press("enter")
+        await opened.until(lambda: starts()[1:] and opened.app.screen is opened.nav)
+        assert "[] --model opus --permission-mode acceptEdits --resume one " in starts()[1]
+        assert opened.fleet.rows.keys().isdisjoint({first, second})
+
+
 async def test_screens_when_read_only_then_all_is_read_at_its_place_and_nothing_starts(comm_home):
     long = "line\n" * 90
     write(
@@ -120,4 +145,6 @@ async def test_conversation_when_begun_where_no_row_can_be_then_it_gets_a_folder
         assert not (machine.home / "conversations").exists()
         await opened.pilot.press("enter")
         await opened.until(lambda: starts() and opened.app.screen is opened.nav)
-        assert starts()[0].startswith(f"{machine.home}/conversations/one [] --permission-mode acceptEdits --resume one ")
+        assert starts()[0].startswith(
+            f"{machine.home}/conversations/one [] --permission-mode acceptEdits --resume one "
+        )
