@@ -1,0 +1,110 @@
+"""A new user: the built wheel in a fresh environment, a home without any file of ours, and one terminal.
+
+`NewUser` has a method for each thing that a user does. Each one presses keys and reads the screen, and nothing else.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import shutil
+import subprocess
+import sys
+
+from sot_tui.agents import catalog
+from tests.e2e.terminal import Terminal
+from tests.live.received import prompts_received
+from tests.people.clones import clone, commit
+
+_DEVELOPER_ENVIRONMENT = dict(os.environ)
+"""As it is before a test redirects it. pip finds its index and its cache by it."""
+_NOT_A_NEW_USERS = ("SOT_", "PYTHON", "PYTEST", "VIRTUAL_ENV", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "COLUMNS", "LINES")
+
+
+def install_wheel(folder):
+    """Build the wheel and install it as pipx would. Return a folder that holds only its commands."""
+    source, environment, commands = clone(folder / "source"), folder / "environment", folder / "bin"
+    commit(source)
+    subprocess.run([sys.executable, "-m", "hatchling", "build", "-t", "wheel"], cwd=source, check=True)
+    subprocess.run([sys.executable, "-m", "venv", "--without-pip", environment], check=True)
+    pip = [sys.executable, "-m", "pip", "--python", environment / "bin/python", "--disable-pip-version-check"]
+    subprocess.run([*pip, "install", "--quiet", *source.glob("dist/*.whl")], env=_DEVELOPER_ENVIRONMENT, check=True)
+    shutil.rmtree(source)
+    commands.mkdir()
+    for name in ("sot-tui", "sotd"):
+        (commands / name).symlink_to(environment / "bin" / name)
+    return commands
+
+
+class Shell(Terminal):
+    """A terminal with a shell in the project's folder. The development environment is not on its PATH."""
+
+    def __init__(self, machine, commands):
+        self._socket, self._tmux = str(machine.folder / "tmux"), "tmux"
+        folders = [path for path in os.environ["PATH"].split(":") if path != os.path.dirname(sys.executable)]
+        unset = [f"-u{name}" for name in (*os.environ, "COLUMNS", "LINES") if name.startswith(_NOT_A_NEW_USERS)]
+        shell = shlex.join(["env", *unset, f"PATH={commands}:{':'.join(folders)}", "PS1=shell> ", "bash", "--norc"])
+        self.tmux("-f", "/dev/null", "new-session", "-d", "-x", "120", "-y", "40", "-c", str(machine.project), shell)
+
+
+class NewUser:
+    """Works with one agent, and remembers the prompts that they gave."""
+
+    def __init__(self, terminal, agent, api):
+        self.terminal, self.agent, self.api = terminal, catalog.SHIPPED[agent], api
+        self.prompts = []
+
+    def open_dashboard(self):
+        self.terminal.shows("shell>")
+        self.terminal.press("sot-tui", "Enter")
+        self.terminal.until_joined()
+
+    def quit_dashboard(self):
+        self.terminal.press("q")
+        self.terminal.shows("shell>")
+
+    def start_agent(self, task):
+        self.terminal.press("n")
+        self.terminal.shows("^s start")
+        self._write(task)
+        if self.agent is not catalog.DEFAULT:
+            self.terminal.click(f"○ {self.agent.name}")
+            self.terminal.shows(f"● {self.agent.name}")
+        self.terminal.press("C-s")
+        self.terminal.hides("^s start")
+
+    def answer(self, question, key):
+        self.terminal.answer(question, key)
+
+    def prompt(self, text):
+        self.terminal.press("r")
+        self.terminal.shows("enter send")
+        self._write(text)
+        self.terminal.press("Enter")
+        self.terminal.hides("enter send")
+
+    def end_agent(self):
+        self.terminal.press("x")
+        self.terminal.shows("Cancel")
+        self.terminal.press("Right", "Enter")
+        self.terminal.shows("a run again")
+
+    def resume_agent(self):
+        self.terminal.press("a")
+        self.terminal.shows("again?")
+        self.terminal.press("Enter")
+        self.terminal.shows("enter type")
+
+    def expect_prompts(self, *, queued=0):
+        """Wait for the prompts that are not queued, and check that the API has received these and no others."""
+        expected = self.prompts[: len(self.prompts) - queued]
+        self.terminal.until(lambda: len(prompts_received(self.api)) >= len(expected), f"the prompts {expected}")
+        assert prompts_received(self.api) == expected, self.terminal.text()
+
+    def _write(self, text):
+        self.prompts.append(text)
+        for number, line in enumerate(text.split("\n")):
+            if number:
+                self.terminal.press("C-j")
+            self.terminal.type(line)
+            self.terminal.shows(line)

@@ -1,0 +1,26 @@
+"""The user's prompts among the requests that the stand-in API has received."""
+
+from __future__ import annotations
+
+import re
+
+_FRAME = re.compile(r"(?s)\A.*</current_datetime>\n\n")
+"""What Copilot CLI puts before each prompt: the time, and a prompt that was never answered."""
+_CONTEXT = ("<system", "<environment", "<session_context", "<local-command", "<command-name")
+
+
+def prompts_received(api):
+    """Return the text that began each turn, in order.
+
+    A request without tools (for a title, say) is no turn, and one that brings a tool's result continues a turn.
+    """
+    texts = (_newest_text(request) for request in list(api.asked) if request.get("tools"))
+    return [_FRAME.sub("", text) for text in texts if text]
+
+
+def _newest_text(request):
+    conversation = request.get("messages") or request.get("input") or request.get("contents") or []
+    newest = [item for item in conversation if item.get("role") == "user" or "output" in item][-1]
+    content = newest.get("content", newest.get("parts")) or ""
+    texts = [content] if isinstance(content, str) else [part.get("text", "") for part in content]
+    return "\n".join(text for text in texts if text and not text.startswith(_CONTEXT))
