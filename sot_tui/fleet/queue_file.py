@@ -47,10 +47,10 @@ class Queue(NamedTuple):
     paused: str = ""
     """The reason that is shown, of a hold or of a stopped turn."""
 
-    def shown(self, waiting: str = "", line: str = "") -> PromptQueue:
+    def shown(self, waiting: str = "", line: str = "", stuck: bool = False) -> PromptQueue:
         """Return it as the fleet holds it."""
         prompts = tuple(QueuedPrompt(one.id, one.text, one.queued_at, bool(one.attempt)) for one in self.prompts)
-        return PromptQueue(prompts, self.paused, waiting, line if self.hold == UNDELIVERED else "")
+        return PromptQueue(prompts, self.paused, waiting, line if stuck or self.hold == UNDELIVERED else "")
 
 
 class Stored(NamedTuple):

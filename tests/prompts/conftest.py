@@ -29,7 +29,7 @@ class Session:
         self._reader = threading.Thread(target=lambda: [self._heard.put(line) for line in self.process.stdout])
         self._reader.start()
         self.line = f"session:claude:{self.id}"
-        self.plugin = plugin
+        self.plugin, self.user_turn = plugin, None
         self.becomes("idle")
 
     def close(self):
@@ -47,7 +47,7 @@ class Session:
         draft.rename(draft.with_name(f"{self.process.pid}.json"))
         if self.plugin:
             turn = {"number": self.turns, "reason": reason, "ending": ending}
-            self.send(type="state", instance=self.instance, status=status, turn=turn)
+            self.send(type="state", instance=self.instance, status=status, turns=[turn, self.user_turn or turn])
 
     def finishes(self, reason="answer", ending="Done."):
         self.turns += 1

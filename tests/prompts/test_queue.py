@@ -54,6 +54,18 @@ def test_stopped_turn_pauses_the_queue_until_it_is_resumed(busy, reason, ending,
     assert busy.takes() == "later"
 
 
+def test_turn_that_mail_began_does_not_end_a_pause(busy):
+    busy.prompt("later")
+    busy.finishes("aborted")
+    busy.paused()
+    busy.user_turn = {"number": busy.turns, "reason": "aborted", "ending": ""}
+    busy.becomes("busy")
+    until(lambda: not busy.queue()["paused"])
+    busy.finishes()
+    assert "you stopped" in busy.paused()
+    assert busy.has_heard_nothing()
+
+
 def test_new_prompt_for_an_idle_agent_goes_ahead_of_a_paused_queue(busy):
     busy.prompt("later")
     busy.finishes("aborted")

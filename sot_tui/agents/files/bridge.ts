@@ -17,7 +17,9 @@ let pending; // the prompt or command that is on its way in
 let commandRuns = false;
 let stopped = false; // the user has pressed Esc, and has sent nothing since
 let refusing = false; // Claude Code has turned a prompt down for that reason, and will until they do
+let userBeganTurn = false;
 let lastTurn = { number: 0, reason: "", ending: "" };
+let lastUserTurn = lastTurn; // mail and background tasks begin turns too
 
 async function send($, message) {
   if (token !== undefined) await $.process.send({ token, text: `${JSON.stringify(message)}\n` }).catch(() => {});
@@ -28,12 +30,13 @@ function currentStatus() {
 }
 
 function report($) {
-  void send($, { type: "state", instance, status: currentStatus(), refusing, turn: lastTurn });
+  void send($, { type: "state", instance, status: currentStatus(), refusing, turns: [lastTurn, lastUserTurn] });
 }
 
 function settle($, id, result, reason = "") {
   if (pending?.id !== id) return;
   pending = undefined;
+  userBeganTurn ||= result === "delivered";
   if (result === "delivered" || result === "unknown") results.set(id, { result, reason });
   if (results.size > REMEMBERED_RESULTS) results.delete(results.keys().next().value);
   report($);
@@ -45,9 +48,10 @@ function refused($, id, reason) {
   settle($, id, stopped ? "not_now" : "failed", reason);
 }
 
-function noteInput($, { origin }) {
+function noteInput($, { origin, text }) {
   if (origin?.kind !== "composer" && origin?.kind !== "bridge") return;
   stopped = refusing = false;
+  userBeganTurn ||= text !== undefined && !text.startsWith("[sot-comm]");
   report($);
 }
 
@@ -74,6 +78,7 @@ async function submit($, id, text) {
 
 async function handle($, { type, id, text }) {
   if (pending?.id === id) return; // its result follows
+  if (type === "prompt" && results.get(id)?.result === "unknown") results.delete(id); // the user wants another try
   if (results.has(id)) return send($, { type: "result", id, ...results.get(id) });
   if (type !== "prompt" || currentStatus() !== "idle") return send($, { type: "result", id, result: "not_now" });
   pending = { id, text };
@@ -142,6 +147,8 @@ export function register(on) {
     if (!event.agentId) {
       turnRuns = false;
       lastTurn = { number: lastTurn.number + 1, reason: event.reason, ending: event.answer.trimEnd().slice(-40) };
+      if (userBeganTurn) lastUserTurn = lastTurn;
+      userBeganTurn = false;
       report($);
     }
     return next(event);

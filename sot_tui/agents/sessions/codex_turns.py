@@ -6,7 +6,6 @@ Each function raises OSError if the server is gone, and Refused with the server'
 from __future__ import annotations
 
 import re
-from contextlib import suppress
 
 from sot_tui.agents.doors.request_form import listed
 from sot_tui.agents.sessions.session import at, text as text_at
@@ -18,17 +17,18 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.sessions.codex_server import Server
 
-_SEARCHED_TURNS = 20
+_SEARCHED_TURNS = 10
 
 
-class LastTurn(NamedTuple):
-    """The newest turn of a thread; all is empty before the first."""
+class Turn(NamedTuple):
+    """A turn of a thread."""
 
-    runs: bool
-    id: str = ""
-    status: str = ""
-    """`completed`, `interrupted` or `failed`."""
-    answer: str = ""
+    id: str
+    status: str
+    """`completed`, `interrupted`, `failed` or `inProgress`."""
+    prompt: str
+    message_id: str
+    answer: str
 
 
 def slash_command(text: str) -> tuple[str, str] | None:
@@ -37,19 +37,16 @@ def slash_command(text: str) -> tuple[str, str] | None:
     return (match[1], match[2] or "") if match else None
 
 
-def last_turn(server: Server, thread: str) -> LastTurn:
-    """Return the newest turn."""
-    if _is_active(server, thread):
-        return LastTurn(runs=True)
-    turn = next(iter(_turns(server, thread, 1, "summary")), None)
-    answers = [at(item, "text") for item in listed(at(turn, "items")) if at(item, "type") == "agentMessage"]
-    status = text_at(turn, "status")
-    return LastTurn(status == "inProgress", text_at(turn, "id"), status, str(answers[-1]) if answers else "")
+def latest_turns(server: Server, thread: str) -> list[Turn] | None:
+    """Return a thread's latest turns, the newest first; None while one runs."""
+    state = at(server.call("thread/read", threadId=thread), "thread")
+    turns = [] if _is_active(state) else _turns(server, state)
+    return None if _is_active(state) or (turns and turns[0].status == "inProgress") else turns
 
 
 def start(server: Server, thread: str, text: str, message_id: str) -> bool:
     """Start a turn. Return False if one runs, because the text would then cut into it."""
-    if _is_active(server, thread):
+    if _is_active(at(server.call("thread/read", threadId=thread), "thread")):
         return False
     match slash_command(text):
         case None:
@@ -70,19 +67,32 @@ def start(server: Server, thread: str, text: str, message_id: str) -> bool:
 
 
 def has_message(server: Server, thread: str, message_id: str) -> bool | None:
-    """Tell whether a message of ours began one of the latest turns; None while a turn has no message yet."""
-    is_active = _is_active(server, thread)
-    turns = [listed(at(turn, "items")) for turn in _turns(server, thread, _SEARCHED_TURNS, "summary")]
-    if any(at(item, "clientId") == message_id for items in turns for item in items):
+    """Tell whether a message of ours began one of the latest turns; None while a turn may still get it."""
+    state = at(server.call("thread/read", threadId=thread), "thread")
+    if any(turn.message_id == message_id for turn in _turns(server, state)):
         return True
-    return None if is_active else False
+    return None if _is_active(state) else False
 
 
-def _is_active(server: Server, thread: str) -> bool:
-    return text_at(server.call("thread/read", threadId=thread), "thread", "status", "type") == "active"
+def _is_active(state: Any) -> bool:
+    return text_at(state, "status", "type") == "active"
 
 
-def _turns(server: Server, thread: str, count: int, view: str) -> list[Any]:
-    with suppress(Refused):  # a thread in which nothing was said has no log to list
-        return listed(at(server.call("thread/turns/list", threadId=thread, limit=count, itemsView=view), "data"))
-    return []
+def _turns(server: Server, state: Any) -> list[Turn]:
+    try:
+        page = server.call(
+            "thread/turns/list", threadId=text_at(state, "id"), limit=_SEARCHED_TURNS, itemsView="summary"
+        )
+    except Refused:
+        if text_at(state, "preview"):
+            raise
+        return []  # a thread in which nothing was said has no log to list
+    return list(map(_turn, listed(at(page, "data"))))
+
+
+def _turn(turn: Any) -> Turn:
+    items = listed(at(turn, "items"))
+    message = next((item for item in items if at(item, "type") == "userMessage"), None)
+    answer = next((str(at(item, "text")) for item in reversed(items) if at(item, "type") == "agentMessage"), "")
+    prompt = text_at(next(iter(listed(at(message, "content"))), None), "text")
+    return Turn(text_at(turn, "id"), text_at(turn, "status"), prompt, text_at(message, "clientId"), answer)

@@ -235,6 +235,8 @@ class Dispatcher:
         """Start a task for each queue, and wake those whose agent or queue has changed."""
         fleet = self._core.fleet
         agents = {prompts.target_of(fleet, one): one for one in rules.lines(fleet)} if self._queues.all else {}
+        if self._queues.all:
+            self._lanes = {key: lane for key, lane in self._lanes.items() if key in agents or key in self._queues.all}
         for key, queue in self._queues.all.items():
             lane, agent = self._lane(key), agents.get(key)
             session = agent and rules.session_of(fleet, agent)

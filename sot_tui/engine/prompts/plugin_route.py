@@ -9,8 +9,10 @@ from __future__ import annotations
 import asyncio
 import json
 from contextlib import suppress
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+from sot_tui.agents.doors.request_form import listed
 from sot_tui.agents.sessions.session import at, object_in, text
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.delivery import Delivery, Status
@@ -51,11 +53,14 @@ class PluginRoute:
 
     async def look(self) -> Readiness:
         """Return what the module reported last."""
-        status, turn = text(self.state, "status"), self.state.get("turn")
+        status = text(self.state, "status")
         if status != "idle":
             return Readiness(status != "waiting", "a dialog is open in its terminal" * (status == "waiting"))
-        stop = _STOPS.get(text(turn, "reason")) or route.stop_in(text(turn, "ending"))
-        return Readiness(obstacle=_AFTER_ESC * self.is_refusing, stop=stop, turn=f"{self.attempt}:{at(turn, 'number')}")
+        turns = (
+            (f"{self.attempt}:{at(turn, 'number')}", _STOPS.get(text(turn, "reason"), ""), text(turn, "ending"))
+            for turn in listed(self.state.get("turns"))
+        )
+        return replace(route.after(turns), obstacle=_AFTER_ESC * self.is_refusing)
 
     async def deliver(self, prompt: Prompt) -> Delivery:
         """Submit a prompt, or run a slash command."""

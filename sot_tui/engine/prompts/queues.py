@@ -32,7 +32,7 @@ class Queues:
         self._core = core
         self._stored = Stored({})
         self._changing = asyncio.Lock()
-        self._notes: dict[str, tuple[str, str]] = {}
+        self._notes: dict[str, tuple[str, str, bool]] = {}
 
     @property
     def all(self) -> Mapping[str, Queue]:
@@ -60,10 +60,10 @@ class Queues:
         """Return the key of the queue that holds a prompt, or an empty string."""
         return next((key for key, queue in self.all.items() if any(one.id == prompt_id for one in queue.prompts)), "")
 
-    def note(self, key: str, waiting: str, line: str) -> None:
+    def note(self, key: str, waiting: str, line: str, *, stuck: bool = False) -> None:
         """Show what delays a queue, and which line it belongs to."""
-        if self._notes.get(key) != (waiting, line):
-            self._notes[key] = (waiting, line)
+        if self._notes.get(key) != (waiting, line, stuck):
+            self._notes[key] = (waiting, line, stuck)
             self._publish()
 
     async def update(self, key: str, change: Callable[[Queue], Queue], delivered: str = "") -> None:

@@ -6,6 +6,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from sot_tui.engine.prompts.delivery import Delivery
     from sot_tui.fleet.queue_file import Prompt
 
@@ -47,6 +49,13 @@ class Route(Protocol):
         ...
 
 
-def stop_in(answer: str) -> str:
-    """Return QUESTION for an answer that ends with one: the agent would take the next prompt as the reply."""
-    return QUESTION if answer.rstrip("*_`\"')” \n").endswith(("?", "？", "؟")) else ""
+def after(turns: Iterable[tuple[str, str, str]]) -> Readiness:
+    """Judge an idle agent by the id, the stop and the answer of its last turn, and of the last that the user began.
+
+    A turn that mail or a background task has begun does not end a pause. An answer that ends with a question is a
+    stop too, because the agent would take the next prompt as the reply.
+    """
+    for turn, stop, answer in turns:
+        if stop or answer.rstrip("*_`\"')” \n").endswith(("?", "？", "؟")):
+            return Readiness(stop=stop or QUESTION, turn=turn)
+    return Readiness()

@@ -54,6 +54,8 @@ class KeyRoute:
         if self.working:
             return Readiness(busy=True)
         obstacle = await keyboard.why_not_ready(self.rows, self.row, self.agent)
+        if obstacle == keyboard.UNKNOWN_BOX:
+            return Readiness()  # waiting would not help: the delivery fails, and says why
         if self.plugin:
             return replace(await self.plugin.look(), obstacle=obstacle)
         seen = await self.rows.screen(self.row)

@@ -6,14 +6,16 @@ import subprocess
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
-from sot_tui.agents.report import IDLE
+from sot_tui.agents.report import ERROR, IDLE
 from sot_tui.agents.sessions import codex_turns
 from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.base.errors import Refused
+from sot_tui.comm.facts import USER
 from sot_tui.engine.doors.notices import by_command
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.delivery import Delivery, Status
 from sot_tui.engine.prompts.route import Readiness
+from sot_tui.hooks.hook_events import origin_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -42,10 +44,15 @@ class ServerRoute:
     async def look(self) -> Readiness:
         """Ask the server, whose answer is newer than the fleet."""
         try:
-            last = await self._call(codex_turns.last_turn)
-        except (OSError, Refused):
+            turns = await self._call(codex_turns.latest_turns)
+        except OSError:
             return Readiness(obstacle=_NO_SERVER)
-        return Readiness(last.runs, stop=_STOPS.get(last.status) or route.stop_in(last.answer), turn=last.id)
+        except Refused as refused:
+            return Readiness(obstacle=refused.sentence)
+        if turns is None:
+            return Readiness(busy=True)
+        by_user = [turn for turn in turns if origin_of(turn.prompt) == USER]
+        return route.after((turn.id, _STOPS.get(turn.status, ""), turn.answer) for turn in turns[:1] + by_user[:1])
 
     async def deliver(self, prompt: Prompt) -> Delivery:
         """Start a turn."""
@@ -90,7 +97,7 @@ class CommandRoute:
         report = self._session.report
         if (report.state, report.kind) == (IDLE, INTERRUPTED):
             return Readiness(obstacle="without a server, Codex takes the first prompt after Esc only in its terminal")
-        return Readiness(busy=report.state not in {IDLE, "error"})
+        return Readiness(busy=report.state not in {IDLE, ERROR})
 
     async def deliver(self, prompt: Prompt) -> Delivery:
         """Put a prompt into Codex's own queue, from which an idle session takes it within seconds."""

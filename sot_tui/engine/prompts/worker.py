@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 TURN_END_SECS = 0.4
 """Wait after a turn's end, so that an error or a question that its hooks record has reached the fleet."""
-RETRY_SECS, TICK_SECS = 0.5, 3.0
+RETRY_SECS, TICK_SECS, STUCK_SECS = 0.5, 3.0, 60.0
 
 _STOPS = {State.ERROR: route.ERROR, State.LIMITED: route.LIMIT, State.INTERRUPTED: route.CUT_OFF}
 
@@ -41,6 +41,7 @@ class Worker:
         self.refusals: dict[str, str] = {}
         """The prompts whose sender still waits. One that fails is taken out of the queue, with the reason put here."""
         self._not_before = 0.0
+        self._blocked_since: float | None = None
         self._recovering_since: float | None = None
 
     async def step(self, agent: Agent) -> float:
@@ -62,7 +63,7 @@ class Worker:
         await self._queues.update(self._key, self._with_pause)
         queue = self._queues.all.get(self._key, queue)
         is_paused = queue.paused and not prompt.skips_pause
-        self._queues.note(self._key, "" if is_paused else self.readiness.obstacle, agent.handle)
+        self._show_obstacle("" if is_paused else self.readiness.obstacle, agent)
         if self.readiness.busy or is_paused:
             return TICK_SECS
         if self.readiness.obstacle:
@@ -70,6 +71,12 @@ class Worker:
         if (left := self._not_before - self._clock.monotonic()) > 0:
             return left
         return await self._deliver(way, prompt)
+
+    def _show_obstacle(self, obstacle: str, agent: Agent) -> None:
+        """Say what delays the queue. If an idle agent stays out of reach, that needs the user."""
+        now = self._clock.monotonic()
+        self._blocked_since = (self._blocked_since or now) if obstacle and not self.readiness.busy else None
+        self._queues.note(self._key, obstacle, agent.handle, stuck=now - (self._blocked_since or now) > STUCK_SECS)
 
     async def _look(self, agent: Agent, way: Route) -> Readiness:
         """Add what the list knows to what the route says."""
@@ -92,7 +99,8 @@ class Worker:
             queue = queue._replace(acknowledged=seen.turn)
         if queue.hold:
             return queue
-        return queue._replace(paused=seen.stop if seen.turn != queue.acknowledged else "")
+        stop = seen.stop if seen.turn != queue.acknowledged else ""
+        return queue._replace(paused=stop, hold=AGENT_ENDED if stop == route.CUT_OFF else "")
 
     async def _deliver(self, way: Route, prompt: Prompt) -> float:
         begun = prompt._replace(attempt=way.attempt)
