@@ -53,6 +53,20 @@ class Session(NamedTuple):
     usage: Usage = NO_USAGE
     account: str = ""
     """Its agent's folder, which holds the login; empty for the default one."""
+    transcript: str = ""
+    """The path of its conversation's log; empty if there is none yet, or it is not readable from here."""
+    title: str = ""
+    """The conversation's title, else the start of its first prompt."""
+    activity: str = ""
+    """What its running turn does, such as "Running pytest -q"; empty outside a turn."""
+    answer: str = ""
+    """The start of its last answer, as plain text on one line."""
+    place: str = ""
+    """Where it runs, for the user: "tmux 2:api", "pts/3", "the background"; empty in a terminal of ours."""
+    attach: str = ""
+    """A command that brings it into a terminal, such as `claude attach ID`; empty if there is none."""
+    tmux_socket: str = ""
+    """The server of `pane`."""
 
 
 class Files:
