@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from sot_tui.agents import claude
-from sot_tui.agents.sessions import claude_files, codex_files
+from sot_tui.agents.sessions import claude_files
+from sot_tui.agents.transcripts.summaries import codex_log, follower
 from sot_tui.comm.home import home_here
 from sot_tui.hooks import status_line
 from tests.doors.conftest import claude as session, machine
@@ -87,6 +88,6 @@ def test_figure_when_it_is_no_sensible_number_then_not_known(bad):
     said = {"context_window": {"used_percentage": bad}, "rate_limits": {"five_hour": {"used_percentage": bad}}}
     count = {"type": "token_count", "rate_limits": {"primary": {"used_percent": bad}, "secondary": bad}}
     count["info"] = {"last_token_usage": {"total_tokens": bad}, "model_context_window": 9}
-    for read, given in ((lambda data: claude_files._figures(data)[1], said), (codex_files._usage, {"payload": count})):
-        usage = read(json.dumps(given).encode())
+    of_claude = claude_files._figures(json.dumps(said).encode())[1]
+    for usage in (of_claude, follower.summarise(json.dumps({"payload": count}).encode(), codex_log.FORMAT).usage):
         assert (usage.context, usage.windows) == (None, ())

@@ -7,6 +7,7 @@ import shlex
 from sot_tui.agents.doors import request_form
 from sot_tui.agents.doors.request_form import NO, STOP, YES, Form, Reply, as_text, listed
 from sot_tui.agents.sessions.session import at
+from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -28,7 +29,9 @@ def form_of(method: str, params: Mapping[str, Any], changes: Sequence[Any] = ())
     fields = {name: value for name, value in params.items() if name not in hidden and (name, value) not in _USUAL}
     if method == COMMAND:
         offered = listed(params.get("availableDecisions")) or ["accept"]
-        return _decided("this command", {"command": None, **fields}, offered)
+        form = _decided("this command", {"command": None, **fields}, offered)
+        command = wording.without_shell(as_text(fields.get("command")))  # its lines keep the whole command
+        return form._replace(title=f"approve: {command}") if command else form
     if method == EDIT and changes:
         names = [as_text(at(one, "path")) for one in changes]
         diffs = {f"{name} ({_how(at(one, 'kind'))})": at(one, "diff") for name, one in zip(names, changes, strict=True)}

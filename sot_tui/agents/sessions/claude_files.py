@@ -1,24 +1,36 @@
 """Claude Code's sessions: `sessions/<pid>.json`, which goes at a session's end and stays after a kill.
 
-There is none before the question of trust is answered, and an API error reads `idle`. The keys and the socket that it
-names are the agent's own business: they are never read or used.
+There is none before the question of trust is answered. The keys and the socket that it names are the agent's own
+business: they are never read or used.
 
-Its figures are what our status line has kept. That a limit has stopped it stands at the end of its transcript.
+The file reads `idle` however a turn has ended; the transcript says how. Its figures are what our status line has kept.
 """
 
 from __future__ import annotations
 
 import json
+import os
 import re
 import sys
 from functools import cache, partial
+from itertools import islice
 
 from sot_tui.agents import claude, conversations, limit_words
 from sot_tui.agents.report import BLOCKED, ERROR, FILE, IDLE, WORKING, Part, Report
-from sot_tui.agents.sessions.session import Session, at, moment, newest_first, object_in, pid_in, text
+from sot_tui.agents.sessions.session import (
+    MENU,
+    Session,
+    at,
+    moment,
+    newest_first,
+    object_in,
+    pid_in,
+    text,
+)
 from sot_tui.agents.sessions.usage import FIVE_HOURS, NO_USAGE, WEEK, Usage, Window, percent
+from sot_tui.agents.transcripts.summaries import claude_log, wording
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import UNREAD
 
 if TYPE_CHECKING:
@@ -26,12 +38,25 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.agents.sessions.session import Files
+    from sot_tui.agents.transcripts.summaries.follower import Follower
+    from sot_tui.agents.transcripts.summaries.summary import Summary
     from sot_tui.base.process_proof import Procs
 
 FOLDER = "sessions"
 
 _STATES = {"idle": IDLE, "shell": IDLE, "busy": WORKING, "waiting": BLOCKED}
 _KINDS = {"permission prompt": "permission", "input needed": "question"}
+_MENU_SECS = 5.0
+"""A dialog that opens within this time of a slash command, the start or a turn's end is taken to come from that."""
+_LONGEST_PROJECT = 200
+"""Claude Code shortens a longer folder name and adds a hash."""
+
+
+class _SessionFile(NamedTuple):
+    session: Session
+    pid_domain: str
+    process_start: str
+    began: float
 
 
 def usage_folder(environ: Mapping[str, str]) -> str:
@@ -39,7 +64,7 @@ def usage_folder(environ: Mapping[str, str]) -> str:
     return f"{paths.own_state(environ)}/usage"
 
 
-def sessions(files: Files, procs: Procs, folder: str, figures: str = "") -> Iterator[Session]:
+def sessions(files: Files, logs: Follower, procs: Procs, folder: str, figures: str = "") -> Iterator[Session]:
     """Yield the sessions in one folder of Claude Code that are not proved to be gone; see `usage_folder`."""
     is_ours = cache(partial(_is_ours, procs=procs))
     for name in files.names(f"{folder}/{FOLDER}"):
@@ -47,27 +72,75 @@ def sessions(files: Files, procs: Procs, folder: str, figures: str = "") -> Iter
         written = files.read(f"{folder}/{FOLDER}/{name}", _written) if pid else None
         if written is None:
             continue
-        one, domain, start, began = written
+        session, domain, start, began = written
         if not is_ours(domain):
-            yield one._replace(elsewhere=True)
+            session = session._replace(elsewhere=True, attach="", place="")
         elif _lives(procs.start_of(pid), start):
-            yield _with_usage(files, one._replace(pid=pid), folder, figures, began)
+            session = session._replace(pid=pid)
+        else:
+            continue
+        if conversations.is_id(session.id):
+            session = _with_usage(files, session, figures, began) if figures and session.pid else session
+            path = _transcript(files, folder, session)
+            summary = logs.summary(path, claude_log.FORMAT)
+            session = _with_summary(session._replace(transcript=path), summary, began) if summary else session
+            if session.report.says == claude.TABLE.vague and _is_own_menu(files, folder, session, summary, began):
+                is_working = summary is not None and summary.turn == WORKING and summary.since >= int(began)
+                menu = session.report._replace(state=WORKING if is_working else IDLE, says="", kind=MENU)
+                session = session._replace(report=menu)
+        yield session
 
 
-def _with_usage(files: Files, one: Session, folder: str, figures: str, began: float) -> Session:
-    """Return a session with its figures and its limit, unless those are of a process before this one."""
-    if not figures or not conversations.is_id(one.id):
-        return one
-    whose, told = files.read(f"{figures}/{one.id}", _figures) or ("", NO_USAGE)
-    usage, written = NO_USAGE, files.written_at(f"{figures}/{one.id}")
-    if whose == one.id and written >= int(began):
-        usage = told._replace(at=written, windows=tuple(window._replace(at=written) for window in told.windows))
-    if one.report.state == IDLE or one.report.says == claude.TABLE.vague:  # a limit may open a dialog of its own
-        transcript = f"{folder}/projects/{re.sub('[^A-Za-z0-9]', '-', one.folder)}/{one.id}.jsonl"
-        words, since, until = files.read(transcript, _refusal, end=True)
-        if words and since >= int(began):
-            return one._replace(report=Report(ERROR, words, FILE, since), usage=usage._replace(refused_until=until))
-    return one._replace(usage=usage)
+def _transcript(files: Files, folder: str, session: Session) -> str:
+    project = re.sub("[^A-Za-z0-9]", "-", session.folder)
+    if len(project) > _LONGEST_PROJECT:
+        start = project[:_LONGEST_PROJECT]
+        paths = (f"{folder}/projects/{name}" for name in files.names(f"{folder}/projects") if name.startswith(start))
+        return next(filter(os.path.exists, (f"{path}/{session.id}.jsonl" for path in paths)), "")
+    return f"{folder}/projects/{project}/{session.id}.jsonl"
+
+
+def _with_usage(files: Files, session: Session, figures: str, began: float) -> Session:
+    """Return a session with its figures, unless those are of a process before this one."""
+    whose, usage = files.read(f"{figures}/{session.id}", _figures) or ("", NO_USAGE)
+    written = files.written_at(f"{figures}/{session.id}")
+    if whose != session.id or written < int(began):
+        return session
+    windows = tuple(window._replace(at=written) for window in usage.windows)
+    return session._replace(usage=usage._replace(at=written, windows=windows))
+
+
+def _with_summary(session: Session, summary: Summary, began: float) -> Session:
+    session, report = summary.describe(session, began), session.report
+    if summary.since < int(began):
+        return session
+    is_limit = limit_words.is_limit(summary.error)
+    if summary.turn == ERROR and (report.state == IDLE or (is_limit and report.says == claude.TABLE.vague)):
+        usage = session.usage._replace(refused_until=summary.limit_resets * is_limit)  # a limit may open a dialog
+        return session._replace(report=Report(ERROR, summary.error, FILE, summary.since), usage=usage)
+    if report.state == BLOCKED and report.kind and len(summary.calls) == 1:  # of several, any may be the one that asks
+        call = summary.calls[0]
+        if bool(call.question) == (report.kind == "question"):
+            return session._replace(report=report._replace(says=call.question or f"approve: {call.subject}"))
+    return session
+
+
+def _is_own_menu(files: Files, folder: str, session: Session, summary: Summary | None, began: float) -> bool:
+    """Tell whether the user has opened the dialog: by a slash command, or by a key while nothing was going on."""
+    opened = session.report.since
+    typed = files.read(f"{folder}/history.jsonl", _slash_commands, end=True).get(session.id, 0.0)
+    if abs(opened - typed) < _MENU_SECS and typed and not (summary and summary.since > typed):
+        return True
+    return bool(summary and summary.turn != WORKING and opened - max(began, summary.since) > _MENU_SECS)
+
+
+def _slash_commands(data: bytes) -> dict[str, float]:
+    """Return when each session's latest input was typed, where that is a slash command; else 0."""
+    entries = reversed(list(islice(newest_first(data), 200)))
+    return {
+        text(entry, "sessionId"): moment(entry.get("timestamp"), 1000) * text(entry, "display").startswith("/")
+        for entry in entries
+    }
 
 
 def _figures(data: bytes) -> tuple[str, Usage] | None:
@@ -85,32 +158,24 @@ def _figures(data: bytes) -> tuple[str, Usage] | None:
     return (text(said, "session_id"), Usage(model, context, 0.0, windows)) if said else None
 
 
-def _refusal(data: bytes) -> tuple[str, float, float]:
-    """Return the words, the moment and the reset of the limit with which a transcript ends, if it does."""
-    lines = newest_first(data) if b'"isApiErrorMessage"' in data else ()
-    last = next((line for line in lines if text(line, "type") in {"user", "assistant"}), {})
-    parts = at(last, "message", "content")
-    words = text(parts[0], "text") if last.get("isApiErrorMessage") and isinstance(parts, list) and parts else ""
-    return (
-        words * limit_words.is_limit(words),
-        moment(last.get("timestamp")),
-        moment(at(last, "quotaLimits", "resetsAt")),
-    )
-
-
 def report_of(files: Files, folder: str, pid: int) -> Report:
     """Return what the session of one process says now."""
     files.next_look()
     written = files.read(f"{folder}/{FOLDER}/{pid}.json", _written)
-    return written[0].report if written else Report()
+    return written.session.report if written else Report()
 
 
-def _written(data: bytes) -> tuple[Session, str, str, float] | None:
-    """Return the session in a file, with the domain and the start of its process, and when it began."""
+def _written(data: bytes) -> _SessionFile | None:
     said = object_in(data)
-    one = Session(claude.TABLE.key, text(said, "sessionId"), text(said, "cwd"), text(said, "name"), _report(said))
+    name, job = text(said, "name"), text(said, "jobId")
+    session = Session(claude.TABLE.key, text(said, "sessionId"), text(said, "cwd"), name, _report(said))
+    if text(said, "nameSource") in {"user", "auto"}:  # a `derived` name is the folder's, with a random suffix
+        session = session._replace(title=wording.one_line(name, wording.TITLE_CHARS))
+    if text(said, "kind") == "bg":
+        command = f"attach {job}" if conversations.is_id(job) else "agents"
+        session = session._replace(place="the background", attach=f"{claude.TABLE.program} {command}")
     began = moment(said.get("startedAt"), 1000)
-    return (one, text(said, "pidDomain"), str(said.get("procStart", "")), began) if one.id else None
+    return _SessionFile(session, text(said, "pidDomain"), str(said.get("procStart", "")), began) if session.id else None
 
 
 def _report(said: dict[str, Any]) -> Report:

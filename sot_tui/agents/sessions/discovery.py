@@ -12,11 +12,12 @@ from contextlib import suppress
 from sot_tui.agents import catalog, claude, codex, copilot
 from sot_tui.agents.doors import bell_files
 from sot_tui.agents.report import BLOCKED, IDLE
-from sot_tui.agents.sessions import claude_files, codex_files, copilot_files
+from sot_tui.agents.sessions import claude_files, codex_files, copilot_files, tmux_panes
 from sot_tui.agents.sessions.session import BY_BELL, Files
 from sot_tui.agents.table import expanded
+from sot_tui.agents.transcripts.summaries.follower import Follower
 from sot_tui.base import paths, processes, typed_values
-from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -39,13 +40,22 @@ _SOCKET = "app-server-control/app-server-control.sock"
 _TABLES = {table.key: table for table in (claude.TABLE, codex.TABLE, copilot.TABLE)}
 
 
+class _Place(NamedTuple):
+    above: tuple[int, ...]
+    """The processes that may have started it for work of their own."""
+    terminal: str
+    pane: str
+    tmux_socket: str
+    row: str
+
+
 class Machine:
     """Looks for sessions, once or again and again; `close` lets go of the servers."""
 
     def __init__(self, home: Home, environ: Mapping[str, str], more_folders: str = "") -> None:
         self._home, self._environ = home, environ
         self._more = [typed_values.path(folder, environ) for folder in more_folders.split(":")]
-        self._files = Files(home.disk)
+        self._files, self._logs = Files(home.disk), Follower(home.disk)
         self._running: dict[int, tuple[str, str] | None] = {}
         """For each process that was looked at: the agent that it is, and that agent's folder."""
         self._young: set[int] = set()
@@ -60,7 +70,8 @@ class Machine:
         self._doubts: dict[tuple[str, str | int], tuple[object, float]] = {}
         self._reached: set[str] = set()
         self._retry_at: dict[str, float] = {}
-        self._places: dict[tuple[str, int], tuple[tuple[int, ...], str, str, str]] = {}
+        self._places: dict[tuple[str, int], _Place] = {}
+        self._panes: dict[str, dict[str, tmux_panes.Pane]] = {}
         self.watched: set[str] = set()
         """The folders in which a change may be one of a session, by the last look."""
         self.fault = ""
@@ -85,6 +96,7 @@ class Machine:
         if self._home.clock.monotonic() >= self._scan_at:
             self._scan()
         self._files.next_look()
+        self._logs.next_look()
         self.watched, self._reached, self.fault = set(), set(), ""
         found: list[Session] = []
         readers = {claude.TABLE.key: self._claude, codex.TABLE.key: self._codex, copilot.TABLE.key: self._copilot}
@@ -98,22 +110,38 @@ class Machine:
             self.servers.pop(gone).socket.close()
         self.watched = set(filter(os.path.isdir, self.watched))
         keys = [(one.id, one.pid) for one in found]
-        self._places = {key: self._places.get(key) or _place(key[1]) for key in keys}
-        pids, placed = {one.pid for one in found}, []
-        for one in found:
-            above, terminal, pane, row = self._places[one.id, one.pid]
-            if pids.isdisjoint(above):
-                door = one.door or (
-                    BY_BELL if one.pid and bell_files.of(self._home, self._environ, one.id).hangs else ""
-                )
-                placed.append(one._replace(terminal=terminal, pane=pane, row=row, door=door))
-        return placed
+        for key in set(keys) - self._places.keys():
+            self._places[key] = _place(key[1])
+            self._panes.pop(self._places[key].tmux_socket, None)
+        self._places = {key: self._places[key] for key in keys}
+        pids = {one.pid for one in found}
+        return [self._located(one) for one in found if pids.isdisjoint(self._places[one.id, one.pid].above)]
+
+    def _located(self, session: Session) -> Session:
+        """Return a session with where it runs, and how it can be reached."""
+        _, terminal, pane, socket, row = self._places[session.id, session.pid]
+        has_bell = not session.door and session.pid and bell_files.of(self._home, self._environ, session.id).hangs
+        session = session._replace(row=row, door=BY_BELL if has_bell else session.door)
+        if session.attach:  # its terminal is hidden, and its variables are those of whoever started it
+            return session
+        session = session._replace(terminal=terminal, pane=pane, place="" if row else terminal)
+        if row or not (socket and pane):
+            return session
+        if socket not in self._panes:
+            self._panes[socket] = tmux_panes.panes(socket, self._environ)
+        shown_in = self._panes[socket].get(pane)
+        if shown_in is None:
+            return session
+        if shown_in.terminal != terminal:  # another terminal program was started from that pane
+            return session._replace(pane="")
+        return session._replace(place=f"tmux {shown_in.window}", tmux_socket=socket)
 
     # -- each agent --------------------------------------------------------------------------------------------------
 
     def _claude(self, folder: str) -> Iterable[Session]:
         self.watched.add(f"{folder}/{claude_files.FOLDER}")
-        return claude_files.sessions(self._files, self._home.procs, folder, claude_files.usage_folder(self._environ))
+        figures = claude_files.usage_folder(self._environ)
+        return claude_files.sessions(self._files, self._logs, self._home.procs, folder, figures)
 
     def _copilot(self, folder: str) -> Iterable[Session]:
         found = list(copilot_files.sessions(self._files, self._home.procs, folder))
@@ -122,7 +150,9 @@ class Machine:
         return found
 
     def _codex(self, folder: str) -> Iterable[Session]:
-        threads = self._threads.setdefault(folder, codex_files.Threads(self._files, self._home.disk, folder))
+        threads = self._threads.setdefault(
+            folder, codex_files.Threads(self._files, self._logs, self._home.disk, folder)
+        )
         by_file = {one.id: one for one in threads.sessions()}
         self.watched |= {f"{folder}/{codex_files.FOLDER}", *map(os.path.dirname, threads.logs.values())}
         served = [_with_words(one, by_file.pop(one.id, None)) for one in self._served(f"{folder}/{_SOCKET}")]
@@ -198,6 +228,7 @@ class Machine:
         again = self._young  # they may have been between their fork and their program
         if now >= self._rescan_at:
             again, self._rescan_at = set(pids), now + RESCAN_SECS
+            self._panes.clear()  # windows get renamed and moved
         self._scan_at, self._young = now + SCAN_SECS, set(pids) - known.keys()
         self._running = {pid: known[pid] if pid in known and pid not in again else self._agent(pid) for pid in pids}
         folders = {(key, folder) for key, table in _TABLES.items() for folder in self._named(table)}
@@ -227,7 +258,14 @@ def _with_words(served: Session, logged: Session | None) -> Session:
     report = served.report
     if logged is None:
         return served
-    served = served._replace(usage=logged.usage)
+    served = served._replace(
+        usage=logged.usage,
+        transcript=logged.transcript,
+        title=served.name or logged.title,
+        activity="" if report.state == IDLE else logged.activity,
+        answer=logged.answer,
+        finished=logged.finished,
+    )
     if report.state == IDLE:
         return served._replace(report=report._replace(kind=logged.report.kind if logged.report.state == IDLE else ""))
     if report.state == BLOCKED and logged.report.unsure:
@@ -236,8 +274,7 @@ def _with_words(served: Session, logged: Session | None) -> Session:
     return served._replace(report=report._replace(says=logged.report.says)) if same else served
 
 
-def _place(pid: int) -> tuple[tuple[int, ...], str, str, str]:
-    """Return who may have started a process for work of their own, and its terminal, its pane of tmux and its row."""
+def _place(pid: int) -> _Place:
     terminal, above, row = processes.terminal_of(pid), [], ""
     for other in processes.above(pid):
         words = processes.words_of(other)
@@ -247,4 +284,5 @@ def _place(pid: int) -> tuple[tuple[int, ...], str, str, str]:
         if terminal and processes.terminal_of(other) not in {"", terminal}:
             break  # it has a terminal of its own
         above.append(other)
-    return tuple(above), terminal, processes.variables_of(pid, ("TMUX_PANE",)).get("TMUX_PANE", ""), row
+    tmux = processes.variables_of(pid, ("TMUX", "TMUX_PANE"))
+    return _Place(tuple(above), terminal, tmux.get("TMUX_PANE", ""), tmux_panes.socket_in(tmux.get("TMUX", "")), row)

@@ -24,6 +24,8 @@ READ_BYTES = 1 << 20
 BY_BELL, BY_SERVER, BY_QUEUE = "bell", "server", "queue"
 INTERRUPTED = "interrupted"
 """The kind of an `idle` report after a turn that the person stopped."""
+MENU = "menu"
+"""The kind of a report while a menu is open that the user has opened."""
 
 _LAST_MOMENT = 1 << 35
 _LAST_PID = 1 << 22
@@ -67,6 +69,10 @@ class Session(NamedTuple):
     """A command that brings it into a terminal, such as `claude attach ID`; empty if there is none."""
     tmux_socket: str = ""
     """The server of `pane`."""
+    finished: float = 0.0
+    """When its last turn ended normally; 0 during a turn, after any other end, and if an earlier process ran it."""
+    unseen: bool = False
+    """The user has not seen that answer."""
 
 
 class Files:
@@ -131,14 +137,6 @@ def object_in(data: bytes) -> dict[str, Any]:
 def newest_first(data: bytes) -> Iterator[dict[str, Any]]:
     """Yield the objects in the lines of a log, from its end."""
     return filter(None, map(object_in, reversed(data.split(b"\n"))))
-
-
-def newest_with(data: bytes, word: bytes) -> Iterator[dict[str, Any]]:
-    """Yield the objects in those lines of a log that have a word, from its end; no other line is parsed."""
-    start = len(data)
-    while (found := data.rfind(word, 0, start)) >= 0:
-        start, end = data.rfind(b"\n", 0, found) + 1, data.find(b"\n", found)
-        yield object_in(data[start : end if end >= 0 else None])
 
 
 def at(said: object, *keys: str) -> Any:

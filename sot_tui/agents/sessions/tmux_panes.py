@@ -1,0 +1,56 @@
+"""Asks a tmux server where a pane is and whether the user is looking at it. It changes nothing there."""
+
+from __future__ import annotations
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+TIMEOUT_SECS = 2.0
+
+_PANE = "#{pane_id} #{pane_tty} #{?automatic-rename,#{session_name}:#{window_index},#{window_index}:#{window_name}}"
+
+
+class Pane(NamedTuple):
+    """A pane of tmux."""
+
+    terminal: str
+    """Such as `pts/3`."""
+    window: str
+    """`2:api` for a window that the user has named, else its session and number, such as `work:2`."""
+
+
+def socket_in(variable: str) -> str:
+    """Return the server's socket from the value of `$TMUX`."""
+    path = variable.rsplit(",", 2)[0]
+    return path if path.startswith("/") else ""
+
+
+def panes(socket: str, environ: Mapping[str, str]) -> dict[str, Pane]:
+    """Return a server's panes by id; none if it does not answer."""
+    rows = (line.split(" ", 2) for line in _ask(socket, environ, "list-panes", "-a", "-F", _PANE))
+    return {row[0]: Pane(row[1].removeprefix("/dev/"), row[2]) for row in rows if row[2:]}
+
+
+def focused(socket: str, environ: Mapping[str, str]) -> set[str]:
+    """Return the ids of the panes that are current in a client whose terminal has focus."""
+    rows = (line.partition(" ") for line in _ask(socket, environ, "list-clients", "-F", "#{pane_id} #{client_flags}"))
+    return {pane for pane, _, flags in rows if "focused" in flags.split(",") and "control-mode" not in flags}
+
+
+def _ask(socket: str, environ: Mapping[str, str], *command: str) -> list[str]:
+    import subprocess  # noqa: PLC0415  (only where a session runs in tmux)
+
+    try:
+        result = subprocess.run(
+            ["tmux", "-u", "-S", socket, *command],
+            env=dict(environ),
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            timeout=TIMEOUT_SECS,
+            check=False,
+        )
+    except (OSError, ValueError, subprocess.TimeoutExpired):
+        return []
+    return result.stdout.decode("utf-8", "replace").split("\n")

@@ -1,0 +1,86 @@
+"""Follows agents' logs. Only appended bytes are read; at first sight, a bounded head and tail."""
+
+from __future__ import annotations
+
+import os
+import re
+
+from sot_tui.agents.sessions.session import READ_BYTES, object_in
+from sot_tui.agents.transcripts.summaries.summary import EMPTY, LogFormat, Summary
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from sot_tui.base.disk import Disk
+
+_ANCHOR_BYTES = 256
+
+
+class _Position(NamedTuple):
+    stamp: tuple[int, int, int] = (0, 0, 0)
+    """The file's inode, size and modification time."""
+    offset: int = 0
+    anchor: bytes = b""
+    """The bytes before `offset`. If they have changed, the file was rewritten."""
+    summary: Summary = EMPTY
+
+
+class Follower:
+    """Keeps a summary and a position for each log that is asked for."""
+
+    def __init__(self, disk: Disk) -> None:
+        self._disk = disk
+        self._current: dict[str, _Position] = {}
+        self._previous: dict[str, _Position] = {}
+
+    def next_look(self) -> None:
+        """Forget the logs that the last look did not ask for."""
+        self._previous, self._current = self._current, {}
+
+    def summary(self, path: str, log: LogFormat) -> Summary | None:
+        """Return the summary of a log, or None if there is no such file or it cannot be read."""
+        position = self._current.get(path) or self._previous.get(path) or _Position()
+        try:
+            stat = self._disk.target_stat(path)
+            stamp = (stat.st_ino, stat.st_size, stat.st_mtime_ns)
+            if stamp != position.stamp:
+                descriptor = self._disk.open(path, os.O_RDONLY | os.O_NONBLOCK)
+                try:
+                    position = self._advance(descriptor, position, stamp, log)
+                finally:
+                    self._disk.close(descriptor)
+        except (OSError, ValueError):
+            return None
+        self._current[path] = position
+        return position.summary
+
+    def _advance(self, descriptor: int, old: _Position, stamp: tuple[int, int, int], log: LogFormat) -> _Position:
+        inode, size, _ = stamp
+        offset, summary = old.offset, old.summary
+        has_grown = inode == old.stamp[0] and size > old.stamp[1]
+        if not has_grown or self._anchor(descriptor, offset) != old.anchor:
+            offset, summary = 0, EMPTY
+        if size - offset > READ_BYTES:
+            if not summary.first_prompt:
+                summary = summarise(self._disk.read_at(descriptor, READ_BYTES, offset), log, summary, until_prompt=True)
+            # A log grows only in turns, so the turn that was known is over or has moved on.
+            offset, summary = size - READ_BYTES, summary.begin_turn(0.0)
+        data = self._disk.read_at(descriptor, size - offset, offset)
+        last_line = data.rpartition(b"\n")[2]
+        if not object_in(last_line):  # it is still being written
+            data = data[: len(data) - len(last_line)]
+        offset += len(data)
+        return _Position(stamp, offset, self._anchor(descriptor, offset), summarise(data, log, summary))
+
+    def _anchor(self, descriptor: int, offset: int) -> bytes:
+        return self._disk.read_at(descriptor, min(offset, _ANCHOR_BYTES), max(0, offset - _ANCHOR_BYTES))
+
+
+def summarise(data: bytes, log: LogFormat, summary: Summary = EMPTY, *, until_prompt: bool = False) -> Summary:
+    """Return a summary after the records in `data`; damaged lines are skipped."""
+    is_noise = re.compile(log.noise).match
+    for line in data.split(b"\n"):
+        if line and not is_noise(line) and (record := object_in(line)):
+            summary = log.step(summary, record)
+            if until_prompt and summary.first_prompt:
+                break
+    return summary

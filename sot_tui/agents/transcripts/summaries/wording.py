@@ -1,0 +1,88 @@
+"""Turns an answer, a prompt or a tool call into one short line. Pure; the result is still untrusted text."""
+
+from __future__ import annotations
+
+import os
+import re
+
+from sot_tui.agents.sessions.session import at, text
+
+LINE_CHARS, TITLE_CHARS = 300, 80
+
+_WRAPPER = r"(?:(?:/usr/local|/opt/homebrew|/usr)?/bin/)?(?:ba|z|da)?sh -l?c "
+_BLOCK_MARKUP = r"(?m)^[ \t]*(?:(?:```|~~~).*|[-*_=|: ]{3,}$|(?:#{1,6}|[-*+>]) +)"
+_INLINE_MARKUP = r"\*\*(?=[^\s/*])([^*\n]+)\*\*|`([^`\n]+)`|!?\[([^\]\n]+)\]\([^)\s]+\)"
+_PATCHED_FILE = r"(?m)^\*\*\* (?:Add|Update|Delete) File: (.+)"
+
+_VERBS = (
+    ("Running", "bash shell exec_command shell_command run_shell_command powershell", "command cmd"),
+    ("Reading", "read read_file view view_image", "file_path filePath path"),
+    ("Editing", "edit multiedit notebookedit replace str_replace_editor", "file_path filePath notebook_path path"),
+    ("Writing", "write write_file create", "file_path filePath path"),
+    ("Searching for", "grep glob rg find grep_search websearch web_search google_web_search", "pattern query"),
+    ("Fetching", "webfetch web_fetch", "url prompt"),
+    ("Delegating:", "agent task spawn_agent", "description task_name"),
+)
+"""A verb, the names of the tools that it describes, and the arguments that may hold its object."""
+
+
+def one_line(words: str, limit: int = LINE_CHARS) -> str:
+    """Return the start of a text on one line."""
+    line = " ".join(words[: 8 * limit].encode("utf-8", "replace").decode().split())
+    return line if len(line) <= limit else f"{line[: limit - 1].rstrip()}…"
+
+
+def plain_start(markdown: str, limit: int = LINE_CHARS) -> str:
+    """Return the start of a Markdown text on one line, without its markup."""
+    words = re.sub(_BLOCK_MARKUP, "", markdown[: 8 * limit])
+    return one_line(re.sub(_INLINE_MARKUP, lambda match: match[match.lastindex or 0].strip("`"), words), limit)
+
+
+def without_shell(command: str) -> str:
+    """Return the script in `/bin/bash -lc SCRIPT`. Any other command stays whole, as does a shell elsewhere."""
+    if not re.match(_WRAPPER, command):
+        return command
+    import shlex  # noqa: PLC0415  (hooks load this module)
+
+    try:
+        words = shlex.split(command)
+    except ValueError:
+        return command
+    match words:
+        case [_, _, script] if script:
+            return script
+        case _:
+            return command
+
+
+def activity(tool: str, arguments: object) -> str:
+    """Describe a tool call, such as "Running pytest -q" or "Editing rank.py"."""
+    if question := question_in(arguments):
+        return f"Asking: {question}"
+    command = command_in(arguments)
+    if (tool == "apply_patch" or command.startswith("apply_patch")) and (
+        patched := re.search(_PATCHED_FILE, command or text(arguments, "input") or text(arguments))
+    ):
+        return one_line(f"Editing {os.path.basename(patched[1])}")
+    for verb, tools, keys in _VERBS:
+        if tool.lower() in tools.split():
+            subject = command or next(filter(None, (text(arguments, key) for key in keys.split())), "")
+            if subject:
+                return one_line(f"{verb} {os.path.basename(subject) if 'path' in keys and not command else subject}")
+    return one_line(f"Using {tool.removeprefix('mcp__').replace('__', ' ')}") if tool else ""
+
+
+def command_in(arguments: object) -> str:
+    """Return the shell command in a tool's arguments, if there is one."""
+    words = at(arguments, "command")
+    if isinstance(words, list):
+        import shlex  # noqa: PLC0415  (as above)
+
+        return without_shell(shlex.join(map(text, words)))
+    return without_shell(text(arguments, "cmd") or text(words))
+
+
+def question_in(arguments: object) -> str:
+    """Return the first question in the arguments of a tool that asks the user."""
+    questions = at(arguments, "questions")
+    return one_line(text(questions[0], "question")) if isinstance(questions, list) and questions else ""
