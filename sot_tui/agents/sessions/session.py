@@ -139,6 +139,14 @@ def newest_first(data: bytes) -> Iterator[dict[str, Any]]:
     return filter(None, map(object_in, reversed(data.split(b"\n"))))
 
 
+def newest_with(data: bytes, word: bytes) -> Iterator[dict[str, Any]]:
+    """Yield the objects in those lines of a log that have a word, from its end; no other line is parsed."""
+    start = len(data)
+    while (found := data.rfind(word, 0, start)) >= 0:
+        start, end = data.rfind(b"\n", 0, found) + 1, data.find(b"\n", found)
+        yield object_in(data[start : end if end >= 0 else None])
+
+
 def at(said: object, *keys: str) -> Any:
     """Return what stands below some keys, None where nothing does."""
     for key in keys:
