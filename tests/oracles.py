@@ -45,8 +45,8 @@ def text(shown: Seen) -> list[str]:
 
 
 def seen(rows: tuple[tuple[Cell, ...], ...], x: int, y: int) -> Seen:
-    """Return a screen of ours in the same form."""
-    parted = ([cell._replace(data=char) for cell in row for char in cell.data] for row in rows)
+    """Return a screen of ours in the same form, which has no links."""
+    parted = ([cell._replace(data=char, link="") for cell in row for char in cell.data] for row in rows)
     return Seen(tuple(map(_trimmed, parted)), (x, y))
 
 

@@ -131,6 +131,10 @@ class Viewer(Protocol):
         """Have `changed` called when there is another screen than the last one that was asked for."""
         ...
 
+    def on_copied(self, copied: Callable[[str], None]) -> None:
+        """Have `copied` called with each text that the program wants on the clipboard."""
+        ...
+
     def on_closed(self, closed: Callable[[], None]) -> None:
         """Have `closed` called when nothing more comes."""
         ...

@@ -67,7 +67,7 @@ def turned(look: Look, params: str) -> Look:
             continue
         number = _number(part)
         if number == 0:
-            fields = list(PLAIN)
+            fields = [*PLAIN[:-1], look[-1]]  # a link is no attribute, and stays open
         elif number in _COLORED:
             kind = _number(next(parts, ""))
             if kind == 5:

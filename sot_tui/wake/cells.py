@@ -30,9 +30,11 @@ class Cell(NamedTuple):
     hidden: bool = False
     strike: bool = False
     overline: bool = False
+    link: str = ""
+    """The address of its hyperlink."""
 
 
-Look = tuple[str, str, bool, bool, bool, int, str, bool, bool, bool, bool, bool]
+Look = tuple[str, str, bool, bool, bool, int, str, bool, bool, bool, bool, bool, str]
 """All of a cell but its character, in the order of the fields."""
 
 BLANK = Cell(" ")
@@ -57,6 +59,7 @@ COLORS = _cube()
 
 _FRESH_CELLS = 4096
 """How many cells a palette makes before it forgets which it made: about 1 MiB of them."""
+_CELL_BYTES = 256
 _KNOWN_WIDTHS = 8192
 """How many characters' widths are remembered."""
 _REGIONAL = ("\U0001f1e6", "\U0001f1ff")
@@ -106,10 +109,17 @@ class Palette:
         turned = style.turns[params] = self.style(look)
         return turned
 
-    def count(self, style: Style) -> None:
-        """Count one thing made for a style, and forget what was made before when it is too much."""
-        self.made += 1
-        self._fresh += 1
+    def with_link(self, style: Style, address: str) -> Style:
+        """Return a style with another hyperlink. A new address counts as the cells that would take its memory."""
+        look = (*style.look[:-1], address)
+        if look not in self._styles:
+            self.count(style, 1 + len(address) // _CELL_BYTES)
+        return self.style(look)
+
+    def count(self, style: Style, cells: int = 1) -> None:
+        """Count what was made for a style, and forget what was made before when it is too much."""
+        self.made += cells
+        self._fresh += cells
         if self._fresh > _FRESH_CELLS:
             self._fresh = 0
             for filled in self._filled.values():

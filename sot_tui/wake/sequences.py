@@ -11,6 +11,7 @@ from collections import deque
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.report import PROGRESS, REPORT, TITLE
+from sot_tui.wake import passthrough
 from sot_tui.wake.attributes import SELECTION, selected
 from sot_tui.wake.movements import CURSOR, INSERT, NEWLINE, ORIGIN, WRAP
 
@@ -78,6 +79,7 @@ class Sequences:
         self._replies_length = 0
         self._title = self._icon = self._status = ""
         self._titles: list[str] = []
+        self._copy = ""
         self._told: deque[tuple[str, str]] = deque(maxlen=_MOST_TOLD)
         self._last = ""
         """The last character written, where nothing has come since: what REP repeats."""
@@ -101,6 +103,11 @@ class Sequences:
         told = list(self._told)
         self._told.clear()
         return told
+
+    def take_copy(self) -> str:
+        """Return, once, the base64 of the newest text that the program wants on the clipboard."""
+        payload, self._copy = self._copy, ""
+        return payload
 
     # -- what the tokenizer calls -------------------------------------------------------------------------------------
 
@@ -150,6 +157,11 @@ class Sequences:
         number, _, text = payload.partition(";")
         if number in _NAMES:
             self._name(number, text)
+        elif number == "8":
+            grid = self._grid
+            grid.style = grid.palette.with_link(grid.style, passthrough.safe_link(text.partition(";")[2]))
+        elif number == "52":
+            self._copy = passthrough.copy_payload(text) or self._copy
         elif number == "7501":
             self._report(text, end)
         elif number == "9" and text.startswith("4;"):

@@ -12,6 +12,8 @@ import codecs
 import re
 from typing import Protocol
 
+from sot_tui.wake.passthrough import COPY_LIMIT
+
 _TEXT = r"[^\x00-\x1f\x7f-\x9f]"
 _TOKEN = re.compile(
     rf"({_TEXT}+)"  # 1: text
@@ -28,7 +30,7 @@ _STRING_END = re.compile(r"[\x07\x18\x1a\x1b]")
 _LONGEST_SEQUENCE = 256
 """Characters of a control sequence; a longer one is swallowed and means nothing."""
 _LONGEST_STRING = 16384
-"""Characters kept of a system command; a longer one is swallowed and means nothing."""
+"""Characters kept of a system command other than a copy; a longer one is swallowed and means nothing."""
 
 _STRINGS = {"P": "dcs", "X": "sos", "^": "pm", "_": "apc", "]": "osc", "k": "name"}
 """What opens a string; `k` is the window's name, as screen and tmux have it."""
@@ -165,14 +167,14 @@ class Tokens:
         is_command = self._state == "osc"
         found = _STRING_END.search(text, at)
         stop = found.start() if found else len(text)
-        if is_command:
-            self._keep(text[at:stop], _LONGEST_STRING)
+        is_copy = "".join([*self._kept[:3], text[at : at + 3]]).startswith("52;")
+        fits = is_command and self._keep(text[at:stop], COPY_LIMIT if is_copy else _LONGEST_STRING)
         if not found:
             return stop
         end = found[0]
         if end == "\x07" and not is_command:
             return found.end()  # no end of any other string
-        if is_command and end in "\x07\x1b" and self._kept_length <= _LONGEST_STRING:
+        if fits and end in "\x07\x1b":
             self._sink.command("".join(self._kept), end)
         self._open("esc" if end == "\x1b" else "")
         return found.end()

@@ -32,6 +32,7 @@ class FakeViewer:
         """Whether a resize of it does nothing yet, as while the agent has not drawn anew."""
         self.typed: list[object] = []
         self._changed: list[Callable[[], None]] = []
+        self.copy: Callable[[str], None] = lambda _: None
 
     async def status(self) -> LaneStatus:
         said: dict[str, object] = dict.fromkeys(LaneStatus.__slots__, "")
@@ -50,6 +51,9 @@ class FakeViewer:
 
     def on_changed(self, changed: Callable[[], None]) -> None:
         self._changed.append(changed)
+
+    def on_copied(self, copied: Callable[[str], None]) -> None:
+        self.copy = copied
 
     def on_closed(self, closed: Callable[[], None]) -> None:
         """Nothing closes it."""

@@ -129,6 +129,10 @@ class Emulation:
         """Return, once, the titles and reports that were fed."""
         return self._model.told()
 
+    def take_copy(self) -> str:
+        """Return, once, the base64 of the newest copy that was fed."""
+        return self._model.take_copy()
+
     def revision(self) -> int:
         """Return a number that has grown when anything a reader could see has changed."""
         self._last = self._guarded(lambda: self._model.revision, 0)

@@ -77,6 +77,7 @@ class Answers:
             "status": self._status,
             "watch": self._watch,
             "follow": self._follow,
+            "copies": self._copies,
             "viewed": self._viewed,
             "snapshot": self._snapshot,
             "history": self._history,
@@ -181,6 +182,10 @@ class Answers:
 
     def _follow(self, viewer: Viewer, _message: dict[str, Any]) -> Iterator[dict[str, object]]:
         viewer.signs = NO_SIGNS
+        yield {}
+
+    def _copies(self, viewer: Viewer, _message: dict[str, Any]) -> Iterator[dict[str, object]]:
+        viewer.wants_copies = True
         yield {}
 
     def _viewed(self, _viewer: Viewer, _message: dict[str, Any]) -> Iterator[dict[str, object]]:

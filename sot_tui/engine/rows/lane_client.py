@@ -19,6 +19,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.engine.rows import lane_wire, last_screen
 from sot_tui.engine.rows.lane_wire import LANE, Malformed
 from sot_tui.engine.rows.terminal_values import History, Snapshot
+from sot_tui.wake import passthrough
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -114,6 +115,7 @@ class Lane:
         self._asked: dict[int, _Asked] = {}
         self._changed: list[Callable[[], None]] = []
         self._on_signs: Callable[[terminal_signs.Signs], None] = lambda _: None
+        self._on_copied: Callable[[str], None] = lambda _: None
         self._on_closed: list[Callable[[], None]] = []
         self._rows: tuple[lane_wire.Row, ...] = ()
         self._revision = -1
@@ -204,6 +206,12 @@ class Lane:
         self._changed.append(changed)
         if len(self._changed) == 1:
             self._post("watch")
+
+    def on_copied(self, copied: Callable[[str], None]) -> None:
+        """Have `copied` called with each text that the program copies from now on; an older capsule reports none."""
+        self._on_copied = copied
+        with suppress(LaneGone):
+            self._post("copies")
 
     async def follow(self, told: Callable[[terminal_signs.Signs], None]) -> bool:
         """Have `told` called with the signs, now and at each change; an older capsule cannot, which is returned."""
@@ -360,6 +368,9 @@ class Lane:
                     changed()
             case "signs":
                 self._on_signs(terminal_signs.from_json(message.get("signs")))
+            case "copied":
+                if text := passthrough.copied_text(lane_wire.text(message, "data_b64")):
+                    self._on_copied(text)
             case "ended":
                 self.has_ended = True
             case None:

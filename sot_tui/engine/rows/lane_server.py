@@ -93,6 +93,7 @@ class Viewer:
         "signs",
         "stalled_at",
         "waits",
+        "wants_copies",
         "watches",
     )
 
@@ -108,6 +109,7 @@ class Viewer:
         """It is told when the screen has changed."""
         self.waits = False
         """It has asked for a screen, or for news, since it was last told."""
+        self.wants_copies = False
         self.seen = -1
         """The revision it has seen last."""
         self.signs: Signs | None = None
@@ -179,6 +181,12 @@ class LaneServer:
             if viewer.signs is not None and viewer.signs != signs and not viewer.outgoing:
                 viewer.signs, self._signs_at = signs, self._monotonic() + SIGNS_SECS
                 self._send(viewer, [lane_wire.line({"event": "signs", "signs": signs})])
+
+    def tell_copied(self, payload: str) -> None:
+        """Pass a copy to the viewers that have asked for copies and keep up. It is not kept for later ones."""
+        for viewer in list(self._viewers.values()):
+            if viewer.wants_copies and len(viewer.outgoing) < lane_wire.LINE_LIMIT:
+                self._send(viewer, [lane_wire.line({"event": "copied", "data_b64": payload})])
 
     def farewell(self, event: dict[str, object]) -> None:
         """Tell everyone the last thing there is, give them a moment to take it, and close."""

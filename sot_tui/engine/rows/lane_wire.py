@@ -3,7 +3,8 @@
 Private to this program, and versioned, because a capsule outlives the engine that started it. One JSON object a line,
 compact, read strictly, at most 1 MiB. Requests carry a number that the answer repeats; an event carries none. Cells are
 encoded so that they come out as they went in, whatever a program drew: a run is `[look, text]` when each cell is one
-character, `[look, [cells]]` when not, and `[look, n]` for n spaces. Pure; the capsule loads it, so it stays light.
+character, `[look, [cells]]` when not, and `[look, n]` for n spaces. Links stand beside the looks, by their
+place, where an older reader ignores them. Pure; the capsule loads it, so it stays light.
 """
 
 from __future__ import annotations
@@ -42,6 +43,8 @@ KEYS_LIMIT = 4096
 HISTORY_ROWS = 500
 """Rows of history in one answer at most."""
 
+_LINK_BYTES = 1 << 16
+"""Bytes of addresses at which a part is cut. A row that takes it to twice as many loses the rest of its links."""
 _NUMBER_LIMIT = 1 << 53
 _BITS = ("bold", "dim", "italic", "blink", "reverse", "hidden", "strike", "overline")
 
@@ -98,6 +101,8 @@ class Looks:
 
     def __init__(self) -> None:
         self.table: list[list[object]] = []
+        self.links: dict[str, str] = {}
+        self.link_bytes = 0
         self._places: dict[tuple[object, ...], int] = {}
 
     def place(self, cell: Cell) -> int:
@@ -108,7 +113,14 @@ class Looks:
             found = self._places[look] = len(self.table)
             bits = sum(1 << bit for bit, name in enumerate(_BITS) if getattr(cell, name))
             self.table.append([cell.fg, cell.bg, cell.underline, cell.underline_color, bits])
+            if cell.link and self.link_bytes < 2 * _LINK_BYTES:
+                self.links[str(found)] = cell.link
+                self.link_bytes += len(cell.link) + 12
         return found
+
+    def part(self, rows: dict[str, list[list[object]]]) -> dict[str, object]:
+        """Return encoded rows together with the tables that they refer to."""
+        return {"looks": self.table, "rows": rows, **({"links": self.links} if self.links else {})}
 
 
 def runs(row: Sequence[Cell], looks: Looks) -> list[list[object]]:
@@ -132,10 +144,10 @@ def parts(rows: Iterable[tuple[int, Sequence[Cell]]]) -> Iterator[dict[str, obje
         changed[str(number)] = encoded = runs(row, looks)
         # A look takes 80 bytes at most, a run's brackets, place and quotes 20; a character takes 6 when it is escaped.
         length += sum(20 + 6 * _characters(run[1]) for run in encoded)
-        if length + 80 * len(looks.table) > PART_BYTES:
-            yield {"looks": looks.table, "rows": changed}
+        if length + 80 * len(looks.table) > PART_BYTES or looks.link_bytes > _LINK_BYTES:
+            yield looks.part(changed)
             looks, changed, length = Looks(), {}, 0
-    yield {"looks": looks.table, "rows": changed}
+    yield looks.part(changed)
 
 
 def _characters(cells: object) -> int:
@@ -147,7 +159,8 @@ def _characters(cells: object) -> int:
 def rows_of(message: Mapping[str, Any], columns: int) -> dict[int, Row]:
     """Return the rows of a part, by their number; raise Malformed for what is no part."""
     try:
-        looks = [_look(*look) for look in message["looks"]]
+        links = message.get("links", {})
+        looks = [_look(links.get(str(place), ""), *look) for place, look in enumerate(message["looks"])]
         return {int(number): _row(encoded, looks, columns) for number, encoded in message["rows"].items()}
     except (LookupError, TypeError, ValueError, AttributeError) as error:
         raise Malformed(f"rows that cannot be read: {error}") from error
@@ -190,13 +203,15 @@ class _Look(dict[str, Cell]):
 
 
 @lru_cache(_KEPT, typed=True)
-def _look(fg: object, bg: object, underline: object, underline_color: object, bits: object) -> _Look:
+def _look(link: object, fg: object, bg: object, underline: object, underline_color: object, bits: object) -> _Look:
     if not (isinstance(fg, str) and isinstance(bg, str) and isinstance(underline_color, str)):
         raise TypeError("a colour is no text")
     if not (isinstance(underline, int) and isinstance(bits, int)):
         raise TypeError("an attribute is no number")
+    if not isinstance(link, str):
+        raise TypeError("a link is no text")
     attributes = {name: bool(bits >> bit & 1) for bit, name in enumerate(_BITS)}
-    return _Look(Cell("", fg, bg, underline=underline, underline_color=underline_color, **attributes))
+    return _Look(Cell("", fg, bg, underline=underline, underline_color=underline_color, link=link, **attributes))
 
 
 def _row(encoded: Iterable[tuple[int, Any]], looks: Sequence[_Look], columns: int) -> Row:

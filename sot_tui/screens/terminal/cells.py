@@ -23,6 +23,7 @@ from textual.strip import Strip
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.wake.cells import NAMED, PLAIN
+from sot_tui.wake.passthrough import safe_link
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -134,7 +135,7 @@ def _drawn(
 @lru_cache(4096)
 def _style(look: tuple[object, ...], palette: Palette | None) -> Style:
     """Return the style of a cell's look; without a palette, in the person's terminal's own colours."""
-    fg, bg, bold, dim, italic, underline, underline_color, blink, reverse, hidden, strike, overline = look
+    fg, bg, bold, dim, italic, underline, underline_color, blink, reverse, hidden, strike, overline, link = look
     kind = int(str(underline))
     meta = {_META: f"{kind};{underline_color}"} if kind >= _KINDS or (kind and underline_color != "default") else None
     above, below = _color(str(fg)), _color(str(bg))
@@ -153,6 +154,7 @@ def _style(look: tuple[object, ...], palette: Palette | None) -> Style:
         conceal=bool(hidden) or None,
         strike=bool(strike) or None,
         overline=bool(overline) or None,
+        link=safe_link(str(link)) or None,
         meta=meta,
     )
 

@@ -7,12 +7,13 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from textual import on, work
+from textual.message import Message
 
 from sot_tui.engine.client import NotLive
 from sot_tui.screens.terminal.picture import TerminalPicture
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import Client
+    from sot_tui.engine.client import Client, Viewer
     from sot_tui.fleet.values import RowSeen
 
 AGAIN_SECS, AGAIN_TIMES = 0.3, 10
@@ -25,6 +26,13 @@ _RUNS = frozenset({"starting", "ready"})
 class LiveTerminal(TerminalPicture):
     """It only looks, and changes nothing of the row."""
 
+    class Copied(Message):
+        """The program has copied a text while the user was typing to it."""
+
+        def __init__(self, text: str) -> None:
+            super().__init__()
+            self.text = text
+
     def __init__(self, client: Client, *, id: str | None = None) -> None:  # noqa: A002  (Textual's own name)
         super().__init__(id=id)
         self._client = client
@@ -33,6 +41,21 @@ class LiveTerminal(TerminalPicture):
         """Why nothing runs, once that is known."""
         self.is_opening = False
         self._turned_at = 0.0
+
+    @property
+    def typing(self) -> bool:
+        """Tell whether keys go to the agent."""
+        return False
+
+    def attach(self, viewer: Viewer) -> None:
+        """Show a live terminal, and listen for its copies."""
+        super().attach(viewer)
+        viewer.on_copied(lambda text: self._offer_copy(viewer, text))
+
+    def _offer_copy(self, viewer: Viewer, text: str) -> None:
+        """A program that the user only watches must not replace their clipboard, now or later."""
+        if viewer is self._viewer and self.typing and self.app.app_focus and self.app.focused is self:
+            self.post_message(self.Copied(text))
 
     def follow(self, row: RowSeen | None) -> None:
         """Show the terminal of a row as it stands now; None lets go of it."""

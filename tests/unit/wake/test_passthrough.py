@@ -1,0 +1,104 @@
+"""Links and copies, from a program's bytes to what the capsule sends."""
+
+import base64
+import os
+
+import pytest
+
+from sot_tui.engine.rows import lane_wire
+from sot_tui.wake import passthrough
+from sot_tui.wake.terminal import Terminal
+
+PULL = "https://example.org/pull/7"
+
+
+def link(address, text):
+    return f"\x1b]8;id=1;{address}\x1b\\{text}\x1b]8;;\x07"
+
+
+def fed(text, size=(20, 3)):
+    terminal = Terminal(*size)
+    terminal.feed(text.encode(), 0.0)
+    return terminal
+
+
+def linked(row):
+    return [(cell.data, cell.link) for cell in row if cell.link]
+
+
+@pytest.mark.parametrize(
+    ("address", "expected"),
+    [
+        (PULL, PULL),
+        ("http://localhost:3000?a=b;c@d", "http://localhost:3000?a=b;c@d"),
+        ("mailto:a@example.org", "mailto:a@example.org"),
+        ("file:///src/café 1.py", "file:///src/caf%C3%A9%201.py"),
+        (f"file://{os.uname().nodename}/src", f"file://{os.uname().nodename}/src"),
+        ("file://another.example/share", ""),
+        ("file:////another.example/share", ""),
+        ("https://github.com@example.org/", ""),
+        ("javascript:alert(1)", ""),
+        ("ssh://example.org", ""),
+        (f"{PULL}\x9c\x9b2J", ""),
+        (f"{PULL}\x1b\\", ""),
+        (PULL + "a" * passthrough.LINK_LIMIT, ""),
+        (PULL + "é" * 1000, ""),
+    ],
+    ids=lambda value: ascii(value[:30]),
+)
+def test_address_when_filtered_then_only_a_safe_one_remains(address, expected):
+    assert passthrough.safe_link(address) == expected
+
+
+def test_link_when_attributes_are_reset_inside_then_it_lasts_until_it_is_closed():
+    terminal = fed("a" + link(PULL, "\x1b[1mb\x1b[0mc\x1b[K") + "d" + link("javascript:x", "e"))
+    assert linked(terminal.snapshot(0.0).rows[0]) == [("b", PULL), ("c", PULL)]
+
+
+def test_link_when_scrolled_off_then_history_keeps_it():
+    terminal = fed("\r\n" * 3 + link(PULL, "a\r\nb\r\nc\r\nd") + "\r\n" * 4)
+    rows = terminal.history_rows(0, terminal.history_length)
+    assert [cell for row in rows for cell in linked(row)] == [(letter, PULL) for letter in "abcd"]
+
+
+def test_rows_when_sent_then_links_arrive_and_a_reader_that_ignores_them_gets_the_text():
+    row = fed(link(PULL, "a") + "b").snapshot(0.0).rows[0]
+    (part,) = lane_wire.parts([(0, row)])
+    assert lane_wire.rows_of(part, 20) == {0: row}
+    assert {len(look) for look in part["looks"]} == {5}
+    del part["links"]
+    assert lane_wire.rows_of(part, 20) == {0: tuple(cell._replace(link="") for cell in row)}
+
+
+def test_rows_when_every_cell_has_a_long_link_then_each_part_fits_a_line():
+    terminal = fed("".join(link(f"{PULL}/{number:02000}", "x") for number in range(2000)), (1000, 2))
+    parts = list(lane_wire.parts(enumerate(terminal.snapshot(0.0).rows)))
+    assert max(len(lane_wire.line(part)) for part in parts) < lane_wire.LINE_LIMIT
+
+
+def copy(text, selection="c"):
+    return f"\x1b]52;{selection};{base64.b64encode(text.encode()).decode()}\x07"
+
+
+@pytest.mark.parametrize(
+    ("output", "expected"),
+    [
+        (copy("make deploy"), "make deploy"),
+        (copy("old") + copy("né\tw\r\n", ""), "né\tw\n"),
+        (copy("a\x1b[201~b"), "a[201~b"),
+        (f"\x1bPtmux;\x1b{copy('wrapped')}\x1b\\", "wrapped"),
+        (copy("x" * 300_000), "x" * 300_000),
+        (copy("x" * 400_000), ""),
+        (copy("selected", "p"), ""),
+        ("\x1b]52;c;?\x07", ""),
+        ("\x1b]52;c;not base64\x07", ""),
+    ],
+    ids=["plain", "newest", "controls", "tmux", "long", "too-long", "primary", "query", "damaged"],
+)
+def test_copy_when_written_in_pieces_then_it_is_taken_once_and_never_answered(output, expected):
+    terminal, data = Terminal(20, 3), output.encode()
+    for piece in (data[:3], data[3:4], data[4:20_000], data[20_000:]):
+        terminal.feed(piece, 0.0)
+    assert passthrough.copied_text(terminal.take_copy()) == expected
+    assert (terminal.take_copy(), terminal.replies()) == ("", b"")
+    assert not "".join(cell.data for cell in terminal.snapshot(0.0).rows[0]).strip()
