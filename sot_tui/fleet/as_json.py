@@ -8,13 +8,14 @@ from __future__ import annotations
 
 from sot_tui.base.clock import stamp
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet import explanation, prompts, state as rules, usage
+from sot_tui.fleet import explanation, labels, prompts, state as rules, usage
 from sot_tui.fleet.values import LockPhase, MailCount
 
 if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.agents.sessions.session import Session
+    from sot_tui.fleet.own_marks import Marks
     from sot_tui.fleet.state import Need
     from sot_tui.fleet.values import Agent, Fleet, LockState, Mail, RowSeen
 
@@ -22,7 +23,7 @@ _VERSION_LIMIT = 1 << 53
 """What is above it, no reader of JSON need hold exactly; no protocol has such a version."""
 
 
-def fleet_object(fleet: Fleet, now: float) -> dict[str, Any]:
+def fleet_object(fleet: Fleet, now: float, marks: Marks | None = None) -> dict[str, Any]:
     """Return a fleet as JSON has it: who needs the person first, every line in the nav's order."""
     counted = rules.counts(fleet, now)
     lines = [one for key in rules.order(fleet, now) if (one := rules.line_of(fleet, key))]
@@ -42,22 +43,27 @@ def fleet_object(fleet: Fleet, now: float) -> dict[str, Any]:
         },
         "needs_you": [need_object(fleet, wanted) for wanted in rules.needs_you(fleet, now)],
         "registry_lock": _lock_object(fleet.lock, now),
-        "agents": [agent_object(fleet, one, now) for one in lines if not rules.is_session(one)],
+        "agents": [agent_object(fleet, one, now, marks) for one in lines if not rules.is_session(one)],
         "sessions": [
-            {**agent_object(fleet, one, now), **_session_object(fleet.sessions[one.handle])}
+            {**agent_object(fleet, one, now, marks), **_session_object(fleet.sessions[one.handle])}
             for one in lines
             if rules.is_session(one)
         ],
     }
 
 
-def agent_object(fleet: Fleet, one: Agent, now: float) -> dict[str, Any]:
+def agent_object(fleet: Fleet, one: Agent, now: float, marks: Marks | None = None) -> dict[str, Any]:
     """Return one line of the nav as JSON has it; a row without an entry has no handle."""
     row = rules.row_of(fleet, one)
     shown, found, session = rules.derive(fleet, one, now), rules.verdict(fleet, one, now), rules.session_of(fleet, one)
     wanted, queue = rules.need(fleet, one, now), prompts.queue_of(fleet, one)
+    label = labels.label_of(fleet, one, marks)
     return {
         "handle": None if one.label else one.handle,
+        "listed_as": label.name,
+        "title": label.title or None,
+        "agent": label.agent or None,
+        "place": label.place or None,
         "host": one.host or None,
         "here": rules.is_here(fleet, one),
         "state": shown.state.value,
@@ -109,6 +115,10 @@ def _session_object(session: Session) -> dict[str, Any]:
         "terminal": session.terminal or None,
         "tmux_pane": session.pane or None,
         "where": explanation.where(session),
+        "activity": session.activity or None,
+        "answer": session.answer or None,
+        "attach": session.attach or None,
+        "transcript": session.transcript or None,
     }
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from sot_tui.base import typed_values
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.glance import WORDS, Line
-from sot_tui.fleet.state import Shown, called, derive
+from sot_tui.fleet.state import Shown, derive
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -67,5 +67,6 @@ def _fits(term: Term, line: Line, shown: Shown) -> bool:
     states = (line.state.value, shown.word, WORDS[line.state].lower())
     if term.field == "state":
         return any(word.startswith(term.text) for word in states)
-    texts = (line.name, f"@{called(one)}", *states, shown.summary, one.host, one.repo, line.mark.note)
+    names = (line.label.heading, line.label.runs, line.label.agent, "" if one.label else f"@{one.handle}")
+    texts = (*names, *states, shown.summary, one.host, one.repo, line.mark.note)
     return any(term.text in text.casefold() for text in texts)

@@ -6,7 +6,7 @@ from hashlib import sha256
 
 from sot_tui.base.clock import stamp
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet import explanation, state as rules
+from sot_tui.fleet import explanation, labels, state as rules
 from sot_tui.fleet.state import Why
 from sot_tui.fleet.values import MAIL, Agent, Request
 
@@ -55,7 +55,7 @@ def _object(fleet: Fleet, one: Agent | None, asked: Request, *, is_blocked: bool
     return {
         "id": asked.id,
         "kind": asked.kind,
-        "name": rules.called(one) if one else "the registry",
+        "name": labels.name_of(fleet, one) if one else "the registry",
         "handle": one.handle if one and not one.label else None,
         "row": row.id if row else None,
         "agent": session.agent if session else rules.program_of(row) or None,

@@ -24,7 +24,7 @@ from sot_tui.session.handle_owners import Holders, has_mail
 from sot_tui.session.rows import Daemon, NotDone, Row
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
     from typing import Any
 
     from sot_tui.comm.home import Home
@@ -165,8 +165,19 @@ def ended_handles(home: Home, environ: Mapping[str, str], book: Registry, projec
     return {name for name, link in links.items() if link.gone and (book.entry(name) or {}).get("root") == project.root}
 
 
-def despawn(home: Home, environ: Mapping[str, str], here: Context, target: str, endpoint: str = "") -> Done | Failed:
-    """End the row that a handle, or a row's id, slug or label names, and remove what the registry says of it."""
+def despawn(
+    home: Home,
+    environ: Mapping[str, str],
+    here: Context,
+    target: str,
+    endpoint: str = "",
+    *,
+    listed_row: Callable[[], str] = str,
+) -> Done | Failed:
+    """End the row that a handle, or a row's id, slug or label names, and remove what the registry says of it.
+
+    If the target is none of those, `listed_row` gives the id of the row that the dashboard lists under that name.
+    """
     refused = _may_not("comm-despawn.sh", here)
     if refused:
         return Failed(refused)
@@ -177,6 +188,8 @@ def despawn(home: Home, environ: Mapping[str, str], here: Context, target: str, 
         return _not_despawned(daemon)
     present = rows.listed(daemon)
     row = _named(present, target) if isinstance(present, list) else present
+    if isinstance(row, NotDone) and isinstance(present, list) and (row_id := listed_row()):
+        row = _named(present, row_id)
     ended = row if isinstance(row, NotDone) else rows.destroy(daemon, row.id)
     if isinstance(row, NotDone) or isinstance(ended, NotDone):
         assert isinstance(ended, NotDone)  # noqa: S101  (for the type checker)

@@ -8,7 +8,7 @@ from sot_tui.base.errors import Exit, Refused
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import visible
 from sot_tui.comm.home import home_here
-from sot_tui.fleet import as_json, explanation, state as rules
+from sot_tui.fleet import as_json, explanation, labels, state as rules
 from sot_tui.verbs.shared import agent_folder, fleet_look
 from sot_tui.verbs.shared.console import failed, misused, say, say_json
 from sot_tui.verbs.worktree.changes import add_git
@@ -36,12 +36,12 @@ def main(argv: list[str]) -> int:
     if fleet is None:
         return Exit.FAILED
     try:
-        one = agent_folder.named(fleet, given.words[0], first=True)
+        one = agent_folder.named(home, fleet, given.words[0], first=True)
     except Refused as refused:
         return failed(f"FAILED: {refused.sentence}; nothing was explained")
     now = home.clock.now()
     if given.has("--json"):
-        add_git(home, [said := as_json.agent_object(fleet, one, now)])
+        add_git(home, [said := as_json.agent_object(fleet, one, now, fleet_look.marks(home))])
         say_json({**said, "reasons": _reasons(fleet, one, now)})
     else:
         say(_told(fleet, one, now))
@@ -56,7 +56,8 @@ def _told(fleet: Fleet, one: Agent, now: float) -> str:
     """Return the line of the nav, and below it each reason on a line of its own."""
     shown = rules.derive(fleet, one, now)
     age = "" if shown.since is None else age_text(now - shown.since)
-    lines = ["  ".join(part for part in (one.label or f"@{one.handle}", shown.word, shown.summary, age) if part)]
+    name = labels.name_of(fleet, one) if one.label else f"@{one.handle}"
+    lines = ["  ".join(part for part in (name, shown.word, shown.summary, age) if part)]
     reasons = explanation.explain(fleet, one, now)
     wide = max(len(reason.label) for reason in reasons)
     lines += [f"  {reason.label:<{wide}}  {reason.text}" for reason in reasons]

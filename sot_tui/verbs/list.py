@@ -13,10 +13,11 @@ from sot_tui.base.text import printable_line, visible
 from sot_tui.comm import registry
 from sot_tui.comm.home import home_here
 from sot_tui.comm.registry import Registry, Unread
-from sot_tui.fleet import look, state as rules
+from sot_tui.fleet import labels, look, state as rules
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.values import State
 from sot_tui.session import identity
+from sot_tui.verbs.shared import fleet_look
 from sot_tui.verbs.shared.console import failed, misused, say, say_json, tell
 
 if TYPE_CHECKING:
@@ -54,13 +55,12 @@ def main(argv: list[str]) -> int:
 def _as_json(home: Home, me: str) -> Exit:
     """Print the whole fleet as the nav has it, in its order."""
     from sot_tui.fleet import as_json  # noqa: PLC0415  (the listing in words needs none of it)
-    from sot_tui.verbs.shared import fleet_look  # noqa: PLC0415  (as above)
     from sot_tui.verbs.worktree.changes import add_git  # noqa: PLC0415  (as above)
 
     seen = fleet_look.read(home)
     if seen is None:
         return Exit.FAILED
-    said = as_json.fleet_object(seen, home.clock.now())
+    said = as_json.fleet_object(seen, home.clock.now(), fleet_look.marks(home))
     add_git(home, said["agents"] + said["sessions"])
     say_json({"me": me or None, **said})
     return Exit.OK
@@ -69,19 +69,28 @@ def _as_json(home: Home, me: str) -> Exit:
 def _listing(home: Home, book: Registry, me: str) -> str:
     fleet, now = look.states(home, os.environ, config.read(os.environ, home.disk), book), home.clock.now()
     tell(*(f"note: {fault.sentence}" for fault in fleet.faults))
+    marks = fleet_look.marks(home)
     lines = [f"sot-comm agents  ({home.registry}):"]
     for handle in book.agents:
         entry = book.entry(handle) or {}
         lines.append(_entry_line(handle, entry, now) + ("  <- me" if handle == me else ""))
         lines.append(_state_line(fleet, fleet.agents[handle], now))
+        label = labels.label_of(fleet, fleet.agents[handle], marks)
+        if label.title or label.place:  # the protocol fixes the two lines above
+            lines.append(f"    {visible(label.heading)}{_runs(label)}")
     if not book.agents:
         lines.append("  (none)")
     others = [one for one in rules.lines(fleet) if one.label]
     if others:
         lines.append("on this machine, not joined (they get no mail):")
     for one in others:
-        lines += [f"  {visible(one.label):<19} {visible(one.root)}", _state_line(fleet, one, now)]
+        label = labels.label_of(fleet, one, marks)
+        lines += [f"  {visible(label.heading):<19} {visible(one.root)}{_runs(label)}", _state_line(fleet, one, now)]
     return "\n".join(map(printable_line, lines)) + "\n\n"
+
+
+def _runs(label: labels.Label) -> str:
+    return f"  ({visible(label.runs)})" if label.runs else ""
 
 
 def _entry_line(handle: str, entry: dict[str, Any], now: float) -> str:

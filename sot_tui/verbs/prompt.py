@@ -45,7 +45,7 @@ def main(argv: list[str]) -> int:
     if fleet is None:
         return Exit.FAILED
     try:
-        to = glance.identity(fleet, agent_folder.as_listed(home, fleet, given.words[0]))
+        to = glance.identity(fleet, agent_folder.named(home, fleet, given.words[0]))
         if resumes:
             outcome = engine.do("pause_queue", to=to, paused=False)
         else:

@@ -22,6 +22,7 @@ from sot_tui.fleet import as_json, state as rules
 from sot_tui.fleet.needs import listed as listed_needs
 from sot_tui.notify import settings, unhooked_needs
 from sot_tui.notify.phone import switch
+from sot_tui.fleet.own_marks import MarksFile
 from sot_tui.session import person
 
 if TYPE_CHECKING:
@@ -37,7 +38,8 @@ PARTS_LIMIT = 8
 async def fleet(control: Control, asked: Asked) -> Reply:
     """Return the newest fleet as `sot-tui list --json` has it; the next change of it is told."""
     newest = control.client.fleet
-    said = await control.in_thread(partial(as_json.fleet_object, newest, control.client.now()))
+    marks = await control.in_thread(MarksFile(control.home, control.environ).read)
+    said = await control.in_thread(partial(as_json.fleet_object, newest, control.client.now(), marks))
     _tell_next(control, asked.peer, newest)
     return Reply({"revision": newest.revision, **said})
 

@@ -29,7 +29,7 @@ from sot_tui.engine.prompts.plugin_route import PluginChannels
 from sot_tui.engine.prompts.queues import Queues
 from sot_tui.engine.prompts.routes import Routes
 from sot_tui.engine.prompts.worker import RETRY_SECS, TICK_SECS, Worker
-from sot_tui.fleet import glance, prompts, state as rules
+from sot_tui.fleet import labels, prompts, state as rules
 from sot_tui.fleet.queue_file import BY_USER, Prompt, Queue
 
 if TYPE_CHECKING:
@@ -120,7 +120,7 @@ class Dispatcher:
         if not re.fullmatch(r"[\w-]{0,64}", command.id, re.ASCII):
             raise Refused("a prompt's id has up to 64 letters, digits, dashes and underscores")
         text, (agent, key) = _checked(command.text), await self._target(command.to)
-        name, owner = glance.short_name(self._core.fleet, agent), await self._owner(agent)
+        name, owner = labels.name_of(self._core.fleet, agent), await self._owner(agent)
         if rules.end_of(rules.row_of(self._core.fleet, agent)):
             raise Refused(f"{name} has ended; run it again first")
         await self._release_if_replaced(key, owner)
@@ -196,7 +196,7 @@ class Dispatcher:
 
     async def _pause(self, to: str, *, paused: bool) -> Outcome:
         agent, key = await self._target(to)
-        name = glance.short_name(self._core.fleet, agent)
+        name = labels.name_of(self._core.fleet, agent)
         if key not in self._queues.all:
             raise Refused(f"nothing is queued for {name}")
         if not paused and rules.end_of(rules.row_of(self._core.fleet, agent)):
@@ -222,7 +222,7 @@ class Dispatcher:
             raise Refused("that agent is no longer listed")
         if key := prompts.target_of(self._core.fleet, agent):
             return agent, key
-        raise Refused(f"{glance.short_name(self._core.fleet, agent)} takes no prompts; write it a message instead")
+        raise Refused(f"{labels.name_of(self._core.fleet, agent)} takes no prompts; write it a message instead")
 
     # -- workers -----------------------------------------------------------------------------------------------------
 

@@ -22,13 +22,15 @@ from sot_tui.engine.client import What
 from sot_tui.engine.duties import until
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.next_fleet import Happened
-from sot_tui.fleet import state as rules, untold_changes
+from sot_tui.fleet import labels, state as rules, untold_changes
+from sot_tui.fleet.own_marks import MarksFile
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
     from sot_tui.base.config import Config
     from sot_tui.engine.core import Core
+    from sot_tui.fleet.own_marks import Marks
     from sot_tui.fleet.values import Fleet
 
 AT_ONCE, MOST_WAITING, FACT_CHARS = 4, 200, 1000
@@ -50,9 +52,11 @@ async def keep(core: Core, settings: Config, rows: Collection[str], well: Callab
     try:
         while True:
             changed.clear()
-            for change in changes.new(core.fleet, clock.now()):
+            fleet = core.fleet
+            for change in changes.new(fleet, clock.now()):
                 if settings.values.get(key := f"on_{change.state.value}"):
-                    facts = _facts(core.fleet, change, clock.now())
+                    marks = await core.run("desk", MarksFile(core.home, core.environ).read)
+                    facts = _facts(fleet, marks, change, clock.now())
                     running.add(task := asyncio.create_task(run(key, facts, has_room=len(running) < MOST_WAITING)))
                     task.add_done_callback(running.discard)
             well()
@@ -65,16 +69,18 @@ async def keep(core: Core, settings: Config, rows: Collection[str], well: Callab
         pool.close()
 
 
-def _facts(fleet: Fleet, change: untold_changes.Change, now: float) -> dict[str, str]:
+def _facts(fleet: Fleet, marks: Marks, change: untold_changes.Change, now: float) -> dict[str, str]:
     one = change.one
     row, session, found = rules.row_of(fleet, one), rules.session_of(fleet, one), rules.verdict(fleet, one, now)
+    label = labels.label_of(fleet, one, marks)
     facts = {
         "STATE": change.state.value,
         "PREVIOUS_STATE": change.was.value if change.was else "",
         "SUMMARY": rules.derive(fleet, one, now).summary,
         "SINCE": stamp(found.since or now),
         "UNTIL": stamp(found.until) if found.until else "",
-        "NAME": rules.called(one),
+        "NAME": label.name,
+        "TITLE": label.title,
         "HANDLE": "" if one.label else one.handle,
         "AGENT": session.agent if session else rules.program_of(row),
         "FOLDER": session.folder if session else one.root,

@@ -19,6 +19,7 @@ from sot_tui.comm.home import Home, home_here
 from sot_tui.fleet import from_registry, look, notice_policy, prompts, state as rules
 from sot_tui.fleet.values import State
 from sot_tui.session import handle_spelling
+from sot_tui.verbs.shared import agent_folder
 from sot_tui.verbs.shared.console import answer, misused, say_json, who_am_i
 
 if TYPE_CHECKING:
@@ -56,6 +57,8 @@ def main(argv: list[str]) -> int:
     book = registry.read(home)
     if isinstance(book, registry.Unread):
         raise Refused(f"the registry could not be read: {book.why}")
+    if not given.has("--reply") and (listed := _wait_for_listed(home, book, given.words[0])):
+        return listed.report(seconds, as_json=given.has("--json"))
     (handle, _), asked, own = addressed(home, book, given.words[0]), None, ""
     if given.has("--reply"):
         name, own = given.values["--reply"].strip().lower(), who_am_i(home).name
@@ -65,6 +68,21 @@ def main(argv: list[str]) -> int:
             raise Refused(f"@{handle} was asked no question with the id {name[:40]}")
         asked = asked or questions.Question(name, own, handle, "", ())
     return Wait(home, handle, asked, own).report(seconds, as_json=given.has("--json"))
+
+
+def _wait_for_listed(home: Home, book: registry.Registry, word: str) -> Wait | None:
+    """Return a wait for the agent that is listed under a name; None if that is an address, or nobody's."""
+    name = handle_spelling.listed(home, book, word)
+    if name in book.agents or means_person(word):
+        return None
+    fleet = look.states(home, os.environ, config.read(os.environ, home.disk), book)
+    if not agent_folder.candidates(home, fleet, name):
+        return None
+    agent = agent_folder.named(home, fleet, name)
+    if not agent.label:
+        return Wait(home, agent.handle, None, "")
+    session = rules.session_of(fleet, agent)
+    return UnjoinedWait(home, name, agent.handle, session.id if session else "")
 
 
 def timeout_of(given: options.Given) -> float:
@@ -102,13 +120,16 @@ class Wait:
         gc.enable()  # verbs run without it, as most end at once
         end, name = self._end(seconds), self._asked.id if self._asked else None
         if as_json:
-            say_json({"handle": self._handle, "id": name, **end._asdict()})
+            say_json({"handle": self._address(), "id": name, **end._asdict()})
         elif end.outcome == "answered":
             answer(end.text)
         else:
             said = ": ".join(filter(None, (f"@{self._handle}", end.outcome, visible(end.text))))
             answer(said + (f" (question {name} is still open)" if name else ""))
         return CODES[end.outcome]
+
+    def _address(self) -> str | None:
+        return self._handle
 
     def _end(self, seconds: float) -> End:
         home, asked, began = self._home, self._asked, self._home.clock.monotonic()
@@ -131,10 +152,14 @@ class Wait:
             home.clock.sleep(min(INBOX_SECS, seconds - waited))
 
     def _by_state(self) -> End | None:
-        home, book = self._home, registry.read(self._home)
+        book = registry.read(self._home)
         if isinstance(book, registry.Unread):
             self._state = "not known, as the registry cannot be read"
             return None
+        return self._look(book)
+
+    def _look(self, book: registry.Registry) -> End | None:
+        home = self._home
         if self._handle not in book.agents:
             is_far = self._asked and not home.disk.exists(home.inbox(self._handle))
             return None if is_far else End("ended", "it is not in the list")
@@ -142,8 +167,11 @@ class Wait:
         fleet = look.states(home, os.environ, self._settings, book)
         one = fleet.agents[self._handle]
         is_woken = unread and (notice_policy.is_typed(fleet, one) or one.handle in notice_policy.reachable(fleet))
+        return self._after_queue(fleet, one, turn_is_due=bool(is_woken))
+
+    def _after_queue(self, fleet: Fleet, one: Agent, *, turn_is_due: bool) -> End | None:
         queue = prompts.queue_of(fleet, one)
-        end = self._weighed(fleet, one, turn_is_due=bool(is_woken))
+        end = self._weighed(fleet, one, turn_is_due=turn_is_due)
         return None if end and end.outcome == "done" and queue.prompts and not queue.paused else end
 
     def _weighed(self, fleet: Fleet, one: Agent, *, turn_is_due: bool) -> End | None:
@@ -163,3 +191,20 @@ class Wait:
             return None
         outcome = {State.BLOCKED: "blocked", State.ERROR: "failed", State.INTERRUPTED: "failed"}.get(shown.state)
         return End(outcome, shown.summary) if outcome else None
+
+
+class UnjoinedWait(Wait):
+    """A wait for an agent without an address. It follows the agent if that joins meanwhile."""
+
+    def __init__(self, home: Home, name: str, key: str, session_id: str) -> None:
+        super().__init__(home, name, None, "")
+        self._key, self._session_id = key, session_id
+
+    def _address(self) -> str | None:
+        return None
+
+    def _look(self, book: registry.Registry) -> End | None:
+        fleet = look.states(self._home, os.environ, self._settings, book)
+        keys = (self._key, *(key for key, session in fleet.sessions.items() if session.id == self._session_id))
+        agent = next(filter(None, (rules.line_of(fleet, key) for key in keys)), None)
+        return self._after_queue(fleet, agent, turn_is_due=False) if agent else End("ended", "it is not in the list")

@@ -7,45 +7,66 @@ import os
 from sot_tui.base import typed_values
 from sot_tui.base.errors import Refused
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet import state as rules
+from sot_tui.fleet import labels, state as rules
+from sot_tui.verbs.shared import fleet_look
 from sot_tui.verbs.shared.console import tell
 
 if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
     from sot_tui.comm.home import Home
+    from sot_tui.fleet.own_marks import Marks
     from sot_tui.fleet.values import Agent, Fleet
 
 
-def named(fleet: Fleet, word: str, *, first: bool = False) -> Agent:
-    """Return the agent with this handle, listed name, row id or session id (`first`: of several); raises Refused."""
-    name = typed_values.handle(word, [*fleet.agents, *map(rules.called, rules.lines(fleet))])
+def named(home: Home, fleet: Fleet, word: str, *, first: bool = False) -> Agent:
+    """Return the agent that a word names; raises Refused. With `first`, the first of several will do."""
+    name = typed_values.handle(word)
     if name in fleet.agents:
         return fleet.agents[name]
-    found = {}
-    for one in rules.lines(fleet) if name else ():
-        session = rules.session_of(fleet, one)
-        if name in {one.label, one.workspace_id, session and session.id}:
-            found[one.workspace_id or (session.id if session else one.handle)] = one
-    if not first and len({one.root for one in found.values()}) > 1:
-        raise Refused(f"several agents are called {name}; give one of their ids: {', '.join(found)}")
+    found = candidates(home, fleet, name)
+    if len(found) > 1 and not first:
+        listed = ", ".join(sorted(labels.name_of(fleet, agent) for agent in found))
+        raise Refused(f"several agents are called {name}; give one of these names: {listed}")
     if found:
-        return next(iter(found.values()))
+        return found[0]
     from difflib import get_close_matches  # noqa: PLC0415  (only a slip of the keys needs it)
 
-    close = "".join(f", perhaps @{near} is meant" for near in get_close_matches(name, fleet.agents, n=1))
+    known = [*fleet.agents, *labels.all_names(fleet).values()]
+    close = "".join(f", perhaps @{near} is meant" for near in get_close_matches(name, known, n=1))
     raise Refused(f"the registry lists no @{name}{close}")
 
 
-def as_listed(home: Home, fleet: Fleet, word: str) -> Agent:
-    """Return the one agent that the dashboard shows under a name, or else what `named` finds; raises Refused."""
-    from sot_tui.fleet import glance, own_marks  # noqa: PLC0415  (only this needs the user's own names)
+def candidates(home: Home, fleet: Fleet, name: str) -> list[Agent]:
+    """Return the agents that fit a name best: by address, listed name, id, the user's own name for it, or project.
 
-    name, marks = word.strip().removeprefix("@"), own_marks.MarksFile(home, os.environ).read()
-    lines = glance.at(fleet, marks, home.clock.now()).lines.values()
-    matches = [line.one for line in lines if line.name == name and name not in fleet.agents]
-    matches = matches or [line.one for line in lines if line.one.label == name and name not in fleet.agents]
-    if len(matches) > 1:
-        raise Refused(f"several agents are called {name}; give the address or the ID of one (sot-tui list --json)")
-    return matches[0] if matches else named(fleet, word)
+    Letter case counts only where it decides. Raises Misuse if the name could be several addresses.
+    """
+    marks = fleet_look.marks(home)
+    aliases = {agent: _aliases(fleet, agent, marks) for agent in rules.lines(fleet)} if name else {}
+    for spelled in (name, typed_values.handle(name, fleet.agents)):
+        if found := _best_matches(aliases, spelled.__eq__):
+            return found
+    return _best_matches(aliases, lambda alias: alias.casefold() == name.casefold())
+
+
+def _aliases(fleet: Fleet, agent: Agent, marks: Marks) -> tuple[tuple[str, ...], ...]:
+    """Return what an agent may be called, the strongest first."""
+    session = rules.session_of(fleet, agent)
+    return (
+        (agent.handle,),
+        (labels.name_of(fleet, agent),),
+        (agent.workspace_id, session.id if session else ""),
+        (marks.of(labels.identity(fleet, agent)).name,),
+        (labels.project_of(fleet, agent), agent.label),
+    )
+
+
+def _best_matches(aliases: Mapping[Agent, tuple[tuple[str, ...], ...]], fits: Callable[[str], bool]) -> list[Agent]:
+    for tier in zip(*aliases.values(), strict=True):
+        if found := [agent for agent, names in zip(aliases, tier, strict=True) if any(map(fits, names))]:
+            return found
+    return []
 
 
 def folder(fleet: Fleet, one: Agent) -> str:

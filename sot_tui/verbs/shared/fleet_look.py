@@ -8,11 +8,13 @@ from sot_tui.base import config
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.registry import Unread
 from sot_tui.fleet import look
+from sot_tui.fleet.own_marks import MarksFile
 from sot_tui.fleet.state import UNLISTED
 from sot_tui.verbs.shared.console import tell
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
+    from sot_tui.fleet.own_marks import Marks
     from sot_tui.fleet.values import Fleet
 
 
@@ -26,3 +28,8 @@ def read(home: Home) -> Fleet | None:
         return None
     tell(*(f"note: {fault.sentence}" for fault in seen.faults))
     return seen
+
+
+def marks(home: Home) -> Marks:
+    """Return the user's own names for the lines."""
+    return MarksFile(home, os.environ).read()

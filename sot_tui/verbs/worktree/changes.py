@@ -41,7 +41,7 @@ def main(argv: list[str]) -> int:
     if fleet is None:
         return Exit.FAILED
     try:
-        folder = agent_folder.folder(fleet, agent_folder.named(fleet, given.words[0]))
+        folder = agent_folder.folder(fleet, agent_folder.named(home, fleet, given.words[0]))
     except Refused as refused:
         return failed(f"FAILED: {refused.sentence}")
     facts = changes.read(folder)

@@ -77,7 +77,7 @@ def _merge(home: Home, here: Context, given: options.Given, method: str) -> int:
             raise Refused(ended.sentence)
 
     fleet = _fleet(home)
-    agent = agent_folder.named(fleet, given.words[0])
+    agent = agent_folder.named(home, fleet, given.words[0])
     plan = plans.make(home, agent_folder.folder(fleet, agent), everybody(), given.values.get("--into", ""))
     if any(one.row == here.row for one in plan.rows):
         plan = plan._replace(stays="this command runs in its terminal")

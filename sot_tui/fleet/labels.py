@@ -1,0 +1,214 @@
+"""The name, title, kind and place of each line. The list, commands, pushes and `on_…` commands all take them from here.
+
+A name is the agent's project, so it stays the same when the session joins, gets a title or is cleared. Names are unique
+within a fleet: only lines that would clash get their parent folder, their machine (`shop@atlas`) or a suffix
+(`shop~codex`). A suffix is never a running number, which would pass to another agent when one ends.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections import Counter
+from functools import lru_cache
+
+from sot_tui.agents import catalog
+from sot_tui.agents.sessions.session import BY_SERVER
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.comm import names
+from sot_tui.fleet import state as rules
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from sot_tui.fleet.own_marks import Marks
+    from sot_tui.fleet.values import Agent, Fleet
+
+YOU = "You"
+SEPARATOR = " · "
+_INNER_WORKTREE = re.compile(r"/([^/]+)/\.(?:claude/)?worktrees/([^/]+)$")
+_GENERATED = re.compile(r"term\d*|[0-9a-f]{6}")
+"""What a join puts between project and machine to make an address unique."""
+
+
+class Label(NamedTuple):
+    """What identifies a line to the user. All of it is untrusted text."""
+
+    name: str
+    title: str = ""
+    """The user's own name for it, else its conversation's title."""
+    agent: str = ""
+    """The key of its kind of agent, such as `codex`; empty if it is none or unknown."""
+    place: str = ""
+    """Where it runs, such as "tmux 2:api"; empty in a terminal of ours, or if unknown."""
+    machine: str = ""
+    """Empty for this one."""
+
+    @property
+    def heading(self) -> str:
+        """Return name and title: "api · Rate limiter"."""
+        return SEPARATOR.join(filter(None, (self.name, self.title)))
+
+    @property
+    def runs(self) -> str:
+        """Return kind and place: "Codex in tmux 2:api"."""
+        kind = catalog.SHIPPED[self.agent].name if self.agent in catalog.SHIPPED else self.agent
+        return " ".join(filter(None, (kind, self.place and f"in {self.place}", self.machine and f"on {self.machine}")))
+
+    @property
+    def runs_briefly(self) -> str:
+        """Return kind and place for a narrow list: "codex tmux"."""
+        place = self.place.removeprefix("the ").removeprefix("a ").partition(" ")[0]
+        return " ".join(filter(None, (self.agent, place, self.machine and f"on {self.machine}")))
+
+
+def label_of(fleet: Fleet, agent: Agent, marks: Marks | None = None) -> Label:
+    """Return the label of a line; without `marks`, the user's own name for it is left out."""
+    row, session = rules.row_of(fleet, agent), rules.session_of(fleet, agent)
+    own_name = marks.of(identity(fleet, agent)).name if marks else ""
+    kind = session.agent if session else (row.runs or row.agent * row.is_agent) if row else ""
+    return Label(
+        name_of(fleet, agent),
+        own_name or (session.title if session else ""),
+        kind,
+        session.place if session and not row else "",
+        "" if rules.is_here(fleet, agent) else _machine(agent),
+    )
+
+
+def identity(fleet: Fleet, agent: Agent) -> str:
+    """Return the key that stays a line's own while sessions join in its row and leave it."""
+    row = rules.row_of(fleet, agent) if fleet.rows else None
+    return rules.row_key(row.id) if row else agent.handle
+
+
+def name_of(fleet: Fleet, agent: Agent) -> str:
+    """Return the name under which a line is listed."""
+    return all_names(fleet).get(agent.handle) or project_of(fleet, agent)
+
+
+_cached: list[tuple[Fleet, Mapping[str, str]]] = []
+
+
+def all_names(fleet: Fleet) -> Mapping[str, str]:
+    """Return the name of every line, by its key. The last result is cached, since each line asks."""
+    for cached_fleet, listed in _cached:
+        if cached_fleet is fleet:
+            return listed
+    agents = rules.lines(fleet)
+    groups: dict[str, list[Agent]] = {}
+    for agent in agents:
+        groups.setdefault(project_of(fleet, agent), []).append(agent)
+    listed = {}
+    for project, group in groups.items():
+        listed |= _tell_apart(fleet, project, group) if group[1:] else {group[0].handle: project}
+    # A qualified name can still equal another project's name. An address is unique, and so is a line's key.
+    uses = Counter(listed.values())
+    listed = {key: name if uses[name] == 1 or key == fleet.operator else key for key, name in listed.items()}
+    _cached[:] = [(fleet, listed)]
+    return listed
+
+
+def project_of(fleet: Fleet, agent: Agent) -> str:
+    """Return a line's name before clashes are considered; a worktree's is `repository/name`."""
+    if agent.handle == fleet.operator:
+        return YOU
+    row = rules.row_of(fleet, agent) if fleet.rows else None
+    if row and row.beside:
+        owner = rules.line_of(fleet, rules.row_key(row.beside))
+        return f"{project_of(fleet, owner) if owner else os.path.basename(row.beside)}/shell"
+    if row:
+        handle = row.handle if agent.label else agent.handle
+        is_chosen = handle and _without_host(handle, agent.host) == handle
+        return _with_repository(handle if is_chosen else row.label or row.slug, row.root)
+    session = rules.session_of(fleet, agent)
+    if session and (agent.label or _is_generated(agent.handle, agent.host, agent.root)):
+        folder = session.folder or agent.root
+        return _with_repository(os.path.basename(folder) or session.agent, folder)
+    if _is_generated(agent.handle, agent.host, agent.root):
+        return _with_repository(os.path.basename(agent.root), agent.root)
+    return _with_repository(_without_host(agent.handle, agent.host), agent.root)
+
+
+@lru_cache(8192)
+def _without_host(handle: str, host: str) -> str:
+    """Return an address without its machine, which is cut and followed by a hash if it is long or has odd letters."""
+    pieces = {names.reduced(name, names.HOST_LIMIT) for name in (host, host.partition(".")[0])}
+    endings = "|".join(map(re.escape, sorted({host, host.partition(".")[0], *pieces})))
+    match = re.fullmatch(rf"(.+?)-(?:{endings})(?:-[0-9a-f]{{6}})?", handle, re.IGNORECASE) if host else None
+    return match[1] if match else handle
+
+
+@lru_cache(8192)
+def _is_generated(handle: str, host: str, root: str) -> bool:
+    """Tell whether an address was derived from its folder, and not chosen by somebody."""
+    stem = _without_host(handle, host)
+    parent, base = (names.reduced(os.path.basename(path), names.BASE_LIMIT) for path in (os.path.dirname(root), root))
+    if stem == handle or not os.path.basename(root) or not f"{stem}-".startswith(f"{base}-"):
+        return False
+    middle = stem[len(base) + 1 :]
+    return middle in {"", parent} or bool(_GENERATED.fullmatch(middle))
+
+
+@lru_cache(8192)
+def _with_repository(name: str, root: str) -> str:
+    inner = _INNER_WORKTREE.search(root)
+    return f"{inner[1]}/{name}" if inner and name.startswith(inner[2]) else name.replace("-wt-", "/", 1)
+
+
+def _machine(agent: Agent) -> str:
+    return agent.host.partition(".")[0] or "another machine"
+
+
+def _tell_apart(fleet: Fleet, project: str, group: list[Agent]) -> dict[str, str]:
+    """Return a name for each of several lines of one project name."""
+    local_roots = {agent.root for agent in group if rules.is_here(fleet, agent) and agent.root}
+    by_name: dict[str, list[Agent]] = {}
+    for agent in group:
+        if agent.handle in {project, fleet.operator}:  # commands take an address first, so it keeps its own name
+            name = project
+        elif not rules.is_here(fleet, agent):
+            name = f"{project}@{_machine(agent)}" if agent.host else agent.handle
+        elif len(local_roots) > 1:
+            name = os.path.join(os.path.basename(os.path.dirname(agent.root)), project)
+        else:
+            name = project
+        by_name.setdefault(name, []).append(agent)
+    listed: dict[str, str] = {}
+    for name, alike in by_name.items():
+        first, *others = sorted(alike, key=lambda agent: _precedence(fleet, agent, name))
+        if not others or _precedence(fleet, first, name) < _precedence(fleet, others[0], name):
+            listed[first.handle] = name
+        else:
+            others.append(first)
+        listed |= _with_suffixes(fleet, name, others)
+    return listed
+
+
+def _precedence(fleet: Fleet, agent: Agent, name: str) -> int:
+    """Rank the claims to a plain name: an address, a terminal of ours, a running session, an entry left behind."""
+    claims = (agent.handle in {name, fleet.operator}, rules.row_of(fleet, agent), rules.session_of(fleet, agent), True)
+    return next(rank for rank, claim in enumerate(claims) if claim)
+
+
+def _with_suffixes(fleet: Fleet, name: str, agents: list[Agent]) -> dict[str, str]:
+    """Give each line the first of these that no other has: its kind, the end of its id, its id, its key."""
+
+    def kind(agent: Agent) -> str:
+        return session.agent if (session := rules.session_of(fleet, agent)) else ""
+
+    def lasting_id(agent: Agent) -> str:
+        row, session = rules.row_of(fleet, agent), rules.session_of(fleet, agent)
+        if row:
+            return row.id
+        # Claude Code takes a new session id at /clear, but keeps its process. Threads of a server share theirs.
+        return (str(session.pid) if session.pid and session.door != BY_SERVER else session.id) if session else ""
+
+    suffixes: tuple[Callable[[Agent], str], ...] = (kind, lambda agent: lasting_id(agent)[-4:], lasting_id)
+    listed: dict[str, str] = {}
+    for suffix_of in suffixes:
+        uses = Counter(map(suffix_of, agents))
+        for agent in agents:
+            if (suffix := suffix_of(agent)) and uses[suffix] == 1:
+                listed.setdefault(agent.handle, f"{name}~{suffix}")
+    return {agent.handle: listed.get(agent.handle, agent.handle) for agent in agents}

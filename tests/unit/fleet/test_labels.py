@@ -1,0 +1,115 @@
+"""Names, titles and places of lines, and the commands' way from a name back to its agent."""
+
+import pytest
+
+from sot_tui.agents.sessions.session import BY_SERVER, Session
+from sot_tui.base.errors import Refused
+from sot_tui.comm import names
+from sot_tui.comm.home import Home
+from sot_tui.fleet import as_json, filters, glance, labels, state as rules
+from sot_tui.fleet.own_marks import Marks
+from sot_tui.fleet.values import Agent, Fleet, RowSeen
+from sot_tui.verbs.shared import agent_folder
+
+SHOP = Session("claude", "aaaa-1111", "/src/shop", "shop-83", pid=4101)
+CODEX = Session("codex", "bbbb-2222", "/src/shop", pid=4102, title="Rate limiter", place="tmux 2:api")
+ROW = RowSeen("ws-shop-9f31", "shop", "shop", "/src/shop", "claude", "ready", is_agent=True)
+
+
+@pytest.fixture
+def home(comm_home):
+    return Home(str(comm_home))
+
+
+def fleet_of(*parts, host="box", joined=None):
+    """Return a fleet of entries, rows and sessions; `joined` gives sessions by their addresses."""
+    sessions = {rules.session_key(part): part for part in parts if isinstance(part, Session)}
+    return Fleet(
+        host=host,
+        agents={part.handle: part for part in parts if isinstance(part, Agent)},
+        rows={part.id: part for part in parts if isinstance(part, RowSeen)},
+        sessions=sessions | (joined or {}),
+    )
+
+
+def listed(*parts, **more):
+    return list(labels.all_names(fleet_of(*parts, **more)).values())
+
+
+@pytest.mark.parametrize("host", ["box", "Anns-MacBook-Pro", "build.example.org", "Büro PC", "a-b-c-d-e-f-g-h"])
+@pytest.mark.parametrize("tier", names.TIERS)
+@pytest.mark.parametrize("folder", ["shop", "a project with a rather long name"])
+def test_name_when_the_address_is_derived_then_it_is_the_folder(host, tier, folder):
+    entry = Agent(names.derived(f"/src/{folder}", host, tier), host.lower(), root=f"/src/{folder}")
+    assert listed(entry, host=host.lower()) == [folder]
+    assert listed(entry, host="another") == [folder]
+
+
+@pytest.mark.parametrize(
+    ("handle", "name"), [("reviewer", "reviewer"), ("shop-reviewer-box", "shop-reviewer"), ("box", "box")]
+)
+def test_name_when_somebody_chose_the_address_then_it_stays(handle, name):
+    assert listed(Agent(handle, "box", root="/src/shop")) == [name]
+
+
+@pytest.mark.parametrize("folder", ["/src/shop", "/src/shop/web"])
+def test_name_when_a_session_is_titled_cleared_or_joins_then_it_stays(folder):
+    session = SHOP._replace(folder=folder)
+    before = listed(session)
+    assert before == [folder.rpartition("/")[2]]
+    assert listed(session._replace(name="coupons", title="Coupons")) == before
+    assert listed(session._replace(id="cccc-3333", name="shop-17")) == before
+    for handle in ("shop-box", "shop-term2-box"):
+        assert listed(Agent(handle, "box", root="/src/shop"), joined={handle: session}) == before
+
+
+@pytest.mark.parametrize(("handle", "name"), [("shop-cx-box", "shop"), ("reviewer", "reviewer")])
+def test_name_when_a_row_joins_then_it_stays(handle, name):
+    row = ROW._replace(handle=handle)
+    assert listed(row) == listed(row, Agent(handle, "box", row.id, root=row.root)) == [name]
+
+
+@pytest.mark.parametrize(
+    ("parts", "expected"),
+    [
+        ((SHOP, CODEX), ["shop~claude", "shop~codex"]),
+        ((ROW, SHOP), ["shop", "shop~claude"]),
+        ((SHOP, SHOP._replace(id="other", pid=4207), CODEX), ["shop~4101", "shop~4207", "shop~codex"]),
+        ((SHOP, SHOP._replace(id="other", pid=14101)), ["shop~4101", "shop~14101"]),
+        ([CODEX._replace(id=name, door=BY_SERVER) for name in ("t-0001", "t-0002")], ["shop~0001", "shop~0002"]),
+        ((SHOP, SHOP._replace(id="other", folder="/old/shop")), ["src/shop", "old/shop"]),
+        ((Agent("shop-atlas", "atlas", root="/srv/shop"), SHOP), ["shop@atlas", "shop"]),
+        ((Agent("shop-box", "box", root="/src/shop"), SHOP), ["shop-box", "shop"]),
+        ((Agent("shop", "box", root="/src/shop"), ROW), ["shop", "shop~9f31"]),
+    ],
+)
+def test_names_when_they_would_clash_then_each_gets_its_own_and_commands_find_it(parts, expected, home):
+    fleet = fleet_of(*parts)
+    assert [labels.name_of(fleet, agent) for agent in rules.lines(fleet)] == expected
+    assert tuple(agent_folder.named(home, fleet, f"@{name}") for name in expected) == rules.lines(fleet)
+
+
+def test_suffix_when_a_session_is_cleared_then_it_stays():
+    other = SHOP._replace(id="other", pid=4207)
+    assert listed(SHOP._replace(id="new"), other) == listed(SHOP, other)
+
+
+def test_command_when_a_project_has_two_agents_then_it_refuses_and_names_both(home):
+    with pytest.raises(Refused, match="shop~claude, shop~codex"):
+        agent_folder.named(home, fleet_of(SHOP, CODEX), "@shop")
+
+
+def test_title_when_the_user_has_named_the_line_then_that_wins_and_the_name_stays():
+    fleet = fleet_of(CODEX)
+    (agent,) = rules.lines(fleet)
+    assert labels.label_of(fleet, agent).heading == "shop · Rate limiter"
+    assert labels.label_of(fleet, agent, Marks({agent.handle: {"name": "urgent"}})).heading == "shop · urgent"
+
+
+def test_json_and_filter_when_a_line_has_a_title_then_they_have_it_too():
+    fleet = fleet_of(CODEX, SHOP._replace(folder="/src/docs"))
+    described = next(line for line in as_json.fleet_object(fleet, 0)["sessions"] if line["agent"] == "codex")
+    assert [described[key] for key in ("listed_as", "title", "place")] == ["shop", "Rate limiter", "tmux 2:api"]
+    lines = glance.at(fleet, Marks(), 0).lines.values()
+    for text in ("limiter", "codex", "tmux"):
+        assert [line.label.runs for line in filters.filtered(fleet, lines, text, 0)] == ["Codex in tmux 2:api"]
