@@ -20,9 +20,9 @@ from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.engine.ops.request import Asked, BadPayload, Control, Reply, refused
 from sot_tui.fleet import as_json, state as rules
 from sot_tui.fleet.needs import listed as listed_needs
+from sot_tui.fleet.own_marks import MarksFile
 from sot_tui.notify import settings, unhooked_needs
 from sot_tui.notify.phone import switch
-from sot_tui.fleet.own_marks import MarksFile
 from sot_tui.session import person
 
 if TYPE_CHECKING:
