@@ -33,6 +33,8 @@ class Part(NamedTuple):
     since: float
     command: bool = False
     """It is a command in the background, which may never end."""
+    port: int = 0
+    """The port that this command listens on, which makes it a server rather than work."""
 
 
 class Report(NamedTuple):

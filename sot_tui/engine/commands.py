@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple, TypeVar, cast
 
+from sot_tui.agents.sessions import seen_turns
 from sot_tui.base import paths
 from sot_tui.base.errors import Refused
 from sot_tui.comm import registry
@@ -57,7 +58,7 @@ from sot_tui.engine.client import (
 from sot_tui.engine.doors import away
 from sot_tui.engine.hosting import refusal
 from sot_tui.engine.mail import search
-from sot_tui.engine.next_fleet import AsideIs, Happened, LockLooked
+from sot_tui.engine.next_fleet import AsideIs, Happened, LockLooked, SessionsAre
 from sot_tui.engine.remote_rows import Elsewhere
 from sot_tui.fleet import set_aside, state as rules
 from sot_tui.fleet.values import Fleet, MailCount, Stance
@@ -78,7 +79,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.row_commands import RowCommands
     from sot_tui.engine.rows.supervisor import Rows
     from sot_tui.engine.waking import Wakes
-    from sot_tui.fleet.values import RowSeen
 
 T = TypeVar("T")
 
@@ -154,9 +154,8 @@ class Commands:
                 return await self._far.look(self._core.fleet, handle, viewed=viewed)
             case ClearDone(handle) if rules.clears_elsewhere(self._core.fleet, handle):
                 return await self._far.clear_done(self._core.fleet, handle)
-            case ClearDone(key) if (rows := self._running.rows()) and (row := self._reported_done(key)):
-                await rows.viewed(row.id)
-                return Outcome(good=True, sentence=f"marked {row.label} as seen")
+            case ClearDone(key):
+                return await self._mark_seen(key)
             case AnswerNeed():
                 try:
                     at_door = await self._running.requests.answer(command)
@@ -189,19 +188,32 @@ class Commands:
 
         return await mail_door.answer(self._core, self._mailroom, given)
 
-    def _reported_done(self, key: str) -> RowSeen | None:
-        """Return the row of a line that is done by its agent's report alone."""
-        fleet, one = self._core.fleet, rules.line_of(self._core.fleet, key)
-        return (
-            rules.row_of(fleet, one)
-            if one and not one.done and rules.has_done(fleet, one, self._home.clock.now())
-            else None
-        )
+    async def _mark_seen(self, key: str) -> Outcome:
+        """Clear a finished turn wherever it is kept: our marks, a row's terminal, the registry."""
+        fleet, rows = self._core.fleet, self._running.rows()
+        one = rules.line_of(fleet, key)
+        row, session = (rules.row_of(fleet, one), rules.session_of(fleet, one)) if one else (None, None)
+        is_in_registry = one is None or one.done or not rules.has_done(fleet, one, self._home.clock.now())
+        if session and session.unseen:
+            try:
+                await self._core.run("sessions", lambda: seen_turns.mark(self._home, self._environ, [session]))
+            except OSError as error:
+                if not is_in_registry:
+                    return Outcome(good=False, sentence=f"it could not be marked as seen: {error.strerror}")
+            fleet, seen = self._core.fleet, (session.id, session.finished)
+            sessions = {
+                line: other._replace(unseen=False) if (other.id, other.finished) == seen else other
+                for line, other in fleet.sessions.items()
+            }
+            self._core.tell(SessionsAre(sessions, fleet.links))
+        if one is None or is_in_registry:
+            return await self._core.written("our own write (clear done)", lambda: self._clear_done(key))
+        if rows and row:
+            await rows.viewed(row.id)
+        return Outcome(good=True, sentence=f"marked {row.label if row else rules.called(one)} as seen")
 
     async def _done(self, command: object) -> object:
         match command:
-            case ClearDone(handle):
-                return await self._core.written("our own write (clear done)", lambda: self._clear_done(handle))
             case LookAtLock():
                 self._core.tell(await self._core.run("look", self._observer.lock))
                 return self._core.fleet.lock

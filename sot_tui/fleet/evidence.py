@@ -9,8 +9,9 @@ plan's limit reads `limited`. Pure: the moment is an argument.
 from __future__ import annotations
 
 from sot_tui.agents import limit_words
-from sot_tui.agents.report import BLOCKED, DONE, ERROR, NOTHING, WORKING, Part, Report
+from sot_tui.agents.report import BLOCKED, DONE, ERROR, IDLE, NOTHING, REPORT, WORKING, Part, Report
 from sot_tui.agents.sessions.handle_links import QUESTION_CHARS, Link
+from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import NO_USAGE, Usage
 from sot_tui.base.clock import seconds_of
 from sot_tui.base.light_typing import NamedTuple
@@ -24,8 +25,9 @@ PROCESS, REGISTRY, NONE = "process", "registry", "none"
 
 NO_STATUS = "no status reported yet"
 NO_REASON = "its turn failed; its terminal says why"
+SESSION_ENDED = "its session has ended"
 CUT_OFF = "its turn was cut off when its terminal ended"
-NO_LINK = Link()
+NO_LINK, NO_SESSION = Link(), Session("", "")
 
 _ASKS = {"permission": "asks for a permission", "question": "asks a question"}
 
@@ -47,12 +49,19 @@ class Evidence(NamedTuple):
     in_row: bool = False
     usage: Usage = NO_USAGE
     interrupted: float = 0.0
+    session: Session = NO_SESSION
+    """For the words of its transcript, and whether its last answer was seen."""
+
+    @property
+    def note(self) -> str:
+        """Return its status text, unless a transcript has words: the text outlives the turn that set it."""
+        return "" if self.session.transcript else self.entry.note
 
     @property
     def spoken(self) -> Report:
         """Return what the agent itself says, by the best way there is."""
         if self.report.state or self.report.parts:
-            return self.report
+            return _with_ports(self.report, self.written)
         return self.written if self.written.state else self.screen
 
 
@@ -100,12 +109,14 @@ def _weigh(known: Evidence, now: float) -> Verdict:
         return Verdict(State.ENDED, words, PROCESS, known.since or None)
     if said.asks or known.screen.asks:
         return _blocked(said, known.screen, entry)
+    if said.state == IDLE and said.source != REPORT and known.written.state == ERROR:
+        said = known.written  # a title or a progress bar does not say how a turn has ended
     if said.state == ERROR:
         return Verdict(State.ERROR, said.says or _failure(known.written), said.source, said.since or None, said.says)
     busy = at_work(said, now)
     # Where the agent's file cannot tell work from a permission, its hook can.
     if (said.state == WORKING and not (said.unsure and entry.fact == "dialog")) or busy:
-        return _working(said, busy, entry)
+        return _working(known, said, busy)
     if known.interrupted:
         return Verdict(State.INTERRUPTED, CUT_OFF, PROCESS, known.interrupted)
     if said.state and said.state != WORKING:
@@ -123,8 +134,18 @@ def main_turn(said: Report) -> State:
 
 
 def at_work(said: Report, now: float) -> list[Part]:
-    """Return the parts that count as work: sub-agents, and commands that are young."""
-    return [part for part in said.parts if not part.command or now - part.since < COMMAND_SECS]
+    """Return the parts that count as work: sub-agents, and commands that are young and no servers."""
+    return [part for part in said.parts if not part.command or (not part.port and now - part.since < COMMAND_SECS)]
+
+
+def _with_ports(report: Report, written: Report) -> Report:
+    """Return a report with the ports that were found. It names no processes, so the oldest commands get them."""
+    ports = [part.port for part in written.parts if part.port]
+    if not ports:
+        return report
+    commands = sorted((part for part in report.parts if part.command), key=lambda part: part.since)
+    port_of = {part.id: port for part, port in zip(commands, ports, strict=False)}
+    return report._replace(parts=tuple(part._replace(port=port_of.get(part.id, 0)) for part in report.parts))
 
 
 def _blocked(said: Report, screen: Report, entry: Agent) -> Verdict:
@@ -141,11 +162,11 @@ def _failure(written: Report) -> str:
     return (written.says if written.state == ERROR else "") or NO_REASON
 
 
-def _working(said: Report, busy: list[Part], entry: Agent) -> Verdict:
+def _working(known: Evidence, said: Report, busy: list[Part]) -> Verdict:
     if said.unsure:
         words = f"running, or asking to run: {said.says}"
     elif said.state == WORKING:
-        words = said.says or _named(busy) or entry.note
+        words = said.says or known.session.activity or _named(busy) or known.note
     else:
         words = ": ".join(filter(None, (said.says, _named(busy))))
     since = said.since if said.state == WORKING else min(part.since for part in busy)
@@ -153,13 +174,17 @@ def _working(said: Report, busy: list[Part], entry: Agent) -> Verdict:
 
 
 def _over(known: Evidence, said: Report) -> Verdict:
-    """Return what an ended turn has left; without facts, the agent's own `done` or `idle` stands."""
-    state = State.DONE if said.state == DONE and known.entry.state is None else State.IDLE
-    words = ("" if said.parts else said.says) or known.entry.note
-    found = _left(known, said.source) or Verdict(state, words, said.source, said.since or None, said.says)
-    if not said.parts:
-        return found
-    return found._replace(summary=" · ".join(filter(None, (found.summary, f"still running: {_named(said.parts)}"))))
+    """Return what an ended turn has left. Without facts, it is done if its agent says so or its answer is unseen."""
+    session = known.session
+    is_unseen = session.unseen and said.source != REPORT
+    state = State.DONE if (said.state == DONE or is_unseen) and known.entry.state is None else State.IDLE
+    words = session.answer or ("" if said.parts else said.says) or known.note
+    since = session.finished if is_unseen else said.since
+    found = _left(known, said.source) or Verdict(state, words, said.source, since or None, said.says)
+    servers = [f"serving on port {part.port}" for part in said.parts if part.port]
+    others = [part for part in said.parts if not part.port]
+    rest = [f"still running: {_named(others)}"] if others else []
+    return found._replace(summary=" · ".join(filter(None, (found.summary, *servers, *rest))))
 
 
 def _left(known: Evidence, source: str) -> Verdict | None:
@@ -169,12 +194,12 @@ def _left(known: Evidence, source: str) -> Verdict | None:
         return Verdict(State.BLOCKED, entry.question, source, since, fact="question")
     if entry.waiting is not None:
         return Verdict(State.WAITING, entry.waiting, source, since, fact="waiting")
-    return Verdict(State.DONE, entry.note, source, since, fact="done") if entry.done else None
+    return Verdict(State.DONE, known.session.answer or known.note, source, since, fact="done") if entry.done else None
 
 
 def _gone(known: Evidence) -> Verdict:
     """Return the state of a handle whose agent has ended outside a row, or in a row that runs on."""
-    ended = Verdict(State.ENDED, "its session has ended", PROCESS, seconds_of(known.entry.last_seen))
+    ended = Verdict(State.ENDED, SESSION_ENDED, PROCESS, seconds_of(known.entry.last_seen))
     return _left(known, REGISTRY) or (_without_facts(known) if known.in_row else ended)
 
 

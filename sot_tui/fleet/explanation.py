@@ -98,6 +98,8 @@ def where(session: Session) -> str:
     name = catalog.SHIPPED[session.agent].name if session.agent in catalog.SHIPPED else session.agent
     if session.elsewhere:
         return f"{name}, in a container or on another machine"
+    if session.attach:
+        return f"{name} in the background; open it with: {session.attach}"
     if not session.pid:
         return f"{name}, on its shared server; which terminal shows it is not known"
     pane = f"tmux pane {session.pane}, " if session.pane and session.terminal else ""

@@ -13,11 +13,11 @@ from functools import lru_cache
 from types import MappingProxyType
 
 from sot_tui.agents import catalog
-from sot_tui.agents.report import ASKED, BLOCKED, FILE, NOTHING, Report
+from sot_tui.agents.report import ASKED, BLOCKED, ERROR, FILE, NOTHING, Report
 from sot_tui.agents.sessions.usage import NO_USAGE
 from sot_tui.base.clock import age_text, is_live_stamp, seconds_of
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.evidence import NO_LINK, NONE, REGISTRY, Evidence, Verdict, weigh
+from sot_tui.fleet.evidence import NO_LINK, NO_SESSION, NONE, REGISTRY, Evidence, Verdict, weigh
 from sot_tui.fleet.usage import Plan, limit_summary
 from sot_tui.fleet.values import MAIL, Agent, Aside, Fleet, LockPhase, Request, RowSeen, State
 
@@ -36,6 +36,8 @@ BY_HAND = "fixed by hand: move {path} aside; the next comm command creates an em
 OTHER_BOX = "done, its box clears it"
 """What a finished handle of another box says here."""
 
+UNPROVED_NEED_SECS = 86400.0
+"""For how long a session in a container needs the user. Nothing proves that it still runs, and its file may stay."""
 
 _MOST_ENTRIES = 4096
 _ORDER = "BLOCKED ERROR LIMITED INTERRUPTED WORKING WAITING DONE IDLE SHELL SILENT YOU ELSEWHERE ENDED STALE"
@@ -268,9 +270,9 @@ def evidence_of(fleet: Fleet, one: Agent) -> Evidence:
         hidden = asked.asker or (session and catalog.table_of(session.agent).hook_hides_dialog)
         report = NOTHING if hidden and not report.asks else report
     if row is None:
-        return Evidence(one, link, written, NOTHING, NOTHING, "", None, 0.0, False, usage)
+        return Evidence(one, link, written, NOTHING, NOTHING, "", None, 0.0, False, usage, 0.0, session or NO_SESSION)
     run = (end_of(row), row.running, row.since)
-    return Evidence(one, link, written, report, row.screen, *run, True, usage, row.interrupted)
+    return Evidence(one, link, written, report, row.screen, *run, True, usage, row.interrupted, session or NO_SESSION)
 
 
 def verdict(fleet: Fleet, one: Agent, now: float) -> Verdict:
@@ -288,8 +290,10 @@ def _weighed(fleet: Fleet, one: Agent, now: float) -> Verdict:
     if not has_more and (not fleet.rows or row_of(fleet, one) is None):
         return _by_entry(one)
     if is_session(one) and (session := session_of(fleet, one)) is not None and session.elsewhere:
-        words = f"last {session.report.state or 'seen'}, in a container or on another machine"
-        return Verdict(State.ELSEWHERE, words, FILE, session.report.since or None)
+        report = session.report
+        if not (report.asks or report.state == ERROR) or now - report.since >= UNPROVED_NEED_SECS:
+            words = f"last {report.state or 'seen'}, in a container or on another machine"
+            return Verdict(State.ELSEWHERE, words, FILE, report.since or None)
     return weigh(evidence_of(fleet, one), now)
 
 
@@ -344,7 +348,7 @@ def is_doubted(fleet: Fleet, found: Verdict, now: float) -> bool:
 
 
 def has_done(fleet: Fleet, one: Agent, now: float) -> bool:
-    """Tell whether a view would clear something: the fact `done`, or the report of a row that has no facts."""
+    """Tell whether a view would clear something: the fact `done`, or an unseen turn of a line that has no facts."""
     return one.done or (one.state is None and verdict(fleet, one, now).state is State.DONE)
 
 

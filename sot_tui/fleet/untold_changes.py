@@ -7,15 +7,17 @@ from __future__ import annotations
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import SCREEN, TITLE
+from sot_tui.agents.sessions import claude_files
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import visible
-from sot_tui.fleet import state as rules, usage
+from sot_tui.fleet import labels, state as rules, usage
 from sot_tui.fleet.evidence import NO_REASON, REGISTRY
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator
+    from collections.abc import Collection, Iterator, Mapping
 
+    from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.evidence import Verdict
     from sot_tui.fleet.values import Agent, Fleet
 
@@ -47,7 +49,7 @@ def limits(fleet: Fleet, now: float, told: Collection[str]) -> Iterator[NewLimit
         is_due = not plan.host and SETTLE_SECS <= now - since < _LIMIT_SECS
         if is_due and all(float(end) < since for end in ends):
             end = max(found.until or since + _LIMIT_SECS, since + 60)
-            who = rules.called(one) + (f" and {len(stopped) - 1} more" if stopped[1:] else "")
+            who = labels.name_of(fleet, one) + (f" and {len(stopped) - 1} more" if stopped[1:] else "")
             words = f"{who}: {usage.limit_summary(found.until, found.summary, now)}"
             yield NewLimit(f"{prefix}:{end:.0f}", one, f"{visible(plan.name, 64)} limit reached", visible(words, 300))
 
@@ -58,6 +60,19 @@ class Change(NamedTuple):
     one: Agent
     state: State
     was: State | None
+    fleet: Fleet | None = None
+    """For a session that has ended and left the list: the last fleet that had it."""
+
+
+def _lacks_words(found: Verdict, session: Session | None) -> bool:
+    """Tell whether an agent has reported a state whose words it has yet to write down."""
+    if found.summary in _UNSETTLED:
+        return True
+    if session is None or not session.transcript:
+        return False
+    if found.state is State.DONE:
+        return not session.finished
+    return found.state is State.BLOCKED and found.summary in claude_files.DIALOGS
 
 
 class Changes:
@@ -69,6 +84,7 @@ class Changes:
         self._last: dict[str, Verdict] = {}
         self._dates: dict[str, dict[State, tuple[float | None, str]]] = {}
         self._limits: set[str] = set()
+        self._fleet = fleet
         self.new(fleet, now)
 
     def new(self, fleet: Fleet, now: float) -> list[Change]:
@@ -83,7 +99,7 @@ class Changes:
             keys = list(filter(None, (row and row.id, one.handle, session and f"{session.id}:{session.pid}")))
             known = next((key for key in keys if key in last), "")
             was, seen, found = last.get(known), dates.get(known, {}), rules.verdict(fleet, one, now)
-            if found.summary in _UNSETTLED and now - (found.since or 0.0) < SETTLE_SECS:
+            if _lacks_words(found, session) and now - (found.since or 0.0) < SETTLE_SECS:
                 found = was or found._replace(state=State.SILENT)
             is_old = found.source == SCREEN and row is not None and row.id in self._unread
             date = (found.since, found.summary)
@@ -93,12 +109,23 @@ class Changes:
                 changes.append(Change(one, found.state, was.state if was else None))
             self._last |= dict.fromkeys(keys, found)
             self._dates |= dict.fromkeys(keys, seen | {found.state: date})
+        changes += (Change(one, State.ENDED, last[one.handle].state, self._fleet) for one in self._ended(fleet, last))
+        self._fleet = fleet
         self._unread -= {row.id for row in fleet.rows.values() if row.screen.source}
         for limit in list(limits(fleet, now, self._limits)):
             self._limits.add(limit.key)
             if (rules.verdict(fleet, limit.first, now).since or 0.0) >= self._began:
                 changes.append(Change(limit.first, State.LIMITED, None))
         return changes
+
+    def _ended(self, fleet: Fleet, last: Mapping[str, Verdict]) -> Iterator[Agent]:
+        """Yield the lines of the sessions that have left the list, unless their process has only moved on."""
+        running = {key for session in fleet.sessions.values() for key in (session.id, session.pid)}
+        for key, session in self._fleet.sessions.items():
+            one = rules.line_of(self._fleet, key)
+            is_gone = session.id not in running and session.pid not in running and session.pid
+            if is_gone and one and rules.is_session(one) and key in last and not session.maybe_left:
+                yield one
 
     def _is_change(self, was: Verdict | None, found: Verdict) -> bool:
         began = int(self._began) if found.source == REGISTRY else self._began

@@ -1,7 +1,7 @@
 """The needs of which no hook tells, so that the engine pushes them: one need, one push. Pure.
 
-They are a crash, a failed turn, a dialog in a row whose agent has no hook for it, and a finished turn whose push was
-held back for a background command that does not end.
+They are a crash, a failed turn, a dialog or a finished turn of an agent whose hooks do not push or cannot reach us,
+and a finished turn whose push was held back for a background command that does not end.
 """
 
 from __future__ import annotations
@@ -9,10 +9,10 @@ from __future__ import annotations
 from sot_tui.agents import catalog
 from sot_tui.agents.report import ERROR, REPORT, SCREEN, TITLE
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet import state as rules
+from sot_tui.fleet import labels, state as rules
 from sot_tui.fleet.evidence import COMMAND_SECS
 from sot_tui.fleet.state import Why
-from sot_tui.notify import engine_pushes, text
+from sot_tui.notify import engine_pushes, event, text
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -32,22 +32,22 @@ def pushes(
 ) -> Iterator[engine_pushes.Push]:
     """Yield a push for each such need there is; the same need has the same key.
 
-    `hooks_push` tells whether the hooks that push a dialog are installed. Without `dialogs` those are left to the
-    pushes with buttons.
+    `hooks_push` tells whether the hooks that push are installed. Without `dialogs`, those that can be
+    answered from here are left to the pushes with buttons.
     """
-    for key in (*map(rules.row_key, fleet.rows), *(key for key in fleet.sessions if key in fleet.agents)):
+    for key in dict.fromkeys((*map(rules.row_key, fleet.rows), *fleet.sessions)):
         one = rules.line_of(fleet, key)
         need = one and rules.need(fleet, one, now)
         if (
             one
             and need
             and need.since
-            and (dialogs or need.why is not Why.BLOCKED)
+            and (dialogs or need.why is not Why.BLOCKED or not _has_buttons(fleet, one))
             and now - need.since < NEWS_SECS
             and _is_untold(fleet, one, need, now, hooks_push)
         ):
             words = rules.derive(fleet, one, now).summary or need.why.value
-            title = f"{text.head(text.plain(rules.called(one)), 64)} · {host}"
+            title = f"{text.head(text.plain(labels.label_of(fleet, one).heading), 64)} · {host}"
             about = engine_pushes.FINISHED if need.why is Why.DONE else engine_pushes.NEED
             body = text.head(text.plain(words), text.COMPOSED_BYTES)
             # A screen or a title does not say since when: that dialog is one need until it is seen to be gone.
@@ -65,7 +65,11 @@ def shows_dialog(fleet: Fleet, one: Agent) -> bool:
 def waiting_sessions(fleet: Fleet) -> list[str]:
     """Return the ids of the sessions whose dialogs are pushed with buttons, if those are on."""
     lines = ((it.id, rules.line_of(fleet, key)) for key, it in fleet.sessions.items())
-    return [name for name, one in lines if one and (rules.requests_of(fleet, one) or shows_dialog(fleet, one))]
+    return [name for name, one in lines if one and _has_buttons(fleet, one)]
+
+
+def _has_buttons(fleet: Fleet, one: Agent) -> bool:
+    return bool(rules.requests_of(fleet, one)) or shows_dialog(fleet, one)
 
 
 def over(fleet: Fleet) -> set[str]:
@@ -84,13 +88,18 @@ def _open_dialog(key: str) -> str:
 
 def _is_untold(fleet: Fleet, one: Agent, need: Need, now: float, hooks_push: Callable[[], bool]) -> bool:
     known, row, since = rules.evidence_of(fleet, one), rules.row_of(fleet, one), need.since or now
+    session, has_stood = known.session, now - since >= DIALOG_SECS
+    table = catalog.reporting(known.report.app) or catalog.table_of(session.agent or (row.agent if row else ""))
+    # With neither a session file of this machine nor a fact from a hook, it runs in a container without our hooks.
+    has_hooks = bool(table.push_hooks) and (bool(session.id and not session.elsewhere) or one.state is not None)
     if need.why is Why.DONE:
-        return any(since - part.since < COMMAND_SECS for part in known.spoken.parts)
-    if need.why is Why.BLOCKED and row is not None and shows_dialog(fleet, one):
-        table = catalog.reporting(known.report.app) or catalog.table_of(row.agent)
-        return now - since >= DIALOG_SECS and (
-            not table.push_hooks or known.screen.kind in {"trust", "api-key", "login"} or not hooks_push()
-        )
+        if any(since - part.since < COMMAND_SECS for part in known.spoken.parts):
+            return True
+        is_agent = bool(session.id or known.report.app) and table.key != event.PI  # its extension may push
+        return is_agent and has_stood and not (has_hooks and hooks_push())
+    if need.why is Why.BLOCKED and (known.spoken.asks or known.screen.asks):
+        is_before_hooks = known.screen.kind in {"trust", "api-key", "login"}
+        return has_stood and (is_before_hooks or not (has_hooks and hooks_push()))
     if need.why is Why.ERROR:  # Codex reports a failure first, and writes its words down after
         return (
             bool(known.spoken.says or (known.written.state == ERROR and known.written.says))

@@ -134,7 +134,7 @@ def test_agent_when_it_crashes_then_it_needs_you_and_is_pushed_once_and_one_that
         until(lambda: "API Error" in topic.bodies)
         machine.do("end_row", row=row.id, remove=False)
         row.becomes("ended", needs_you=None)
-    assert topic.bodies == ["crashed: it exited with 134", "API Error"]
+    assert [body.partition(",")[0] for body in topic.bodies] == ["crashed: it exited with 134", "API Error"]
 
 
 def test_row_when_a_hook_reports_another_conversation_then_that_one_is_taken_up(machine):
@@ -231,7 +231,7 @@ def test_dialog_when_its_agents_hooks_push_it_then_the_engine_does_not(machine, 
         machine.write(".claude/settings.json", {})
         machine.run("hooks", "install", "--notify")
         row = started(machine)
-        do(row, report("blocked", "the hook's"))
+        do(row, hook("session-start"), hook("prompt", prompt="go"), report("blocked", "the hook's"))
         row.becomes("blocked")
         machine.project = machine.home
         do(started(machine, "codex"), report("blocked", "the engine's").replace("claude-code", "codex"))

@@ -45,7 +45,8 @@ if TYPE_CHECKING:
 FOLDER = "sessions"
 
 _STATES = {"idle": IDLE, "shell": IDLE, "busy": WORKING, "waiting": BLOCKED}
-_KINDS = {"permission prompt": "permission", "input needed": "question"}
+DIALOGS = {"permission prompt": "permission", "input needed": "question"}
+"""What its file calls each kind of dialog."""
 _MENU_SECS = 5.0
 """A dialog that opens within this time of a slash command, the start or a turn's end is taken to come from that."""
 _LONGEST_PROJECT = 200
@@ -182,7 +183,7 @@ def _report(said: dict[str, Any]) -> Report:
     status, since = text(said, "status"), moment(said.get("statusUpdatedAt"), 1000)
     says = text(said, "waitingFor") if status == "waiting" else ""
     parts = (Part(status, WORKING, "a background command", since, command=True),) if status == "shell" else ()
-    return Report(_STATES.get(status, ""), says, FILE, since, _KINDS.get(says, ""), parts=parts, vague=True)
+    return Report(_STATES.get(status, ""), says, FILE, since, DIALOGS.get(says, ""), parts=parts, vague=True)
 
 
 def _is_ours(domain: str, procs: Procs) -> bool:

@@ -52,7 +52,7 @@ class Threads:
             if is_part:
                 continue
             summary = self._follower.summary(log, codex_log.FORMAT)
-            report = summary.report() if summary else NOTHING
+            report = summary.report(hides_approvals=True) if summary else NOTHING
             if not log or 0 < report.since < int(opened) - 1:  # what stands there is of a process before this one
                 report = Report(IDLE, "", FILE, opened)
             name, summary = names.get(thread, ""), summary or EMPTY

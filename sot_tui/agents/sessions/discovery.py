@@ -12,7 +12,8 @@ from contextlib import suppress
 from sot_tui.agents import catalog, claude, codex, copilot
 from sot_tui.agents.doors import bell_files
 from sot_tui.agents.report import BLOCKED, IDLE
-from sot_tui.agents.sessions import claude_files, codex_files, copilot_files, tmux_panes
+from sot_tui.agents.sessions import claude_files, codex_files, copilot_files, seen_turns, tmux_panes
+from sot_tui.agents.sessions.background_commands import BackgroundCommands
 from sot_tui.agents.sessions.session import BY_BELL, Files
 from sot_tui.agents.table import expanded
 from sot_tui.agents.transcripts.summaries.follower import Follower
@@ -56,6 +57,7 @@ class Machine:
         self._home, self._environ = home, environ
         self._more = [typed_values.path(folder, environ) for folder in more_folders.split(":")]
         self._files, self._logs = Files(home.disk), Follower(home.disk)
+        self._commands = BackgroundCommands(home.clock)
         self._running: dict[int, tuple[str, str] | None] = {}
         """For each process that was looked at: the agent that it is, and that agent's folder."""
         self._young: set[int] = set()
@@ -115,7 +117,12 @@ class Machine:
             self._panes.pop(self._places[key].tmux_socket, None)
         self._places = {key: self._places[key] for key in keys}
         pids = {one.pid for one in found}
-        return [self._located(one) for one in found if pids.isdisjoint(self._places[one.id, one.pid].above)]
+        self._commands.keep_only(pids)
+        own = [self._located(one) for one in found if pids.isdisjoint(self._places[one.id, one.pid].above)]
+        if not any(one.finished for one in own):
+            return own
+        seen = seen_turns.read(self._home, self._environ)
+        return [one._replace(unseen=True) if seen.is_news(one) else one for one in own]
 
     def _located(self, session: Session) -> Session:
         """Return a session with where it runs, and how it can be reached."""
@@ -141,10 +148,13 @@ class Machine:
     def _claude(self, folder: str) -> Iterable[Session]:
         self.watched.add(f"{folder}/{claude_files.FOLDER}")
         figures = claude_files.usage_folder(self._environ)
-        return claude_files.sessions(self._files, self._logs, self._home.procs, folder, figures)
+        for session in claude_files.sessions(self._files, self._logs, self._home.procs, folder, figures):
+            report = session.report
+            commands = self._commands.of(session.pid, report.parts[0].since) if report.parts and session.pid else ()
+            yield session._replace(report=report._replace(parts=commands)) if commands else session
 
     def _copilot(self, folder: str) -> Iterable[Session]:
-        found = list(copilot_files.sessions(self._files, self._home.procs, folder))
+        found = list(copilot_files.sessions(self._files, self._logs, self._home.procs, folder))
         above = f"{folder}/{copilot_files.FOLDER}"
         self.watched |= {above, *(f"{above}/{one.id}" for one in found)}
         return found
@@ -264,7 +274,7 @@ def _with_words(served: Session, logged: Session | None) -> Session:
         title=served.name or logged.title,
         activity="" if report.state == IDLE else logged.activity,
         answer=logged.answer,
-        finished=logged.finished,
+        finished=logged.finished if report.state == IDLE else 0.0,
     )
     if report.state == IDLE:
         return served._replace(report=report._replace(kind=logged.report.kind if logged.report.state == IDLE else ""))

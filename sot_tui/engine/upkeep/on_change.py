@@ -23,6 +23,7 @@ from sot_tui.engine.duties import until
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.next_fleet import Happened
 from sot_tui.fleet import labels, state as rules, untold_changes
+from sot_tui.fleet.evidence import SESSION_ENDED
 from sot_tui.fleet.own_marks import MarksFile
 
 if TYPE_CHECKING:
@@ -56,7 +57,7 @@ async def keep(core: Core, settings: Config, rows: Collection[str], well: Callab
             for change in changes.new(fleet, clock.now()):
                 if settings.values.get(key := f"on_{change.state.value}"):
                     marks = await core.run("desk", MarksFile(core.home, core.environ).read)
-                    facts = _facts(fleet, marks, change, clock.now())
+                    facts = _facts(change.fleet or fleet, marks, change, clock.now())
                     running.add(task := asyncio.create_task(run(key, facts, has_room=len(running) < MOST_WAITING)))
                     task.add_done_callback(running.discard)
             well()
@@ -76,8 +77,8 @@ def _facts(fleet: Fleet, marks: Marks, change: untold_changes.Change, now: float
     facts = {
         "STATE": change.state.value,
         "PREVIOUS_STATE": change.was.value if change.was else "",
-        "SUMMARY": rules.derive(fleet, one, now).summary,
-        "SINCE": stamp(found.since or now),
+        "SUMMARY": SESSION_ENDED if change.fleet else rules.derive(fleet, one, now).summary,
+        "SINCE": stamp(now if change.fleet else found.since or now),
         "UNTIL": stamp(found.until) if found.until else "",
         "NAME": label.name,
         "TITLE": label.title,

@@ -12,6 +12,7 @@ from sot_tui import cli
 from sot_tui.agents import catalog, custom_agents, report, terminal_signs
 from sot_tui.agents.report import Part, Report
 from sot_tui.agents.sessions.handle_links import Link
+from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import stamp
 from sot_tui.base.disk import Disk
 from sot_tui.fleet import registry_entry
@@ -136,22 +137,34 @@ def test_reports_when_of_any_text_then_they_stay_within_bounds_and_cross_whole(f
     assert terminal_signs.from_json(json.loads(json.dumps(found))) == found
 
 
+HERE = Session("claude", "s", pid=7)
+
+
 @pytest.mark.parametrize(
-    ("agent", "reported", "ended_ago", "pushed"),
+    ("agent", "session", "reported", "ended_ago", "pushed"),
     [
-        ("codex", said("blocked"), 0, True),
-        ("codex", said("blocked")._replace(since=NOW - 1), 0, False),
-        ("claude", said("blocked"), 0, False),
-        ("claude", said("done"), 9, False),
-        ("claude", said("done", "", SERVER), 590, True),
-        ("claude", said("done", "", SERVER._replace(since=1.0)), 9, False),
+        ("codex", None, said("blocked"), 0, True),
+        ("codex", None, said("blocked")._replace(since=NOW - 1), 0, False),
+        ("codex", HERE._replace(agent="codex"), said("done"), 9, True),
+        ("codex", HERE._replace(agent="codex"), said("done"), 1, False),
+        ("claude", HERE, said("blocked"), 0, False),
+        ("claude", HERE, said("done"), 9, False),
+        ("claude", HERE, said("done", "", SERVER), 590, True),
+        ("claude", HERE, said("done", "", SERVER._replace(port=8000, since=NOW - 9)), 0, True),
+        ("claude", HERE, said("done", "", SERVER._replace(since=1.0)), 9, False),
     ],
 )
-def test_need_when_no_hook_has_pushed_it_then_the_engine_does(agent, reported, ended_ago, pushed):
+def test_need_when_no_hook_has_pushed_it_then_the_engine_does(agent, session, reported, ended_ago, pushed):
     entry = facts(host="box", workspace_id="r", done=True, status_at=stamp(NOW - ended_ago))
-    fleet = Fleet(
-        host="box", agents={"h": entry}, rows={"r": RowSeen("r", "r", "r", "/", agent, "ready", report=reported)}
-    )
+    row = RowSeen("r", "r", "r", "/", agent, "ready", report=reported)
+    fleet = Fleet(host="box", agents={"h": entry}, rows={"r": row}, sessions={"row:r": session} if session else {})
+    assert len(list(unhooked_needs.pushes(fleet, "box", NOW, lambda: True))) == pushed
+
+
+@pytest.mark.parametrize(("session", "pushed"), [(HERE, 0), (None, 1), (HERE._replace(elsewhere=True), 1)])
+def test_dialog_when_its_row_runs_a_container_then_the_engine_pushes_it_despite_the_hooks(session, pushed):
+    row = RowSeen("r", "r", "r", "/", "claude", "ready", report=said("blocked"))
+    fleet = Fleet(host="box", rows={"r": row}, sessions={"row:r": session} if session else {})
     assert len(list(unhooked_needs.pushes(fleet, "box", NOW, lambda: True))) == pushed
 
 

@@ -6,6 +6,7 @@ from sot_tui.agents import codex
 from sot_tui.agents.sessions.session import at, moment, object_in, text
 from sot_tui.agents.sessions.usage import Usage, Window, percent
 from sot_tui.agents.transcripts import events
+from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.agents.transcripts.summaries.summary import LogFormat, Summary, time_of
 from sot_tui.base.light_typing import TYPE_CHECKING
 
@@ -29,7 +30,7 @@ def _step(summary: Summary, record: dict[str, Any]) -> Summary:
 
 def _after_turn(summary: Summary, payload: object, now: float) -> Summary:
     if error := text(payload, "error", "message"):
-        return summary.failed(text(object_in(error.encode()), "error", "message") or error, now)
+        return summary.failed(wording.error_message(error), now)
     return summary.in_turn(now).with_message(text(payload, "last_agent_message"), now).finished(now)
 
 

@@ -43,7 +43,7 @@ class Follower:
             stat = self._disk.target_stat(path)
             stamp = (stat.st_ino, stat.st_size, stat.st_mtime_ns)
             if stamp != position.stamp:
-                descriptor = self._disk.open(path, os.O_RDONLY | os.O_NONBLOCK)
+                descriptor = self._disk.open(path, os.O_RDONLY)
                 try:
                     position = self._advance(descriptor, position, stamp, log)
                 finally:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, FILE, IDLE, WORKING, Report
-from sot_tui.agents.sessions.session import INTERRUPTED, moment
+from sot_tui.agents.sessions.session import INTERRUPTED, at, moment
 from sot_tui.agents.sessions.usage import NO_USAGE, Usage
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -95,8 +95,11 @@ class Summary(NamedTuple):
         """Return it after the agent has called a tool."""
         activity = wording.activity(tool, arguments)
         subject = wording.one_line(wording.command_in(arguments) or activity.removeprefix("Using "))
-        call = Call(call_id, activity, subject, now, wording.question_in(arguments))
-        summary = self.in_turn(now).with_result(call_id, now)
+        return self.with_open_call(Call(call_id, activity, subject, now, wording.question_in(arguments)))
+
+    def with_open_call(self, call: Call) -> Summary:
+        """Return it with one more call that has no result."""
+        summary = self.in_turn(call.since).with_result(call.id, call.since)
         return summary._replace(calls=(*summary.calls, call)[-_MOST_CALLS:], last_step="")
 
     def with_result(self, call_id: str, now: float) -> Summary:
@@ -104,12 +107,12 @@ class Summary(NamedTuple):
         summary = self if self.turn else self.begin_turn(now)
         return summary._replace(calls=tuple(call for call in summary.calls if call.id != call_id))
 
-    def report(self) -> Report:
-        """Return the state by the log alone, in which an open tool call may be running or waiting for permission."""
+    def report(self, *, hides_approvals: bool) -> Report:
+        """Return the state by the log alone. If that `hides_approvals`, an open call may be waiting for one."""
         if asking := next((call for call in self.calls if call.question or call.needs_approval), None):
             kind = "question" if asking.question else "permission"
             return Report(BLOCKED, asking.question or f"approve: {asking.subject}", FILE, asking.since, kind)
-        if self.calls:
+        if self.calls and hides_approvals:
             return Report(WORKING, self.calls[-1].subject, FILE, self.calls[-1].since, unsure=True)
         state = self.turn if self.turn in {WORKING, ERROR} else IDLE
         return Report(state, self.error, FILE, self.since, INTERRUPTED if self.turn == INTERRUPTED else "")
@@ -139,9 +142,9 @@ class LogFormat(NamedTuple):
     """A pattern for the start of lines that need not be parsed."""
 
 
-def time_of(record: dict[str, Any]) -> float:
+def time_of(record: object) -> float:
     """Return a record's timestamp with its milliseconds, which tell two quick turns apart."""
-    stamp = record.get("timestamp")
+    stamp = at(record, "timestamp")
     if not isinstance(stamp, str):
         return moment(stamp, 1000)
     seconds, fraction = moment(stamp), stamp[20:23]

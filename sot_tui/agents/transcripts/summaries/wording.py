@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.agents.sessions.session import at, text
+from sot_tui.agents.sessions.session import at, object_in, text
 
 LINE_CHARS, TITLE_CHARS = 300, 80
 
@@ -53,6 +53,12 @@ def without_shell(command: str) -> str:
             return script
         case _:
             return command
+
+
+def error_message(error: str) -> str:
+    """Return the message in an error that quotes the provider's JSON, else the error itself."""
+    quoted = object_in(error[error.find("{") : error.rfind("}") + 1].encode())
+    return text(quoted, "error", "message") or error
 
 
 def activity(tool: str, arguments: object) -> str:

@@ -1,0 +1,82 @@
+"""The commands that Claude Code has left running, and the ports that they listen on. Empty without /proc."""
+
+from __future__ import annotations
+
+import os
+import re
+from contextlib import suppress
+from itertools import islice
+
+from sot_tui.agents.report import WORKING, Part
+from sot_tui.agents.transcripts.summaries import wording
+from sot_tui.base import processes
+from sot_tui.base.light_typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from sot_tui.base.clock import Clock
+
+_SOON_SECS, _LATER_SECS = 1.5, 60.0
+"""Seconds between two inspections while a command may still open a port, and afterwards."""
+_MOST_PROCESSES = 64
+_LISTENING = "0A"
+_EVALUATED = r"(?s).*&& eval ('(?:[^']|'\"'\"')*'|\S+)"
+"""Claude Code wraps each command in a shell script that ends like this. Its hooks and MCP servers look different."""
+
+
+class BackgroundCommands:
+    """Inspects a session's processes, but not at every look."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._current: dict[int, tuple[float, float, tuple[Part, ...]]] = {}
+        """By process: the end of its turn, when it is next inspected, and what was found."""
+
+    def keep_only(self, pids: set[int]) -> None:
+        """Forget the sessions that are gone."""
+        self._current = {pid: known for pid, known in self._current.items() if pid in pids}
+
+    def of(self, pid: int, turn_ended: float) -> tuple[Part, ...]:
+        """Return the commands below a session. Each dates from the first turn's end at which it was running."""
+        ended, due, parts = self._current.get(pid, (0.0, 0.0, ()))
+        if ended != turn_ended or self._clock.monotonic() >= due:
+            first_seen = {part.id: part.since for part in parts}
+            parts = tuple(
+                Part(str(child), WORKING, command, first_seen.get(str(child), turn_ended), True, _port(child))
+                for child in _children(pid)
+                if (command := _command(child))
+            )
+            is_starting = any(not part.port and self._clock.now() - part.since < 5 * _LATER_SECS for part in parts)
+            due = self._clock.monotonic() + (_SOON_SECS if is_starting else _LATER_SECS)
+            self._current[pid] = (turn_ended, due, parts)
+        return parts
+
+
+def _command(pid: int) -> str:
+    match = re.match(_EVALUATED, " ".join(processes.words_of(pid)[1:]))
+    return wording.one_line(match[1].strip("'").replace("'\"'\"'", "'"), wording.TITLE_CHARS) if match else ""
+
+
+def _children(pid: int) -> list[int]:
+    children: list[int] = []
+    with suppress(OSError):
+        for task in os.listdir(f"/proc/{pid}/task"):
+            with suppress(OSError), open(f"/proc/{pid}/task/{task}/children", encoding="ascii") as file:
+                children += map(int, file.read().split())
+    return children
+
+
+def _port(pid: int) -> int:
+    """Return the lowest TCP port on which a process or one of its descendants listens; 0 for none."""
+    family, sockets = [pid], set[str]()
+    for member in islice(family, _MOST_PROCESSES):
+        family.extend(_children(member))
+        with suppress(OSError):
+            for descriptor in os.listdir(f"/proc/{member}/fd"):
+                with suppress(OSError):
+                    sockets.add(os.readlink(f"/proc/{member}/fd/{descriptor}"))
+    ports: list[int] = []
+    for table in ("tcp", "tcp6") if any(name.startswith("socket:") for name in sockets) else ():
+        with suppress(OSError), open(f"/proc/{pid}/net/{table}", encoding="ascii") as file:
+            rows = (row for row in map(str.split, file) if row[3] == _LISTENING and f"socket:[{row[9]}]" in sockets)
+            ports += (int(row[1].rpartition(":")[2], 16) for row in rows)
+    return min(ports, default=0)

@@ -1,0 +1,58 @@
+"""Which finished turns the user has seen. Stored in `tui/seen.json`, so that it survives a restart."""
+
+from __future__ import annotations
+
+from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.comm.home import Home
+
+FIRST_START_SECS = 600.0
+"""On the very first start, a turn that ended longer ago than this is not news."""
+
+_MOST_MARKS = 1000
+
+
+class Seen(NamedTuple):
+    """What the file holds."""
+
+    before: float
+    """Every turn that ended before this counts as seen."""
+    sessions: Mapping[str, float]
+    """The same for single sessions."""
+    is_stored: bool = True
+
+    def is_news(self, session: Session) -> bool:
+        """Tell whether a session has finished a turn that the user has not seen."""
+        return session.finished > max(self.before, self.sessions.get(_key(session), 0.0))
+
+
+def read(home: Home, environ: Mapping[str, str]) -> Seen:
+    """Return the marks. A missing or damaged file is like a first start."""
+    try:
+        fields = stored_format.read(home.disk, _path(environ))
+        return Seen(float(fields["before"]), {key: float(time) for key, time in fields["sessions"].items()})
+    except (OSError, jsonline.NotStrict, LookupError, TypeError, ValueError, AttributeError, OverflowError):
+        return Seen(home.clock.now() - FIRST_START_SECS, {}, is_stored=False)
+
+
+def mark(home: Home, environ: Mapping[str, str], sessions: list[Session]) -> None:
+    """Store that the user has seen the last turn of these sessions; raises OSError."""
+    seen, path = read(home, environ), _path(environ)
+    marks = {**seen.sessions, **{_key(session): session.finished or home.clock.now() for session in sessions}}
+    newest = dict(sorted(marks.items(), key=lambda pair: pair[1])[-_MOST_MARKS:])
+    paths.make_own_state(home.disk, environ)
+    draft = f"{path}.tmp.{home.procs.pid()}.{home.procs.serial()}"
+    stored_format.write(home.disk, draft, path, {"before": seen.before, "sessions": newest})
+
+
+def _key(session: Session) -> str:
+    return f"{session.agent}:{session.id}"
+
+
+def _path(environ: Mapping[str, str]) -> str:
+    return f"{paths.own_state(environ)}/seen.json"
