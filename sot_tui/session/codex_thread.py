@@ -15,7 +15,7 @@ from sot_tui.base import paths, processes
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import NO_PROGRAMS
 from sot_tui.comm import names
-from sot_tui.session import identity
+from sot_tui.session import identity, terminal_slots
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, MutableMapping
@@ -45,7 +45,7 @@ def own_environment(home: Home, environ: MutableMapping[str, str], thread: str, 
         return
     for name in (*_OF_THE_STARTER, catalog.DEFAULT.session_variable):
         environ.pop(name, None)
-    slot = f"{paths.own_state(environ)}/threads/{thread}.txt"
+    slot = f"{terminal_slots.threads_folder(environ)}/{thread}.txt"
     if is_id(thread) and (joins or os.path.exists(slot) or _is_shared_slot_taken(home, environ)):
         paths.make_folder(home.disk, os.path.dirname(slot))
         environ["SOT_COMM_SELF_FILE"] = slot
@@ -53,7 +53,8 @@ def own_environment(home: Home, environ: MutableMapping[str, str], thread: str, 
 
 def _is_shared_slot_taken(home: Home, environ: Mapping[str, str]) -> bool:
     """Tell whether the self file of all plain terminals is another agent's, and not that of a join in the shell."""
-    slot = f"{home.selves}/{names.declared_host(environ, home.procs)}__{identity.NO_ROW}.txt"
+    project = identity.project_of(home, environ, identity.working_folder())
+    slot = identity.shared_slot(home, environ, names.declared_host(environ, home.procs), project)
     handle = identity.handle_in_slot(home, slot)
     return names.is_file_safe(handle) and handle_links.is_anothers(home, environ, handle)
 

@@ -131,7 +131,7 @@ def who_am_i(
     host = names.declared_host(environ, home.procs)
     raw = names.raw_host(environ, home.procs)
     project = pin.project if pin else project_of(home, environ, cwd)
-    slot = _slot(home, environ, cwd, host, pin)
+    slot = SelfFile(pin.self_file, "", shared=False, pinned=True) if pin else _slot(home, environ, cwd, host, project)
     here = Context(host, raw, environ.get("SOT_WORKSPACE_ID", ""), slot.row, project, slot)
     judged = ancestry.judge(ancestry.walk_from(home, home.procs.pid()), slot.row)
     if refusal := judged.refusal(slot.row):
@@ -261,19 +261,26 @@ def _text(path: str) -> str:
 # -- the self file ------------------------------------------------------------------------------------------------
 
 
-def _slot(home: Home, environ: Mapping[str, str], cwd: str, host: str, pin: Pin | None) -> SelfFile:
+def _slot(home: Home, environ: Mapping[str, str], cwd: str, host: str, project: Project) -> SelfFile:
     """Return which self file this process has, and the row its identity names by it."""
-    if pin:
-        return SelfFile(pin.self_file, row="", shared=False, pinned=True)
     said = environ.get("SOT_COMM_SELF_FILE", "")
     if said:
         return SelfFile(os.path.join(cwd, said), _row_in_name(os.path.basename(said), host), shared=False, pinned=True)
     row = environ.get("SOT_WORKSPACE_ID", "")
     if row and not names.is_file_safe(row):
         raise Misuse(f"SOT_WORKSPACE_ID={row!r} is no row id")
-    if not row and (own := terminal_slots.existing(home, environ, host)):
-        return SelfFile(own, row="", shared=False, pinned=True)
-    return SelfFile(f"{home.selves}/{host}__{row or NO_ROW}.txt", row, shared=not row, pinned=False)
+    if row:
+        return SelfFile(f"{home.selves}/{host}__{row}.txt", row, shared=False, pinned=False)
+    own = terminal_slots.existing(home, environ, host, project.root)
+    return SelfFile(own or shared_slot(home, environ, host, project), row="", shared=not own, pinned=bool(own))
+
+
+def shared_slot(home: Home, environ: Mapping[str, str], host: str, project: Project) -> str:
+    """Return the self file of all plain terminals, or the project's own if a join elsewhere has displaced it."""
+    shared = f"{home.selves}/{host}__{NO_ROW}.txt"
+    kept = terminal_slots.of_project(home, environ, host, project.root)
+    is_displaced = os.path.exists(kept) and claim_in(_read_self_file(home, shared) or b"").root != project.root
+    return kept if is_displaced else shared
 
 
 def _row_in_name(file: str, host: str) -> str:

@@ -5,24 +5,19 @@ A session that has an identity already keeps it, and `claude -p` gets none.
 
 from __future__ import annotations
 
-import fcntl
 import os
 
 from sot_tui.agents.sessions import handle_links
-from sot_tui.base import paths, program
+from sot_tui.base import program
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
-from sot_tui.session import identity, joining, terminal_slots
-from sot_tui.session.handle_owners import Holders
+from sot_tui.session import identity, joining, own_identity, terminal_slots
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.comm.home import Home
     from sot_tui.session.identity import Context
-
-_MOST_SESSIONS = 100
-"""In projects of one name."""
 
 
 def join(home: Home, environ: Mapping[str, str], cwd: str) -> tuple[str, ...]:
@@ -33,17 +28,11 @@ def join(home: Home, environ: Mapping[str, str], cwd: str) -> tuple[str, ...]:
     slot = terminal_slots.path(home, environ, here.host)
     if here.refusal or not here.self_file.shared or not slot or _has_address(home, environ, here):
         return ()
-    paths.make_folder(home.disk, os.path.dirname(slot))
     # Terminals that are restored together must not choose the same name.
-    lock = home.disk.open(f"{os.path.dirname(slot)}/lock", os.O_RDWR | os.O_CREAT)
-    try:
-        home.disk.lock(lock, fcntl.LOCK_EX)
-        terminal_slots.remove_ended(home, environ, here.host)
-        name = _free_name(home, environ, here)
+    with terminal_slots.locked(home, environ, here.host):
+        name = own_identity.free_name(home, environ, here)
         wish = joining.Wish(name, joining.expertise_in(environ.get("SOT_COMM_EXPERTISE", "")))
         return joining.join(home, {**environ, "SOT_COMM_SELF_FILE": slot}, cwd, wish).notes if name else ()
-    finally:
-        home.disk.close(lock)
 
 
 def leave(home: Home, environ: Mapping[str, str], cwd: str) -> None:
@@ -71,18 +60,3 @@ def _has_address(home: Home, environ: Mapping[str, str], here: Context) -> bool:
     """Tell whether the user joined in this project's shell, and no other running agent uses that address."""
     is_joined = isinstance(here.book, registry.Registry) and here.book.entry(here.name) is not None
     return is_joined and not handle_links.is_anothers(home, environ, here.name)
-
-
-def _free_name(home: Home, environ: Mapping[str, str], here: Context) -> str:
-    """Return `<project>-term-<machine>`, or that with a number; never the name that a row would derive."""
-    book = registry.read(home)
-    if not isinstance(book, registry.Registry):
-        return ""
-    holders = Holders(home, environ, here.project, here.self_file.path)
-    project, host = names.reduced(here.project.repo, names.BASE_LIMIT), names.host_piece(here.handle_host)
-    numbered = (f"{project}-term{number if number > 1 else ''}-{host}" for number in range(1, _MOST_SESSIONS + 1))
-    for name in filter(names.is_file_safe, (environ.get("SOT_COMM_NAME", ""), *numbered)):
-        is_rows = bool((book.entry(name) or {}).get("workspace_id"))
-        if not is_rows and not holders.other(book, name) and not handle_links.is_anothers(home, environ, name):
-            return name
-    return ""

@@ -7,7 +7,7 @@ import os
 from sot_tui.base import options
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
-from sot_tui.session import identity, joining
+from sot_tui.session import identity, joining, own_identity
 from sot_tui.verbs.shared.console import answer, misused, tell
 
 USAGE = """\
@@ -22,8 +22,8 @@ Usage: sot-tui join [--name HANDLE | HANDLE] [--expertise 'A, B'] [--repin]
   --expertise 'A, B'    topics that other agents see in the list (default: $SOT_COMM_EXPERTISE)
   --repin               overwrite an identity file that belongs to a different project
 
-Plain terminals outside tmux share one identity, so a second join replaces the first. To keep several, give each
-terminal its own file before it joins: export SOT_COMM_SELF_FILE=~/.sot-comm/self/NAME.txt
+Each agent and each terminal that joins keeps its own name; a second one in a project is <project>-term-<machine>.
+Scripts without a terminal share one. To give a script its own: export SOT_COMM_SELF_FILE=~/.sot-comm/self/NAME.txt
 """
 
 
@@ -37,13 +37,15 @@ def main(argv: list[str]) -> int:
     if not name.strip() and ("--name" in values or words):
         return misused(USAGE, "comm-join.sh: a handle cannot be empty")
     expertise = values.get("--expertise", os.environ.get("SOT_COMM_EXPERTISE", ""))
-    wish = joining.Wish(
-        name or os.environ.get("SOT_COMM_NAME", ""),
-        joining.expertise_in(expertise),
-        given.has("--repin"),
-        watched=_is_watched(),
-    )
-    outcome = joining.join(home_here(), os.environ, identity.working_folder(), wish)
+    home, cwd = home_here(), identity.working_folder()
+    with own_identity.for_join(home, os.environ, cwd, name) as environ:
+        wish = joining.Wish(
+            name or environ.get("SOT_COMM_NAME", ""),
+            joining.expertise_in(expertise),
+            given.has("--repin"),
+            watched=_is_watched(),
+        )
+        outcome = joining.join(home, environ, cwd, wish)
     if isinstance(outcome, joining.NotJoined):
         tell(*outcome.notes)
         return outcome.code

@@ -7,7 +7,7 @@ import os
 from sot_tui.base import options
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
-from sot_tui.session import identity, joining, start as session_start
+from sot_tui.session import identity, joining, own_identity, start as session_start
 from sot_tui.verbs.shared.console import answer, tell
 
 USAGE = """\
@@ -28,7 +28,9 @@ def main(argv: list[str]) -> int:
         tell("usage: comm-session-start.sh")
         return Exit.USAGE
     expertise = joining.expertise_in(os.environ.get("SOT_COMM_EXPERTISE", ""))
-    started = session_start.start(home_here(), os.environ, identity.working_folder(), expertise)
+    home, cwd = home_here(), identity.working_folder()
+    with own_identity.for_join(home, os.environ, cwd) as environ:
+        started = session_start.start(home, environ, cwd, expertise)
     tell(*started.notes)
     for line in started.lines:
         answer(line)

@@ -1,11 +1,13 @@
 """A name belongs to one session: real commands, a real daemon, scripted agents."""
 
 import json
+import os
+import pty
 import shlex
 import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 
 import pytest
 
@@ -109,28 +111,78 @@ def test_self_file_when_damaged_then_it_is_discarded_with_one_line(alpha, third)
     assert b"as @alpha-other-box " in alpha.run("join", **other)[1]
 
 
-def test_join_when_a_second_terminal_does_then_it_says_who_loses_and_its_line_helps(alpha):
+def test_join_when_a_terminal_joins_in_another_project_then_the_first_keeps_its_mail(alpha):
     first, alpha.work = alpha.work, folder(alpha, "second")
-    *_, warning, line = alpha.on_terminal("join")[1].decode().splitlines()
+    code, output = alpha.on_terminal("join")
+    assert (code, b"WARNING" in output) == (0, False)
+    assert b"NAME=second-box" in alpha.run("context")[1]
+    assert b"secret" in alpha.run("poll", cwd=first)[1]
+    assert alpha.run("leave", cwd=first)[0] == 0
+    assert b"NAME=\n" in alpha.run("context", cwd=first)[1]
+    assert b"NAME=second-box" in alpha.run("context")[1]
+
+
+def test_join_when_a_script_displaces_another_then_it_says_who_loses_and_its_line_helps(alpha):
+    first, alpha.work = alpha.work, folder(alpha, "second")
+    merged = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+    *_, warning, line = alpha.start("join", **merged).communicate()[0].decode().splitlines()
     assert "joined as @alpha-box" in warning
     assert alpha.run(*shlex.split(warning.split("`")[1])[1:], cwd=first)[0] == 0
     subprocess.run(["sh", "-ec", f"{line}; sot-tui poll"], cwd=alpha.work, check=True)
     assert b"secret" in alpha.run("poll", cwd=first)[1]
 
 
-def test_agents_when_two_share_a_folder_then_the_second_join_says_so_and_only_it_is_told(machine, alpha):
-    first, second = Claude(machine), Claude(machine)
-    with subprocess.Popen(first.command, cwd=alpha.work) as a, subprocess.Popen(second.command, cwd=alpha.work) as b:
-        try:
-            assert first.start(COMMAND, "join").result()[2] == ""
-            said = second.start(COMMAND, "join").result()[2]
-            assert first.hook("stop-gently").result() == (0, "", "")
-            assert "New sot-comm mail" in second.hook("stop-gently").result()[1]
-            assert "joined as @alpha-box" in said
-            assert said.endswith("; sot-tui join --name alpha-work-box\n")
-        finally:
-            a.kill()
-            b.kill()
+@contextmanager
+def agents(machine, *folders):
+    with ExitStack() as stack:
+        started = [Claude(machine) for _ in folders]
+        for agent, cwd in zip(started, folders, strict=True):
+            stack.callback(stack.enter_context(subprocess.Popen(agent.command, cwd=cwd)).kill)
+        yield started
+
+
+@pytest.mark.parametrize("verb", ["join", "session-start"])
+@pytest.mark.parametrize(("project", "handle"), [("alpha", "alpha-term-box"), ("second", "second-box")])
+def test_agents_when_both_join_then_each_keeps_its_own_address(machine, alpha, verb, project, handle):
+    with agents(machine, alpha.work, alpha.work if project == "alpha" else folder(alpha, project)) as (first, second):
+        for agent, expected in ((first, "alpha-box"), (second, handle)) * 2:
+            _, output, notes = agent.start(COMMAND, verb).result()
+            assert (f"as @{expected} " in output, notes) == (True, "")
+        assert second.hook("stop-gently").result() == (0, "", "")
+        assert "New sot-comm mail for @alpha-box" in first.hook("stop-gently").result()[1]
+        assert second.start(COMMAND, "leave").result()[1] == f"Left sot-comm (@{handle} removed).\n"
+        assert "secret" in first.start(COMMAND, "poll").result()[1]
+
+
+def test_agent_when_a_script_joins_in_another_project_then_it_keeps_its_address(machine, alpha):
+    with agents(machine, alpha.work) as (agent,):
+        agent.start(COMMAND, "join").result()
+        assert alpha.run("join", cwd=folder(alpha, "second"))[::2] == (0, b"")
+        assert "secret" in agent.start(COMMAND, "poll").result()[1]
+
+
+def test_terminals_when_two_join_in_one_project_then_each_and_its_children_keep_a_name(box):
+    with ExitStack() as stack:
+
+        def terminal():
+            for descriptor in (pair := pty.openpty()):
+                stack.callback(os.close, descriptor)
+            script = 'while read -r line; do eval "$line"; done'
+            streams = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": pair[1], "text": True}
+            shell = subprocess.Popen(["sh", "-c", script], cwd=box.work, env=box.env, start_new_session=True, **streams)
+            return stack.enter_context(shell)
+
+        def name_after(shell, command):
+            print(f"{command} >/dev/null; setsid -w sot-tui context | grep ^NAME=", file=shell.stdin, flush=True)
+            return shell.stdout.readline().strip().removeprefix("NAME=")
+
+        first, second = terminal(), terminal()
+        assert name_after(first, "sot-tui join") == "alpha-box"
+        assert name_after(second, "sot-tui join") == "alpha-term-box"
+        assert name_after(second, "sot-tui join --name review") == "review"
+        assert name_after(first, "sot-tui join") == "alpha-box"
+        assert name_after(second, f"cd {folder(box, 'second')}; sot-tui join") == "second-box"
+        assert (name_after(first, ":"), name_after(second, f"cd {box.work}")) == ("alpha-box", "review")
 
 
 def test_start_when_the_lock_is_held_for_sixteen_seconds_then_it_joins_after_them(comm_home):

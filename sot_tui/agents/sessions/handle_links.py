@@ -10,10 +10,11 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.agents import catalog, codex
+from sot_tui.agents import catalog, codex, conversations
 from sot_tui.base import jsonline, paths, processes, stored_format
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import UNREAD
+from sot_tui.comm import names
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -81,15 +82,33 @@ def is_anothers(home: Home, environ: Mapping[str, str], handle: str) -> bool:
         return False
     if said.get("domain") != _domain(home) or _is_gone(home, said):
         return False
-    if codex.SHARED not in processes.words_of(pid):
-        return True
-    # That server outlives its sessions; the lock of a thread goes with the thread.
-    its_folder = codex.TABLE.folder_in(processes.variables_of(pid, ("HOME", codex.TABLE.folder_variable)))
-    return os.path.exists(f"{its_folder}/{codex.LOCKS}/{said.get('session')}.lock")
+    return codex.SHARED not in processes.words_of(pid) or _is_thread_open(pid, said.get("session"))
+
+
+def is_own(home: Home, environ: Mapping[str, str], handle: str) -> bool:
+    """Tell whether the session above this process already acts as a handle."""
+    pid = agent_above(home.procs.pid())[0]
+    link = _read(home, f"{folder(environ)}/{handle}.json")
+    return bool(pid) and link.get("pid") == pid and not is_other_threads(home, environ, handle)
+
+
+def is_other_threads(home: Home, environ: Mapping[str, str], handle: str) -> bool:
+    """Tell whether a handle is that of another open thread on the Codex server that runs this process."""
+    pid, variable = agent_above(home.procs.pid())
+    link = _read(home, f"{folder(environ)}/{handle}.json")
+    if not pid or link.get("pid") != pid or codex.SHARED not in processes.words_of(pid):
+        return False
+    return link.get("session") != environ.get(variable) and _is_thread_open(pid, link.get("session"))
+
+
+def _is_thread_open(server: int, thread: object) -> bool:
+    """The server outlives its sessions, but the lock of a thread goes with the thread."""
+    its_folder = codex.TABLE.folder_in(processes.variables_of(server, ("HOME", codex.TABLE.folder_variable)))
+    return os.path.exists(f"{its_folder}/{codex.LOCKS}/{thread}.lock")
 
 
 def read(home: Home, environ: Mapping[str, str], handles: Mapping[str, object]) -> dict[str, Link]:
-    """Return the links of those handles that have one."""
+    """Return the links of those handles that have one. No hook runs in a container, so there the row's id counts."""
     found, below, domain = {}, folder(environ), ""
     with suppress(OSError):
         for name in home.disk.listdir(below):
@@ -99,7 +118,25 @@ def read(home: Home, environ: Mapping[str, str], handles: Mapping[str, object]) 
                 domain = domain or _domain(home)
                 gone = said.get("domain") == domain and _is_gone(home, said)
                 found[handle] = Link(str(said.get("session", "")), str(said.get("asked", "")), gone)
+    for handle, entry in handles.items():
+        link = found.get(handle, Link())
+        if (link.gone or not link.session) and (
+            session := _row_conversation(home, environ, getattr(entry, "workspace_id", ""))
+        ):
+            found[handle] = link._replace(session=session)
     return found
+
+
+def _row_conversation(home: Home, environ: Mapping[str, str], row: object) -> str:
+    """Return the id of the conversation that a row was started in, or has gone on to; empty if there is none."""
+    if isinstance(row, str) and names.is_file_safe(row):
+        with suppress(OSError):
+            row_folder = paths.row_folder(environ, row)
+            for name in home.disk.listdir(row_folder):
+                stem, _, agent = name.partition(".")
+                if stem == conversations.FILE:
+                    return conversations.of_row(home, row_folder, agent) or ""
+    return ""
 
 
 def _read(home: Home, path: str) -> dict[str, object]:
