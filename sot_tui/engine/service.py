@@ -229,6 +229,7 @@ class Engine:
             self._duties.start("rows", self._keep_rows)
             self._duties.start("wake", self._wake)
             self._duties.start("dialogs", self._stamp_dialogs)
+            self._duties.start("containers", self._follow_containers)
             self._duties.start("doors", self._hear_hooks)
             self._duties.start("prompts", self._deliver_prompts)
             self._duties.start("notices", self._tell_of_mail)
@@ -410,6 +411,12 @@ class Engine:
         from sot_tui.engine import dialog_stamps  # noqa: PLC0415  (as above)
 
         await dialog_stamps.keep(self.core, well)
+
+    async def _follow_containers(self, well: Callable[[], None]) -> None:
+        await self._rows_are.wait()
+        from sot_tui.engine.upkeep import container_conversations  # noqa: PLC0415  (as above)
+
+        await container_conversations.follow(self.core, well)
 
     async def _run_on_change(self, well: Callable[[], None]) -> None:
         """Run the person's own commands."""

@@ -88,5 +88,7 @@ def _may_run_in(fleet: Fleet, row: RowSeen, session: Session, conversation: str,
     if report.asks and not (row.report.asks or row.screen.asks) and now > report.since + _SKEW_SECS:
         return False
     earlier = fleet.sessions.get(rules.row_key(row.id))
-    folders = {row.root, row.folder, earlier.folder if earlier and earlier.elsewhere else ""} - {""}
+    if earlier and not earlier.elsewhere:  # its agent runs here, and has just removed its file
+        return False
+    folders = {row.root, row.folder, earlier.folder if earlier else ""} - {""}
     return session.folder in folders and report.since >= row.report.since - _SKEW_SECS
