@@ -47,7 +47,7 @@ def test_conversation_when_three_others_share_its_folder_then_the_right_one_goes
             row.becomes("blocked", "Folder access")
             row.answer("1")
         row.shows(topic)
-        row.becomes("done" if agent == "claude" else "idle")
+        row.becomes("idle")
         row.say(word)
         until(lambda: api.heard(word), row.text)
         assert [one for one in TOPICS if api.heard(one)] == [topic]

@@ -26,17 +26,18 @@ def test_agent_when_started_answered_watched_ended_and_run_again_by_keys(machine
     terminal = open_dashboard(120, 40)
     terminal.press("n")
     terminal.shows("^s start")
+    terminal.press("BTab")
     terminal.type(str(machine.project))
     terminal.shows(str(machine.project))
     if agent == "codex":
-        terminal.press("Tab", "Right")
+        terminal.press("Tab", "Tab", "Right")
         terminal.shows("● Codex")
     terminal.press("C-s")
     terminal.shows("1 needs you")
     terminal.answer("Trust this folder?", "2" if agent == "claude" else "1")
     if agent == "codex":
         terminal.answer("Trust all and continue", "2")
-    terminal.shows("Api Finished" if agent == "claude" else "Api Idle")
+    terminal.shows("Api Idle")
 
     terminal.press("Enter")
     terminal.shows("back to the list")

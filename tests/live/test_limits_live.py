@@ -50,9 +50,9 @@ def test_agent_when_it_meets_its_limit_then_limited_and_continued(machine, subsc
     api = subscribe(agent, statusLine=OWN)
     machine.start()
     one = machine.row(agent) if place == "row" else machine.plain("codex --no-daemon")
-    one.becomes("done" if agent == "claude" else "idle")
-    if agent == "codex":  # Claude Code has had its first turn
-        one.say("hello")
+    one.becomes("idle")
+    one.say("hello")
+    one.becomes("done" if place == "row" else "idle")
     one.shows("\n     it's 1 é" if agent == "claude" else REPLY)
     until(lambda: used(one) == [61, 20] and one.line()["usage"]["model"], one.line)
     stop(one, api)
@@ -65,7 +65,7 @@ def test_agent_when_it_meets_its_limit_then_limited_and_continued(machine, subsc
 
 def test_claude_when_its_limit_dialog_is_open_then_limited_and_continued(machine, subscribe, topic):
     api, one = subscribe("claude", autoContinueAtUsageLimit=False), machine.row("claude")
-    one.becomes("done")
+    one.becomes("idle")
     stop(one, api)
     one.shows("limit to reset")
     until(lambda: one.becomes("limited")["age_s"] > 15)  # its hook would have pushed a dialog by now
@@ -92,6 +92,8 @@ def test_claude_when_outside_a_row_then_its_own_line_looks_the_same_and_its_limi
 
 def test_claude_when_moved_to_another_account_then_it_goes_on_in_its_conversation(machine, subscribe, open_dashboard):
     api, one = subscribe("claude"), machine.row("claude")
+    one.becomes("idle")
+    one.say("hello")
     first = one.becomes("done")["session"]["session_id"]
     one.say("/clear")
     until(lambda: one.line()["session"]["session_id"] != first, one.text)
@@ -118,7 +120,7 @@ def test_twenty_when_they_meet_the_limit_then_one_need_one_push_and_all_go_on(ma
     for root in known["projects"]:
         (machine.folder / root).mkdir()
         rows.append(InRow(machine, machine.do("create_row", label="", root=root, agent="claude")["row"]))
-        rows[-1].becomes("done")
+        rows[-1].becomes("idle")
     api.open.clear()
     for one in rows:
         one.say("paint the fence")

@@ -146,7 +146,6 @@ def test_turn_when_work_goes_on_behind_it_then_it_works_is_woken_and_pushes_once
     machine, topic, ready, prompt, words
 ):
     row = ready("claude")
-    until(lambda: topic.bodies)
     row.say(f"please {prompt}")
     row.becomes("working", words)
     row.shows("still running" if words else "Waiting for 1 background agent")
@@ -156,10 +155,10 @@ def test_turn_when_work_goes_on_behind_it_then_it_works_is_woken_and_pushes_once
         lambda: "numbers please" in json.dumps(row.api.asked), lambda: machine.run("explain", "@Api-box") + row.text()
     )
     row.becomes("working", turn_by=None)
-    assert len(topic.bodies) == 1
+    assert not topic.bodies
     (machine.project / "go").touch()
     row.becomes("done")
-    until(lambda: len(topic.bodies) == 2, lambda: topic.bodies)
+    until(lambda: len(topic.bodies) == 1, lambda: topic.bodies)
 
 
 @quick

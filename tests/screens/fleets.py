@@ -290,7 +290,7 @@ class FakeClient:
             Search: Found(tuple(reversed(letters()))),
             ListFolders: Folders(RECENT, RECENT, ("default", "work")),
             ReadWholeDialog: DIALOG,
-            ResumeLine: Line("/home/me/.local/bin/claude --permission-mode auto --continue /sot-session-start"),
+            ResumeLine: Line("/home/me/.local/bin/claude --model opus --permission-mode plan --resume 1a2b3c4d"),
             CreateRow: RowDone(good=True, sentence="started row 'Api' in /home/me/src/Api", row="ws-api-77"),
             Broadcast: BroadcastDone(good=True, sentence="Broadcast to 9 agent(s)."),
         }

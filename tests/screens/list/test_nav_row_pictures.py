@@ -48,7 +48,7 @@ def fill(pilot: Pilot[None], filled: Form) -> None:
 
 @EXTREMES
 async def test_form_when_opened(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
-    """Recent projects are listed, the first of them marked; the folder has the keys."""
+    """The task has focus, and the rest has defaults."""
     async with opened(size, with_rows(), "n", theme=theme) as pilot:
         check(pilot, svg, txt)
 
@@ -58,7 +58,7 @@ async def test_form_when_refused(size: Size, theme: str, svg: SnapshotAssertion,
     """Why, in the daemon's own words, and all that was filled in."""
     async with opened(size, with_rows(), laid_out=refused, theme=theme) as pilot:
         fill(pilot, Form("/home/me/src/Api", "claude", "fix the login", task="Look at the login.\n\nIt fails."))
-        await pilot.press("n", "enter", "ctrl+s")
+        await pilot.press("n", "ctrl+s")
         check(pilot, svg, txt)
 
 
@@ -67,7 +67,7 @@ async def test_form_of_a_command(size: Size, theme: str, svg: SnapshotAssertion,
     """The command in the place of the account; it has the keys."""
     async with opened(size, with_rows(), theme=theme) as pilot:
         fill(pilot, Form("/home/me/src/Api", "command", command="make -k test"))
-        await pilot.press("n", "enter", "enter", "enter")
+        await pilot.press("n", "tab", "enter")
         check(pilot, svg, txt)
 
 
