@@ -66,6 +66,8 @@ _FOLDERS = {
     "merge": "worktree",
     "find": "history",
     "finished": "history",
+    "setup": "installing",
+    "install": "installing",
 }
 """The folders below `verbs` of those whose names do not say it."""
 ELSEWHERE = {
