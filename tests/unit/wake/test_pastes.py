@@ -1,8 +1,7 @@
 """What is pasted for a prompt."""
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 from sot_tui.agents.input_boxes import STYLES
 from sot_tui.wake import pastes
