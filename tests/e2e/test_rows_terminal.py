@@ -69,7 +69,7 @@ def test_row_when_started_answered_ended_run_again_and_removed_then_each_is_seen
     terminal.press("Tab") if keys else terminal.click_line(f"▌ {folder}", f"{folder}/")
     terminal.shows(f"{folder}/")
     terminal.hides(f"▌ {folder}")
-    terminal.press("Enter", "Tab", "Left", "Enter")
+    terminal.press("Enter", "Tab", "Right", "Right", "Right", "Enter")
     terminal.type(str(program))
     terminal.shows(str(program))
     terminal.press("C-s") if keys else terminal.click("^s start")
