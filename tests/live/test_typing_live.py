@@ -157,6 +157,8 @@ def test_queue_delivers_in_order_and_waits_for_a_draft_an_esc_and_an_error(machi
     if agent in {"gemini", "copilot"}:
         row.becomes("blocked")
         row.answer("1")
+    until(lambda: not line()["queue"]["count"], describe)
+    until(heard, describe)
     row.shows(REPLY)
 
     row.type("half a thought")
