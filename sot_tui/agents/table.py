@@ -105,8 +105,8 @@ class Table(NamedTuple):
     """A pattern of the ids of those parts that are background commands and no sub-agents."""
     vague: str = ""
     """What it says of a dialog for which it has no words."""
-    vague_parts: Words = ()
-    """The same in reports about a part. They are dropped, so that the words on its screen are shown."""
+    generic: Words = ()
+    """Messages that it reports for any dialog. They are dropped, so that the words on its screen are shown."""
     headings: Pairs = ()
     """Kinds of dialog, each with a pattern of its opening lines."""
     phrases: Pairs = ()

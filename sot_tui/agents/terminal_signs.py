@@ -87,7 +87,8 @@ def _understood(said: Report) -> Report:
     """Return a report with its commands marked, and its main turn over where they alone still run."""
     table = catalog.reporting(said.app) or catalog.SHELL
     parts = tuple(part._replace(command=_fits(table.command_part, part.id)) for part in said.parts)
-    parts = tuple(part._replace(says="") if part.says in table.vague_parts else part for part in parts)
+    parts = tuple(part._replace(says="") if part.says in table.generic else part for part in parts)
+    said = said._replace(says="") if said.says in table.generic else said
     over = said.state == WORKING and bool(parts) and _fits(table.turn_over, said.says)
     return said._replace(state=DONE if over else said.state, parts=parts, vague=said.says == table.vague)
 
