@@ -149,7 +149,8 @@ def test_queue_delivers_in_order_and_waits_for_a_draft_an_esc_and_an_error(machi
         return machine.run("prompt", f"@{until(lambda: line().get('handle'))}", *words)
 
     def heard():
-        return [text.removesuffix(" ") for text in prompts_received(api)]
+        """Return the last line of each, because opencode 1 repeats a prompt that failed before the next one."""
+        return [text.splitlines()[-1].removesuffix(" ") for text in prompts_received(api)]
 
     def pauses(words):
         until(lambda: words in (line()["queue"]["paused"] or ""), describe)
