@@ -74,6 +74,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.limits.continuing import Limits
     from sot_tui.engine.mail.mailroom import Mailroom
     from sot_tui.engine.prompts.dispatcher import Dispatcher
+    from sot_tui.engine.prompts.first_task import FirstTasks
     from sot_tui.engine.registry_observer import Observer
     from sot_tui.engine.row_commands import RowCommands
     from sot_tui.engine.rows.supervisor import Rows
@@ -123,10 +124,13 @@ class Commands:
         self._far = Elsewhere(core.home, core.environ)
         self._row_commands: RowCommands | None = None
         self._limits: Limits | None = None
+        self._first_tasks: FirstTasks | None = None
 
     def close(self) -> None:
         """Let the threads go that ask other boxes."""
         self._far.close()
+        if self._first_tasks:
+            self._first_tasks.close()
 
     async def do(self, command: Command[T]) -> T:
         """Carry out a command and return its outcome; what it changed is looked at at once."""
@@ -135,7 +139,7 @@ class Commands:
             if self._core.fleet.stance is not Stance.HOST:
                 outcome = refusal(command, self._core.fleet.stance_why)
             if outcome is None and isinstance(command, AboutPrompts):
-                outcome = await self._running.prompts().carry_out(command)
+                outcome = await self._about_prompts(command)
             if outcome is None:
                 outcome = await self._carried_out(command)
             for said in event_log.of_command(command, outcome):
@@ -175,13 +179,21 @@ class Commands:
             case _:
                 return await self._done(command)
 
+    async def _about_prompts(self, command: AboutPrompts) -> object:
+        if not (isinstance(command, SendPrompt) and command.first_task):
+            return await self._running.prompts().carry_out(command)
+        from sot_tui.engine.prompts.first_task import FirstTasks  # noqa: PLC0415  (behind the first frame)
+
+        self._first_tasks = self._first_tasks or FirstTasks(self._core, self.do, self._running.prompts())
+        return await self._first_tasks.give(command)
+
     async def _after_row_command(self, command: object, outcome: object) -> object:
         """Queue a new agent's first task; a turn that the user has ended on purpose needs them no more."""
         match command, outcome:
             case (EndRow(row=row), Outcome(good=True)) | (CreateRow(), RowDone(good=True, row=row)):
                 self._running.forget_turn(row)
         if isinstance(command, CreateRow) and isinstance(outcome, RowDone) and outcome.good and command.task.strip():
-            await self._running.prompts().send_or_keep(SendPrompt(rules.row_key(outcome.row), command.task))
+            await self.do(SendPrompt(rules.row_key(outcome.row), command.task, first_task=True))
         return outcome
 
     async def _answer_by_mail(self, given: AnswerNeed) -> Outcome | None:

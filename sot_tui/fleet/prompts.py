@@ -24,7 +24,8 @@ def target_of(fleet: Fleet, agent: Agent) -> str:
     """
     row, session = rules.row_of(fleet, agent), rules.session_of(fleet, agent)
     if row is not None:
-        return rules.row_key(row.id) if session or agent_in(row) else ""
+        can_type = agent_in(row) in catalog.SHIPPED or row.runs in catalog.SHIPPED
+        return rules.row_key(row.id) if session or can_type else ""
     return session_target(session) if session else ""
 
 

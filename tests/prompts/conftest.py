@@ -10,9 +10,10 @@ from uuid import uuid4
 import pytest
 
 from tests.e2e.box import COMMAND
+from tests.e2e.conftest import open_dashboard
 from tests.machine import DEADLINE_SECS, machine, until
 
-__all__ = ["machine"]
+__all__ = ["machine", "open_dashboard"]
 
 
 class Session:

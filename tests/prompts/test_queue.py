@@ -137,6 +137,16 @@ def test_queue_of_an_agent_that_is_removed_becomes_drafts_and_the_next_inherits_
     assert after.line()["queue"]["count"] == 0
 
 
+def test_first_task_for_an_agent_with_only_an_inbox_goes_as_mail_and_is_a_draft_until_then(machine, open_dashboard):
+    machine.write("../config/sot/agents/robin.toml", 'program = "cat"')
+    machine.start()
+    open_dashboard(120, 40).shows("needs you")
+    assert machine.do("create_row", label="", root=str(machine.project), agent="robin", task="build a nest")["good"]
+    assert [draft["text"] for draft in machine.do("load_drafts")["drafts"]] == ["build a nest"]
+    until(lambda: not machine.do("load_drafts")["drafts"])
+    assert sum(inbox.read_text().count("build a nest") for inbox in machine.folder.glob("comm/inbox/*.jsonl")) == 1
+
+
 def test_shell_takes_no_prompts(machine):
     row = machine.row("none")
     row.becomes("shell")

@@ -35,6 +35,8 @@ class SendPrompt(AboutPrompts, Command[PromptOutcome]):
     text: str
     id: str = ""
     """Chosen by the sender, so that repeating a command whose reply was lost does not send the prompt twice."""
+    first_task: bool = False
+    """If the new agent turns out to have only an inbox, send it as mail; if that fails too, keep it as a draft."""
 
 
 @frozen

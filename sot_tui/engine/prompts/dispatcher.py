@@ -141,18 +141,9 @@ class Dispatcher:
         delivered = self._queues.was_delivered(prompt.id)
         return PromptOutcome(True, self._summary(key, name, delivered=delivered), prompt.id, delivered)
 
-    async def send_or_keep(self, command: SendPrompt) -> None:
-        """Queue a prompt whose sender no longer holds the text. If that fails, it becomes a draft."""
-        outcome = await self.carry_out(command, wait=False)
-        if not outcome.good:
-            fault = await self._keep_as_draft(command.text, "a new agent", outcome.sentence)
-            words = fault or f"{outcome.sentence}. The task is kept as a draft; u shows it"
-            self._core.tell(Happened(What.NOTICE, words, good=False))
-
-    async def _keep_as_draft(self, text: str, name: str, why: str, prompt_id: str = "") -> str:
+    async def _keep_as_draft(self, text: str, name: str, why: str, prompt_id: str) -> str:
         """Save a prompt among the drafts; return what went wrong, or nothing."""
-        slot = UNSENT_PROMPT + (prompt_id or os.urandom(16).hex())
-        draft = KeptDraft(slot, "", text, f"Prompt for {name}", why)
+        draft = KeptDraft(UNSENT_PROMPT + prompt_id, "", text, f"Prompt for {name}", why)
         return await self._core.run("desk", lambda: self._drafts.keep(draft))
 
     async def _is_busy(self, lane: _Lane) -> bool:

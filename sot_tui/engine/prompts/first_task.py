@@ -1,0 +1,83 @@
+"""Gives a new agent its first task, whose text the user no longer holds: as a prompt, or else as mail."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.client import (
+    UNSENT_PROMPT,
+    DropDraft,
+    KeepDraft,
+    KeptDraft,
+    Outcome,
+    PromptOutcome,
+    Send,
+    SendPrompt,
+    What,
+)
+from sot_tui.engine.next_fleet import Happened
+from sot_tui.fleet import prompts, state as rules
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+    from typing import Any
+
+    from sot_tui.engine.client import Command
+    from sot_tui.engine.core import Core
+    from sot_tui.engine.prompts.dispatcher import Dispatcher
+
+JOIN_SECS, POLL_SECS = 90.0, 0.2
+SESSION_SECS = 5.0
+"""How long an agent from the user's own file gets to turn out to be one that takes prompts."""
+
+
+class FirstTasks:
+    """The first tasks of one engine. One that cannot be queued at once is a draft until it has been sent."""
+
+    def __init__(self, core: Core, do: Callable[[Command[Any]], Awaitable[Any]], dispatcher: Dispatcher) -> None:
+        self._core, self._do, self._dispatcher = core, do, dispatcher
+        self._waiting: dict[str, asyncio.Task[None]] = {}
+
+    def close(self) -> None:
+        """Stop waiting; the drafts stay."""
+        for task in self._waiting.values():
+            task.cancel()
+
+    async def give(self, command: SendPrompt) -> PromptOutcome:
+        """Queue the task, or keep it until the agent has joined."""
+        prompt = SendPrompt(command.to, command.text, command.id or os.urandom(16).hex())
+        outcome = await self._dispatcher.carry_out(prompt, wait=False)
+        if outcome.good:
+            return PromptOutcome(good=True, sentence=outcome.sentence, id=prompt.id)
+        row = self._core.fleet.rows.get(command.to.removeprefix(rules.row_key("")))
+        draft = KeptDraft(UNSENT_PROMPT + prompt.id, "", prompt.text, "First task", outcome.sentence)
+        kept = await self._do(KeepDraft(draft))
+        if row is None or not row.is_agent or self._takes_prompts(prompt.to):
+            return self._failed(outcome.sentence, kept)
+        if prompt.id not in self._waiting:
+            self._waiting[prompt.id] = asyncio.create_task(self._after_join(row.id, prompt, draft.slot, kept))
+        return PromptOutcome(good=True, sentence="It takes no prompts, so the task goes as a message", id=prompt.id)
+
+    async def _after_join(self, row: str, prompt: SendPrompt, slot: str, kept: Outcome) -> None:
+        clock = self._core.home.clock
+        began, handle = clock.monotonic(), ""
+        while not self._takes_prompts(prompt.to) and (waited := clock.monotonic() - began) < JOIN_SECS:
+            if waited > SESSION_SECS and (handle := rules.joined_as(self._core.fleet, row, clock.now())):
+                break
+            await asyncio.sleep(POLL_SECS)
+        outcome = await self._do(Send(handle, prompt.text) if handle else prompt)
+        if outcome.good:
+            await self._do(DropDraft(slot))
+        else:
+            self._failed(outcome.sentence, kept)
+
+    def _takes_prompts(self, key: str) -> bool:
+        agent = rules.line_of(self._core.fleet, key)
+        return agent is not None and prompts.takes_prompts(self._core.fleet, agent)
+
+    def _failed(self, why: str, kept: Outcome) -> PromptOutcome:
+        sentence = f"{why}. {'The task is kept as a draft; u shows it' if kept.good else kept.sentence}"
+        self._core.tell(Happened(What.NOTICE, sentence, good=False))
+        return PromptOutcome(good=False, sentence=sentence)
