@@ -83,6 +83,6 @@ snapshots: $(STAMP) ## write the screens' snapshots anew; look at each before it
 pictures: $(STAMP) ## take the pictures in docs/pictures/ anew; look at each before it is committed
 	$(BIN)/python -m tools.pictures
 
-docs: $(STAMP) ## write the pages that are made of the product's tables, and docs/scale.md from its simulation
+docs: $(STAMP) ## write the pages that are made of the product's tables, and the page on scale from its simulation
 	$(BIN)/python tools/pages.py
 	$(BIN)/python -m tools.scale --write > /dev/null

@@ -39,6 +39,7 @@ from sot_tui.engine.client import (
     MarkOpened,
     OpenMail,
     Outcome,
+    PauseQueue,
     ReadDialog,
     ReadEvents,
     ReadLetter,
@@ -192,8 +193,12 @@ class Commands:
         match command, outcome:
             case (EndRow(row=row), Outcome(good=True)) | (CreateRow(), RowDone(good=True, row=row)):
                 self._running.forget_turn(row)
-        if isinstance(command, CreateRow) and isinstance(outcome, RowDone) and outcome.good and command.task.strip():
-            await self.do(SendPrompt(rules.row_key(outcome.row), command.task, first_task=True))
+        if isinstance(command, CreateRow) and isinstance(outcome, RowDone) and outcome.good:
+            key = rules.row_key(outcome.row)
+            if command.instead_of and key in self._core.fleet.queues:  # they were written for another conversation
+                await self.do(PauseQueue(key))
+            if command.task.strip():
+                await self.do(SendPrompt(key, command.task, first_task=True))
         return outcome
 
     async def _answer_by_mail(self, given: AnswerNeed) -> Outcome | None:

@@ -165,8 +165,9 @@ def type_line(daemon: Daemon, row: str, line: str, origin: str) -> str | NotDone
 
 
 def send_prompt(daemon: Daemon, row: str, text: str, prompt_id: str) -> NotDone | None:
-    """Queue a prompt from the user for a row's agent; return why it is not queued, None when it is."""
-    request = {"command": "send_prompt", "fields": {"to": f"row:{row}", "text": text, "id": prompt_id}}
+    """Queue the user's first task for a row's agent; return why it is not queued, None when it is."""
+    fields = {"to": f"row:{row}", "text": text, "id": prompt_id, "first_task": True}
+    request = {"command": "send_prompt", "fields": fields}
     said = _asked(daemon._replace(seconds=max(daemon.seconds, INPUT_SECS)), "tui.do", request)
     if isinstance(said, NotDone):
         return said

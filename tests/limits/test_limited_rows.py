@@ -14,11 +14,11 @@ AGENT = r"""#!/bin/bash
 talk=${CLAUDE_CONFIG_DIR:-~/.claude}/projects/p/$2.jsonl; mkdir -p "${talk%/*}"; echo "$1" >>"$talk"
 rule=$(printf '─%.0s' $(seq "$(tput cols)"))
 show() {
-  printf '\e[2J\e[H%s\n\n%s\e[2;1H❯\u00a0' "$rule" "$rule"
+  printf '\e[2J\e[H%s\n\n%s\e[2;1H' "$rule" "$rule"
   printf '\e]7501;app=claude-code:state=%s:msg=%s\a' "$1" "$(printf %s "$2" | base64 -w0)"
 }
 show done
-while read -r state words; do
+while read -erp $'❯\u00a0' state words; do
   echo "$state" >>"$talk"
   if [ "$state" = continue ]; then show working; else show "$state" "$words"; fi
 done
@@ -54,10 +54,10 @@ def test_rows_when_limited_then_one_need_one_push_and_one_key_that_spares_a_draf
     terminal.shows("1 needs you")
     until(lambda: topic.got and logged(machine, "on_limited"))
     terminal.press("C")
-    until(lambda: logged(machine, "Told 2 of 3 agents to continue. Not told: p2"), terminal.text)
+    until(lambda: logged(machine, "Told 3 agents to continue"), terminal.text)
     for one in rows:
         one.becomes("working")
-    assert "continue" not in drafted.text()
+    assert ("continue" in drafted.text(), drafted.line()["queue"]["count"]) == (False, 1)
     assert (len(topic.got), logged(machine, "on_limited")) == (1, 1)
 
 

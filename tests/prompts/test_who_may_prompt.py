@@ -14,7 +14,7 @@ from sot_tui.wire import hook_to_engine
 from tests.caller import hello, request
 from tests.doors.scripted import Scripted, door_of
 from tests.e2e.box import COMMAND
-from tests.machine import DEADLINE_SECS
+from tests.machine import DEADLINE_SECS, until
 from tests.prompts.conftest import Session, stored
 from tests.who.test_person import asks, control
 from tests.who.test_sockets import NOBODY, needs_root
@@ -58,6 +58,26 @@ def test_agents_command_can_neither_prompt_nor_change_a_queue(machine, busy, nam
             assert asks(agent, control(), lines)["code"] == "not_a_person", command
     (queue,) = stored(machine)["queues"].values()
     assert [one["text"] for one in queue["prompts"]] == ["the user's"]
+
+
+@pytest.mark.parametrize("started_as", ["pi", "none"])
+def test_agents_command_cannot_type_into_another_agent(machine, started_as):
+    program = machine.write(".local/bin/pi", "#!/bin/bash\necho listening; while read -r _; do :; done")
+    program.chmod(0o755)
+    row = machine.row(started_as)
+    if started_as == "none":
+        row.becomes("shell")
+        row.type(f"{program}\r")
+        until(lambda: row.line()["state"] != "shell", row.text)
+    row.shows("listening")
+    agent = Scripted(machine)
+    with subprocess.Popen(agent.command) as process:
+        try:
+            lines = hello() + request("pty.input", {"workspace_id": row.id, "data_b64": "Zm9yZ2Vk", "enter": True})
+            assert asks(agent, control(), lines).get("code") == "not_a_person"
+        finally:
+            process.kill()
+    assert "forged" not in row.text()
 
 
 def test_channel_carries_no_prompt_inwards_and_none_of_another_session(machine, busy):

@@ -21,6 +21,7 @@ from sot_tui.engine.ops.mail import unless_own_name
 from sot_tui.engine.ops.request import Asked, BadPayload, Control, Reply, refusal, refused
 from sot_tui.engine.ops.window_ops import unless_person
 from sot_tui.engine.rows.row import Phase, Refused, Row, Wanted
+from sot_tui.fleet import prompts
 from sot_tui.session import person, start_defaults
 from sot_tui.wake import dialog
 
@@ -174,7 +175,9 @@ class Typing:
             shown = await control.rows.screen(row.id)
             if not isinstance(shown, Refused) and dialog.read(shown.screen):
                 seen = seen._replace(screen=seen.screen._replace(state=BLOCKED))
-        if seen and (seen.report.asks or seen.screen.asks) and (denied := await unless_person(control, asked.peer)):
+        # In an agent's terminal a key answers a dialog or becomes a prompt.
+        is_guarded = seen and (seen.report.asks or seen.screen.asks or prompts.agent_in(seen))
+        if (is_guarded or row.agent != catalog.SHELL.key) and (denied := await unless_person(control, asked.peer)):
             return denied
         said = await control.rows.type(row.id, data, enter=asked.switch("enter"))
         if isinstance(said, Refused):

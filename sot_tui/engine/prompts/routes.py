@@ -6,9 +6,9 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
-from sot_tui.agents.report import WORKING
+from sot_tui.agents.report import NOTHING, WORKING, Report
 from sot_tui.agents.sessions import codex_turns
-from sot_tui.agents.sessions.session import BY_SERVER
+from sot_tui.agents.sessions.session import BY_SERVER, INTERRUPTED
 from sot_tui.engine.prompts import keyboard, plugin_route, route, server_route
 from sot_tui.engine.prompts.delivery import Delivery, Status
 from sot_tui.engine.prompts.route import Readiness
@@ -44,22 +44,22 @@ class KeyRoute:
     rows: Rows
     row: str
     agent: str
-    working: bool
+    report: Report
+    """What the agent says of its state, by the best way there is."""
     plugin: PluginRoute | None = None
     """It knows the session's state better than the screen does."""
     attempt: str = "keys"
 
     async def look(self) -> Readiness:
         """Read the screen."""
-        if self.working:
+        if self.report.state == WORKING:
             return Readiness(busy=True)
         obstacle = await keyboard.why_not_ready(self.rows, self.row, self.agent)
-        if obstacle == keyboard.UNKNOWN_BOX:
-            return Readiness()  # waiting would not help: the delivery fails, and says why
         if self.plugin:
             return replace(await self.plugin.look(), obstacle=obstacle)
         seen = await self.rows.screen(self.row)
         stop = "" if isinstance(seen, Refused) else input_box.stopped_by(seen.screen, self.agent)
+        stop = stop or "esc" * (self.report.kind == INTERRUPTED)
         return Readiness(obstacle=obstacle, stop={"esc": route.ESC, "error": route.ERROR}.get(stop, ""))
 
     async def deliver(self, prompt: Prompt) -> Delivery:
@@ -98,7 +98,7 @@ class Routes:
         key = session.agent if session else prompts.agent_in(row)
         way = catalog.table_of(key).prompts_by
         if plugin := session and self._plugins.of(session.pid):
-            return KeyRoute(self._rows, row.id, key, False, plugin) if row and plugin.is_refusing else plugin
+            return KeyRoute(self._rows, row.id, key, NOTHING, plugin) if row and plugin.is_refusing else plugin
         if session and way == prompts.SERVER and (direct := self._to_codex(session, row, prompt)):
             return direct
         spoken = rules.evidence_of(fleet, agent).spoken
@@ -107,7 +107,7 @@ class Routes:
             return NoRoute(obstacle="it is not ready yet")
         if row is None:
             return NoRoute(failure=_NO_PLUGIN)
-        return KeyRoute(self._rows, row.id, key, spoken.state == WORKING)
+        return KeyRoute(self._rows, row.id, key, spoken._replace(kind=session.report.kind) if session else spoken)
 
     def _to_codex(self, session: Session, row: RowSeen | None, prompt: Prompt) -> Route | None:
         """Return None where typing is better: it runs every slash command, and reaches the thread that is on screen."""

@@ -21,7 +21,8 @@ from sot_tui.agents.table import Table, Words, expanded
 from sot_tui.base import paths, typed_values
 from sot_tui.base.program import folder as commands_folder
 from sot_tui.comm import names
-from sot_tui.engine.rows import foreign_environment, resuming
+from sot_tui.engine.rows import foreign_environment
+from sot_tui.engine.rows.resume import resuming
 from sot_tui.hooks import install_targets, row_setup
 from sot_tui.setup import scripts
 from sot_tui.work import project

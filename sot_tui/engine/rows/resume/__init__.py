@@ -1,0 +1,1 @@
+"""What an agent needs to come back as it was: its conversation, its mode and its arguments."""
