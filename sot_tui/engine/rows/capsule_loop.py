@@ -13,10 +13,10 @@ import signal
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.rows.resume.agent_watch import ModeRecorder, SuspendGuard
 from sot_tui.engine.rows.foreground import Foreground
 from sot_tui.engine.rows.lane_answers import Answers, Place
 from sot_tui.engine.rows.lane_server import LaneServer
+from sot_tui.engine.rows.resume.agent_watch import ModeRecorder, SuspendGuard
 
 if TYPE_CHECKING:
     import socket
