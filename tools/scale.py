@@ -1,6 +1,6 @@
 """How far one comm folder goes: a simulation of many boxes and handles on one registry lock, by a virtual clock.
 
-`python -m tools.scale --write` writes `docs/reference/scale.md`. Nothing here opens a socket or waits: what is measured is how
+With `--write` it writes `docs/reference/scale.md`. Nothing here opens a socket or waits: what is measured is how
 long one write of a registry of so many handles holds the lock on this machine, and in how many steps; what is taken
 from the product is every bound and pause of the lock and how often who writes. The rest is counted, event by event,
 with the same chances each time.
