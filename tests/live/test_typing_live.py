@@ -135,7 +135,8 @@ async def test_enter_picks_no_other_command_from_a_menu(typed, start):
 
 
 @pytest.mark.parametrize("agent", ALWAYS_TYPED)
-def test_queue_delivers_in_order_and_waits_for_a_draft_an_esc_and_an_error(machine, set_up, agent):
+def test_queue_delivers_in_order_and_waits_for_a_draft_an_esc_and_an_error(machine, set_up, monkeypatch, agent):
+    monkeypatch.setattr("tests.machine.DEADLINE_SECS", WAIT_SECS)  # on a busy machine, some need a minute to start
     api, row = set_up(agent), machine.row(agent)
 
     def describe():
@@ -148,7 +149,8 @@ def test_queue_delivers_in_order_and_waits_for_a_draft_an_esc_and_an_error(machi
         return machine.run("prompt", f"@{until(lambda: line().get('handle'))}", *words)
 
     def heard():
-        return [text.removesuffix(" ") for text in prompts_received(api)]
+        """Return the last line of each, because opencode 1 repeats a prompt that failed before the next one."""
+        return [text.splitlines()[-1].removesuffix(" ") for text in prompts_received(api)]
 
     def pauses(words):
         until(lambda: words in (line()["queue"]["paused"] or ""), describe)
