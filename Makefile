@@ -44,7 +44,7 @@ dist: $(STAMP) ## build the wheel and the source distribution into dist/
 	rm -f dist/sot_tui-*
 	$(BIN)/python -m hatchling build
 
-demo: $(STAMP) ## open the dashboard on twelve pretend agents, in a folder of its own (ARGS="--headless 60")
+demo: $(STAMP) ## open the dashboard on pretend agents, in a folder of its own (ARGS="--headless 60")
 	@$(BIN)/python tools/demo.py $(ARGS)
 
 test: $(STAMP) ## run every test but the torture ones, on all cores (minutes)

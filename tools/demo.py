@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Twelve pretend agents in real terminals, and the dashboard on them: `make demo`.
+"""Pretend agents, twelve of them in real terminals, and the dashboard on them: `make demo`.
 
     tools/demo.py                           open the dashboard on agents that work, ask, finish, crash and write
     tools/demo.py --headless 60             the same for so many seconds without the dashboard
@@ -129,7 +129,7 @@ class Demo:
         settings.mkdir()
         (settings / "tui.toml").write_text('on_leave = "never"\n', encoding="utf-8")
         (settings / "agents").mkdir()
-        start = json.dumps(["-I", "-X", "utf8", str(script), str(self.folder)], ensure_ascii=False)
+        start = json.dumps(["-E", "-s", "-X", "utf8", str(script), str(self.folder)], ensure_ascii=False)
         program = json.dumps(sys.executable, ensure_ascii=False)
         (settings / "agents/claude.toml").write_text(f"program = {program}\nstart = {start}\n", encoding="utf-8")
         os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ.get('PATH', os.defpath)}"
@@ -145,8 +145,8 @@ class Demo:
             with suppress(SotError):
                 path = Path(new_worktree.add(str(source / repo), branch).path)
         if not path.exists():
-            demo_code.start(path, [part[2] for other, part in CAST.items() if other.partition("-wt-")[0] == repo])
-        _, task, file, _ = CAST[name]
+            demo_code.start(path, [part.file for other, part in CAST.items() if other.partition("-wt-")[0] == repo])
+        task, file = CAST[name].prompt, CAST[name].file
         if branch or name not in {"shop", "billing"}:
             demo_code.work(path, file, task, commit=bool(branch) or name == "docs")
         return str(path)
@@ -172,6 +172,8 @@ class Demo:
                 if not done.good:
                     return done.sentence
         demo_conversations.write(self.folder / "home")
+        demo_code.start(api := self.folder / "home/src/api", ["limits.py"])
+        demo_conversations.finish_in_background(self.folder / "home", api)
         return ""
 
     async def _end_rows(self) -> None:
@@ -265,7 +267,7 @@ def _own_folder() -> Path:
 
 def _play(demo: Demo, headless: float | None) -> int:
     if headless is None:
-        print("Starting twelve demo agents …", flush=True)
+        print("Starting the demo agents …", flush=True)
     if fault := demo.set_up() or asyncio.run(demo.start_rows()):
         print(f"The demo cannot run here: {fault}", file=sys.stderr)
         return 1

@@ -1,14 +1,12 @@
-"""A few past conversations for the demo, as Claude Code writes them."""
+"""The demo's conversations that have no terminal: a few past ones, and a session in the background."""
 
 from __future__ import annotations
 
-import json
 import os
 import time
-import uuid
 from typing import TYPE_CHECKING
 
-from sot_tui.base.clock import stamp
+from demo_records import SessionFile, Transcript
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -22,15 +20,38 @@ PAST = (
     ("docs", 700, "How should we handle translations?", "Use one folder for each language, with English as fallback."),
 )
 """Project, hours ago, prompt and answer."""
+LIMITER = """\
+Limits now apply per API key.
+
+- `Limiter.bucket_for` takes the key from the `Authorization` header.
+- Each key gets **600 calls a minute**, as each address did before.
+
+Anonymous calls still share one bucket, so one client can use it up. Tell me if they should be refused instead."""
 
 
 def write(home: Path) -> None:
-    """Write them below the demo's home."""
+    """Write the past conversations below the demo's home."""
     for project, hours, asked, answered in PAST:
-        path, ended = home / f".claude/projects/{project}/{uuid.uuid4()}.jsonl", time.time() - hours * 3600
-        path.parent.mkdir(parents=True, exist_ok=True)
-        with path.open("w", encoding="utf-8") as file:
-            for role, text, at in (("user", asked, ended - 5 * len(answered)), ("assistant", answered, ended)):
-                record = {"type": role, "message": {"content": text, "stop_reason": "end_turn"}, "timestamp": stamp(at)}
-                print(json.dumps({**record, "cwd": f"{home}/src/{project}", "gitBranch": "main"}), file=file)
-        os.utime(path, (ended, ended))
+        transcript = Transcript(home, home / "src" / project)
+        transcript.seconds_ago = hours * 3600 + 5 * len(answered)
+        transcript.prompt(asked)
+        transcript.seconds_ago = hours * 3600
+        transcript.answer(answered)
+        ended = time.time() - transcript.seconds_ago
+        os.utime(transcript.path, (ended, ended))
+
+
+def finish_in_background(home: Path, folder: Path) -> None:
+    """Stand in, with this process, for a session that was started elsewhere and has just finished a turn."""
+    transcript = Transcript(home, folder)
+    transcript.seconds_ago = 300
+    session = SessionFile(home, transcript, "bg")
+    transcript.prompt("Limit by key instead of by address.")
+    transcript.title("Rate limiter")
+    transcript.result(transcript.call("Read", file_path=f"{folder}/limits.py"), "412 lines")
+    change = {"old_string": "request.address", "new_string": "request.key"}
+    transcript.result(transcript.call("Edit", file_path=f"{folder}/limits.py", **change), "The file has been updated.")
+    transcript.result(transcript.call("Bash", command="pytest -q", description="Run the tests"), "214 passed")
+    transcript.seconds_ago = 0
+    transcript.answer(LIMITER)
+    session.write("idle")

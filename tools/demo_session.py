@@ -4,8 +4,9 @@
     tools/demo_session.py FOLDER
 
 It plays the part that its working folder is named after, then takes tasks as prompts and by message. It draws its input
-box and reports its state as Claude Code does, and runs the real commands for the rest. Those wait while the demo's dead
-lock stands, since any of them would clear it. It ends when the demo lets go of FOLDER/alive, and imports nothing heavy.
+box, reports to its terminal and writes its transcript and session file as Claude Code does, so the dashboard reads it
+like a real agent. For the rest it runs the real commands. Those wait while the demo's dead lock stands, since any of
+them would clear it. It ends when the demo lets go of FOLDER/alive, and imports nothing heavy.
 """
 
 from __future__ import annotations
@@ -16,28 +17,47 @@ import fcntl
 import os
 import re
 import select
+import shlex
 import subprocess
 import sys
 import time
 import tty
 from contextlib import suppress
+from itertools import pairwise
 from pathlib import Path
+from typing import NamedTuple
+
+from demo_records import REFUSED, SessionFile, Transcript
+
+
+class Role(NamedTuple):
+    """What one agent does."""
+
+    does: str
+    title: str
+    prompt: str
+    file: str
+    words: str = ""
+    """The command that it runs or asks for, or else its answer."""
+
 
 CAST = {
-    "infra": ("asks", "make clean leaves old files behind. Fix it.", "Makefile", "rm -r build && make build"),
-    "billing": ("works", "Split invoices by tax rate.", "invoice.py", "Splitting invoices"),
-    "billing-wt-ledger": ("asks", "Store amounts in cents.", "ledger.py", "psql -f drop_amount_old.sql"),
-    "docs": ("finishes", "Find and fix the broken links.", "links.py", "Every link works again"),
-    "docs-wt-french": ("rests", "Add French to the language menu.", "menu.py", ""),
-    "importer": ("crashes", "Import last night's orders.", "orders.py", "Imported 48,210 orders"),
-    "mobile": ("writes", "Prepare the next release.", "release.py", "Should I release main or next?"),
-    "parser": ("works", "Make the parser faster.", "tokens.py", "Speeding up tokens"),
-    "shop": ("works", "Build the new cart.", "cart.py", "Building the cart"),
-    "shop-wt-checkout": ("waits", "Add gift cards to the checkout.", "checkout.py", "for CI"),
-    "shop-wt-search": ("works", "Let the search forgive typos.", "search.py", "Ranking near matches"),
-    "website": ("rests", "Update the prices.", "prices.py", ""),
+    "infra": Role(
+        "asks", "Clean build", "make clean leaves old files behind. Fix it.", "Makefile", "rm -r build && make build"
+    ),
+    "billing": Role("works", "Split invoices", "Split invoices by tax rate.", "invoice.py", "pytest -q"),
+    "billing-wt-ledger": Role("asks", "Cents", "Store amounts in cents.", "ledger.py", "psql -f drop_amount_old.sql"),
+    "docs": Role("finishes", "Broken links", "Find and fix the broken links.", "links.py", "Every link works again."),
+    "docs-wt-french": Role("rests", "", "Add French to the language menu.", "menu.py", "French is in the menu."),
+    "importer": Role("crashes", "Nightly orders", "Import last night's orders.", "orders.py", "python orders.py"),
+    "mobile": Role("writes", "Next release", "Prepare the next release.", "release.py", "Release main or next?"),
+    "parser": Role("works", "Faster parser", "Make the parser faster.", "tokens.py", "python bench.py"),
+    "shop": Role("works", "Coupon expiry", "Let coupons expire at midnight.", "cart.py", "pytest -q"),
+    "shop-wt-checkout": Role("waits", "Gift cards", "Add gift cards to the checkout.", "checkout.py", "for CI"),
+    "shop-wt-search": Role("works", "Typos", "Let the search forgive typos.", "rank.py", "pytest -q tests/search"),
+    "website": Role("rests", "New prices", "Update the prices.", "prices.py", "All three plans show the new prices."),
 }
-"""For each folder: what its agent does, its task, its file and its words."""
+"""The role of the agent in each folder."""
 YOU = "operator-box"
 TICK_SECS = 0.5
 ASK_AGAIN_SECS = 180.0
@@ -76,8 +96,10 @@ def dead_lock_stands(folder: Path) -> bool:
 class Agent:
     """A terminal with a log, and below it a few lines that change."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, session_id: str) -> None:
         self.folder = folder
+        self.transcript = Transcript(folder / "home", Path.cwd(), session_id)
+        self._session = SessionFile(folder / "home", self.transcript)
         self.commands: list[tuple[str, ...]] = [("join",)]
         self.tasks: list[tuple[bool, str]] = []
         """What the person has asked for, and whether by message."""
@@ -89,10 +111,13 @@ class Agent:
         self._decode = codecs.getincrementaldecoder("utf-8")("ignore").decode
         self._unread = ""
 
-    def report(self, state: str, words: str = "") -> None:
-        """Tell the terminal what this agent does."""
-        coded = binascii.b2a_base64(words.encode(), newline=False).decode()
-        print(f"\x1b]7501;state={state}:msg={coded}\x1b\\", end="", flush=True)
+    def report(self, state: str, message: str = "") -> None:
+        """Tell the terminal and the session file what this agent does."""
+        self._session.write({"working": "busy", "blocked": "waiting"}.get(state, "idle"))
+        fields = [f"state={state}", "app=claude-code", *["kind=permission"] * (state == "blocked")]
+        if message:
+            fields.append(f"msg={binascii.b2a_base64(message.encode(), newline=False).decode()}")
+        print(f"\x1b]7501;{':'.join(fields)}\x1b\\", end="", flush=True)
 
     def draw(self, *lines: str, foot: list[str] | None = None, rows_below: int = 0) -> None:
         """Add lines to the log, and put another foot below it, of which `rows_below` lie below the cursor."""
@@ -149,13 +174,11 @@ class Agent:
                 self.tasks.append((True, own))
         return True
 
-    def wait(self, seconds: float, doing: str = "") -> None:
-        """Show the prompt for so long, or until there is a task; with a spinner while it is `doing` something."""
+    def wait(self, seconds: float, *, working: bool = True) -> None:
+        """Show the input box for so long, or until there is a task."""
         began = time.monotonic()
-        if doing:
-            self.report("working", doing)
         while (gone := time.monotonic() - began) < seconds and not self.tasks:
-            spinner = [f"\x1b[36m{'✶✸✹✺'[int(gone * 2) % 4]} {doing}…\x1b[m ({gone:.0f}s)", ""] if doing else []
+            spinner = [f"\x1b[36m{'✶✸✹✺'[int(gone * 2) % 4]} Working…\x1b[m ({gone:.0f}s)", ""] if working else []
             columns = os.get_terminal_size().columns
             border, room = f"\x1b[90m{'─' * columns}\x1b[m", columns - 4 if self._typed.isascii() else columns // 2 - 2
             self.draw(foot=[*spinner, border, f"❯\u00a0{self._typed[-room:]}\x1b[?25h", border], rows_below=1)
@@ -190,112 +213,168 @@ class Agent:
             self.draw(foot=[rule, " Bash command\x1b[m", "", f"   {command}", "", " Do you want to proceed?", *menu])
             if not told:
                 told = True
-                self.report("blocked:kind=permission", f"Run {command}?")
+                self.report("blocked", f"approve Bash: {command}")
             for key in self._tick():
                 at = min(3, max(1, at + {"\x1b[A": -1, "\x1b[B": 1}.get(key, 0)))
                 if answer := {"1": 1, "2": 2, "3": 3, "\x1b": 3, "\n": at, "\r": at}.get(key):
                     self.draw(foot=[])
                     return answer
 
-    def edit(self, file: str, step: int) -> None:
-        """Pretend to change a file and test it."""
+    def begin_turn(self, prompt: str) -> None:
+        """Start a turn. The prompt is on the screen already."""
+        self.transcript.prompt(prompt)
+        self.report("working")
+
+    def read(self, file: str) -> None:
+        """Pretend to read a file."""
+        self.transcript.result(self.transcript.call("Read", file_path=os.path.abspath(file)), "412 lines")
+        self.say(f"\x1b[1mRead\x1b[m({file})", "└ 412 lines")
+
+    def edit(self, file: str, step: int, seconds: float = 0) -> None:
+        """Pretend to change a file."""
         old, new = ("rm -f *.o", "rm -f *.o build/*.o") if file == "Makefile" else _EDITS[step % len(_EDITS)]
+        call = self.transcript.call("Edit", file_path=os.path.abspath(file), old_string=old, new_string=new)
+        self.wait(seconds)
+        self.transcript.result(call, f"The file {file} has been updated successfully.")
         line = 12 + step * 17 % 80
         self.say(f"\x1b[1mUpdate\x1b[m({file})", f"\x1b[31m{line:4} - {old}\x1b[m", f"\x1b[32m{line:4} + {new}\x1b[m")
-        self.say("\x1b[1mBash\x1b[m(make test)", f"└ {214 + step} passed")
 
-    def note(self, task: str) -> None:
+    def bash(self, command: str, output: str, seconds: float = 0) -> None:
+        """Pretend to run a command."""
+        call = self.transcript.call("Bash", command=command)
+        self.wait(seconds)
+        self.transcript.result(call, output)
+        self.say(f"\x1b[1mBash\x1b[m({command})", f"└ {output}")
+
+    def run_own_command(self, *words: str) -> None:
+        """Run a command of sot-tui, as an agent that has joined does with its shell tool."""
+        self.bash(shlex.join(("sot-tui", *words)), "(No output)")
+        self.commands.append(words)
+
+    def note(self, task: str) -> str:
         """Write a task down, so that there is a second round to review; never outside the demo's own folder."""
         if not Path.cwd().is_relative_to(self.folder):
-            self.say("This is a demo, so no file has changed.")
-            return
+            return "This is a demo, so no file has changed."
         with open("NOTES.md", "a", encoding="utf-8") as notes:
             notes.write(f"- {task}\n")
         for words in (("add", "NOTES.md"), ("commit", "-m", "Note a request")):
             with suppress(OSError):
                 subprocess.run(["git", *words], stdin=subprocess.DEVNULL, capture_output=True, check=False)
-        self.say("This is a demo, so I only wrote that into NOTES.md.")
+        return "This is a demo, so I only wrote that into NOTES.md."
 
-    def end_turn(self, status: str, words: str) -> None:
-        """End a turn, and say what it leaves."""
-        self.say(f"Waiting {words}" if status == "waiting" else words)
-        self.report("idle", words)
-        self.commands.append(("status", status, "--", words))
+    def end_turn(self, answer: str, *, status: str = "done") -> None:
+        """End a turn with an answer. `status` is what a hook would record, which has no text."""
+        self.transcript.answer(answer)
+        self.say(answer)
+        self.report("done")
+        if status:
+            self.commands.append(("status", status))
 
-    def serve(self, seconds: float, doing: str = "") -> None:
-        """Wait, and do what the person asks for meanwhile."""
-        self.wait(seconds, doing)
+    def do_tasks(self) -> None:
+        """Do what the user has asked for, each in a turn of its own."""
         while self.tasks:
             by_message, task = self.tasks.pop(0)
-            self.commands.append(("status", "working", "--", task[:60]))
+            self.begin_turn(_WAKE if by_message else task)
+            self.commands.append(("status", "working"))
             if by_message:
-                self.commands.append(("send", f"@{YOU}", f"Got it: {task[:200]}"))
-            self.wait(8, f"Working on: {task[:60]}")
-            self.note(task)
-            if not doing:
-                self.end_turn("done", f"Done: {task[:60]}")
+                self.run_own_command("send", f"@{YOU}", f"Got it: {task[:200]}")
+            self.wait(8)
+            self.end_turn(self.note(task))
+
+    def rest(self, seconds: float) -> None:
+        """Wait for tasks, and do them."""
+        self.wait(seconds, working=False)
+        self.do_tasks()
 
 
-def asks(me: Agent, command: str) -> None:
+def asks(me: Agent, role: Role) -> None:
     """Ask for a permission now and then, until told not to."""
-    answer = 0
-    while answer != 2:
-        answer = me.ask(command)
-        me.say(f"\x1b[1mBash\x1b[m({command})", "└ Not run, as you asked" if answer == 3 else "└ OK")
-        me.serve(45, "Trying another way" if answer == 3 else "Checking the result")
-        me.end_turn("done", "All checks pass")
-        me.serve(ASK_AGAIN_SECS)
+    while True:
+        call = me.transcript.call("Bash", command=role.words)
+        answer = me.ask(role.words)
+        me.transcript.result(call, REFUSED if answer == 3 else "OK")
+        me.report("working")
+        me.say(f"\x1b[1mBash\x1b[m({role.words})", "└ Not run, as you asked" if answer == 3 else "└ OK")
+        me.bash("make check", "214 passed", 45)
+        me.end_turn("All checks pass.")
+        if answer == 2:
+            return
+        me.rest(ASK_AGAIN_SECS)
+        me.draw(f"> {role.prompt}", "")
+        me.begin_turn(role.prompt)
 
 
-def works(me: Agent, file: str, words: str, step: int) -> None:
-    """Work until a prompt is queued, then end the turn."""
-    while not me.has_queue():
-        me.serve(4 + step % 4, words)
-        me.edit(file, step)
+def works(me: Agent, role: Role, step: int) -> None:
+    """Work until there is a task or a queued prompt, then end the turn."""
+    while not me.has_queue() and not me.tasks:
+        me.bash(role.words, f"{214 + step} passed", 4 + step % 4)
+        me.edit(role.file, step, 3)
         step += 1
-    me.end_turn("done", "The tests pass")
+    me.end_turn("The tests pass.")
 
 
-def play(me: Agent, name: str) -> None:
-    """Play a part; whoever has none waits for a task."""
-    does, task, file, words = CAST.get(name, ("", "", "", ""))
+def crashes(me: Agent, role: Role) -> None:
+    """Crash soon after the user has come; finish when run again."""
+    if (me.folder / "crashed").exists():
+        me.bash(role.words, "48210 orders", 20)
+        me.end_turn("I imported 48,210 orders.")
+        return
+    me.transcript.call("Bash", command=role.words)
+    while not has_joined(me.folder, YOU):
+        me.wait(1)
+        me.tasks.clear()
+    me.wait(4)
+    (me.folder / "crashed").touch()
+    me.draw("\x1b[31mFATAL ERROR: out of memory\x1b[m", foot=[])
+    raise SystemExit(134)
+
+
+def play(me: Agent, role: Role) -> None:
+    """Play the first turn of a role."""
+    me.draw(f"> {role.prompt}", "")
+    me.begin_turn(role.prompt)
+    if role.title:
+        me.transcript.title(role.title)
+    me.read(role.file)
+    me.edit(role.file, len(role.prompt))
+    me.bash("make test", "214 passed")
+    match role.does:
+        case "asks":
+            asks(me, role)
+        case "works":
+            works(me, role, len(role.prompt) + 1)
+        case "crashes":
+            crashes(me, role)
+        case "finishes":
+            me.end_turn(f"{role.words} Two sites are gone, so I linked to the archive.")
+            me.commands.append(("send", f"@{YOU}", "I fixed 31 links. The list is in the commit message."))
+        case "writes":
+            me.run_own_command("status", "blocked", role.words)
+            me.run_own_command("send", f"@{YOU}", f"{role.words} Only next has the new map.")
+            me.end_turn(role.words, status="")
+        case "waits":
+            me.run_own_command("status", "waiting", role.words)
+            me.run_own_command("send", "@shop-box", "Gift cards add a field to Cart. Merge my branch once CI passes.")
+            me.end_turn("Gift cards work. I am waiting for CI.", status="")
+        case _:
+            me.end_turn(role.words, status="idle")
+
+
+def main() -> None:
+    """Play the role of the working folder, if it has one, and then wait for tasks."""
+    named = [word for option, word in pairwise(sys.argv) if option in {"--session-id", "--resume"}]
+    me = Agent(Path(sys.argv[1]), named[-1] if named and "--fork-session" not in sys.argv else "")
     me.draw("\x1b[?2004h\x1b[1m✻ Demo agent\x1b[m  It only pretends. Type anything.", "")
     me.report("idle")
-    if does:
-        me.draw(f"> {task}", "")
-        me.say(f"\x1b[1mRead\x1b[m({file})", "└ 412 lines")
-        me.edit(file, len(name))
-    match does:
-        case "asks":
-            asks(me, words)
-        case "works":
-            works(me, file, words, len(name) + 1)
-        case "crashes" if not (me.folder / "crashed").exists():
-            while not has_joined(me.folder, YOU):
-                me.serve(1, "Importing orders")
-            me.wait(4, "Importing orders")
-            (me.folder / "crashed").touch()
-            me.draw("\x1b[31mFATAL ERROR: out of memory\x1b[m", foot=[])
-            raise SystemExit(134)
-        case "crashes":
-            me.serve(20, "Importing orders")
-            me.end_turn("done", words)
-        case "finishes":
-            me.end_turn("done", words)
-            me.commands.append(("send", f"@{YOU}", "I fixed 31 links. Two sites are gone, so I linked to the archive."))
-        case "writes":
-            me.end_turn("blocked", words)
-            me.commands.append(("send", f"@{YOU}", f"{words} Only next has the new map."))
-        case "waits":
-            me.end_turn("waiting", words)
-            me.commands.append(("send", "@shop-box", "Gift cards add a field to Cart. Merge my branch once CI passes."))
+    if role := CAST.get(Path.cwd().name):
+        play(me, role)
     while True:
-        me.serve(3600)
+        me.rest(3600)
 
 
 if __name__ == "__main__":
     tty.setcbreak(0)
     try:
-        play(Agent(Path(sys.argv[1])), Path.cwd().name)
+        main()
     except (KeyboardInterrupt, FileNotFoundError):  # the demo's folder is gone
         sys.exit(0)
