@@ -8,7 +8,8 @@
 
 Each is the real app on a real comm home with a real engine, driven by its keys. The home is made for it below a folder
 of its own that is gone afterwards, on a clock that stands still and a box that is a table, so the bytes are the same on
-every machine. The terminals are those of a scene of the tests. A page that shows a picture fetches nothing.
+every machine. The agents are simulated: their reports have the form of Claude Code's, and titles, activities and
+answers are read from transcripts by the product's own reader. A page that shows a picture fetches nothing.
 """
 
 from __future__ import annotations
@@ -26,20 +27,25 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, Report
+from sot_tui.agents.sessions.session import Session
+from sot_tui.agents.transcripts.summaries import claude_log, follower
 from sot_tui.base.clock import stamp
 from sot_tui.base.process_proof import SystemProcs
 from sot_tui.comm import frames, inbox, registry, registry_lock
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.engine.client import Kind
 from sot_tui.engine.service import Engine
+from sot_tui.fleet.state import row_key, session_key
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import RecoverDialog
 from sot_tui.screens.messages.mail import MailScreen
 from sot_tui.screens.widgets.lines import Lines
 from tests.screens.fleets import NOW
-from tests.screens.list.scenes import DAY, Scene
+from tests.screens.list.scenes import Scene
 from tests.screens.pilot import strips
 from tests.seams import JumpingClock, MountedDisk
+from tools.demo_records import Transcript
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -77,6 +83,62 @@ _NUMBER = re.compile(r"terminal-\d+")
 _MADE_BY = re.compile(r"\s*<!--.*?-->", re.DOTALL)
 _SAID_BY_OTHERS = ("SOT_", "COMM_", "CLAUDE", "CODEX", "COPILOT", "STEWARD_", "XDG_", "TEXTUAL")
 """What would make a picture that of the person's own sessions, folders or tastes."""
+
+
+class Turn(NamedTuple):
+    """The last turn of one agent."""
+
+    sign: str
+    """`?` asks to run a command, `*` runs one, `e` edits a file, `+` has finished, `o` is idle."""
+    title: str
+    words: str
+    """The command, the file or the answer."""
+    place: str = ""
+    """Where it runs, if not in a terminal of ours."""
+
+
+DAY = {
+    "infra": Turn("?", "Clean build", "rm -r build && make build"),
+    "docs": Turn("+", "Broken links", "Every link works again."),
+    "api": Turn("*", "Rate limiter", "pytest -q", "tmux 2:api"),
+    "billing": Turn("e", "Split invoices", "invoice.py"),
+    "shop": Turn("*", "Coupon expiry", "make test"),
+    "shop-wt-search": Turn("e", "Typos", "rank.py"),
+    "mobile": Turn("o", "Next release", "The release notes are ready."),
+    "parser": Turn("o", "Faster tokens", "Tokens are read twice as fast."),
+}
+IN_ROWS = {name: turn for name, turn in DAY.items() if not turn.place}
+
+
+def _session(folder: Path, name: str, turn: Turn) -> Session:
+    """Write a turn's transcript, and return the session that the product makes of it."""
+    transcript = Transcript(folder / "home", Path("/src", name), name)
+    transcript.prompt(turn.title)
+    transcript.title(turn.title)
+    if turn.sign in "+o":
+        transcript.answer(turn.words)
+    elif turn.sign == "e":
+        transcript.call("Edit", file_path=turn.words)
+    else:
+        transcript.call("Bash", command=turn.words)
+    report = Report({"?": BLOCKED, "*": WORKING, "e": WORKING}.get(turn.sign, IDLE), "", FILE, NOW - 95)
+    session = Session("claude", name, f"/src/{name}", report=report, place=turn.place)
+    return follower.summarise(transcript.path.read_bytes(), claude_log.FORMAT).describe(session, 0)
+
+
+def _scene(folder: Path) -> Scene:
+    """Return the rows and sessions of the day. Of a working agent, a report says no more than that."""
+    scene = Scene({name: f"? {turn.words}" if turn.sign == "?" else "o" for name, turn in IN_ROWS.items()})
+    rows, sessions = dict(scene.fleet.rows), {}
+    for name, turn in DAY.items():
+        session = _session(folder, name, turn)
+        sessions[session_key(session) if turn.place else row_key(name)] = session
+        if row := rows.get(name):
+            says = f"approve Bash: {turn.words}" if turn.sign == "?" else ""
+            report = row.report._replace(state=session.report.state, says=says, since=NOW - 240)
+            rows[name] = row._replace(report=report)
+    scene.show(scene.fleet._replace(rows=rows, sessions=sessions))
+    return scene
 
 
 class Message(NamedTuple):
@@ -148,7 +210,7 @@ class Stage:
 
     def __init__(self, folder: Path) -> None:
         self.clock = JumpingClock(NOW)
-        self.scene = Scene(DAY)
+        self.scene = _scene(folder)
         self.home = Home(f"{folder}/comm", MountedDisk(), self.clock, Box())
         ensure_home(self.home)
         registry.replace(self.home, self._fill, registry.Wait.RULED)
@@ -162,14 +224,11 @@ class Stage:
 
     def _fill(self, book: registry.Registry) -> bool:
         now = self.clock.now()
-        for name, does in DAY.items():
-            entry: dict[str, object] = {"host": BOX, "workspace_id": "", "repo": name, "root": f"/src/{name}"}
-            entry |= {"joined": stamp(now - 90_000), "last_seen": stamp(now - 8), "status_at": stamp(now - 372)}
-            facts: dict[str, dict[str, object]] = {
-                "+": {"state": "done", "done": True, "note": does[2:]},
-                "~": {"state": "waiting", "waiting": does[2:]},
-            }
-            book.agents[f"{name}-{BOX}"] = entry | facts.get(does[0], {"state": "idle"})
+        for name, turn in IN_ROWS.items():
+            entry: dict[str, object] = {"host": BOX, "workspace_id": name, "repo": name, "root": f"/src/{name}"}
+            entry |= {"joined": stamp(now - 90_000), "last_seen": stamp(now - 8), "status_at": stamp(now - 132)}
+            facts = {"state": "done", "done": True} if turn.sign == "+" else {"state": "idle"}
+            book.agents[f"{name}-{BOX}"] = entry | facts
         return True
 
     def _file(self, message: Message) -> None:
@@ -193,8 +252,8 @@ class Staged(Engine):
 
     @property
     def fleet(self) -> Fleet:
-        """Return the newest fleet, with those rows."""
-        return super().fleet._replace(rows=self._scene.fleet.rows)
+        """Return the newest fleet, with those rows and sessions."""
+        return super().fleet._replace(rows=self._scene.fleet.rows, sessions=self._scene.fleet.sessions)
 
     async def viewer(self, row: str) -> Viewer | NotLive:
         """Return a terminal of the scene."""
