@@ -21,6 +21,7 @@ from sot_tui.engine.duties import until
 from sot_tui.engine.executors import Executor
 from sot_tui.engine.rows import launch
 from sot_tui.fleet import untold_changes
+from sot_tui.fleet.own_marks import MarksFile
 from sot_tui.fleet.values import MailCount
 from sot_tui.hooks import hook_entries, settings as hook_settings
 from sot_tui.notify import (
@@ -270,7 +271,10 @@ class Pusher:
             new = [one for one in new if not (self._with_buttons and questions.question_in(one.line, handle))]
             book = engine_pushes.with_mail(book, handle, new, marks, self.host, now)
         book = engine_pushes.with_lock(book, fleet.lock, self.host, now, self._wedged_s)
-        needs = unhooked_needs.pushes(fleet, self.host, now, cache(self._hooks_push), dialogs=not self._with_buttons)
+        read_marks = cache(MarksFile(self._home, self._environ).read)
+        needs = unhooked_needs.pushes(
+            fleet, self.host, now, cache(self._hooks_push), dialogs=not self._with_buttons, read_marks=read_marks
+        )
         book = engine_pushes.with_needs(book, needs, unhooked_needs.over(fleet))
         for key, _, title, words in untold_changes.limits(fleet, now, book.needs):
             push = engine_pushes.Push(key, engine_pushes.NEED, f"{title} · {self.host}", words, now)

@@ -74,7 +74,7 @@ class Line(NamedTuple):
     @property
     def name(self) -> str:
         """Return the name that commands accept for it."""
-        return self.mark.name or self.label.name
+        return self.label.name
 
 
 class Glance(NamedTuple):

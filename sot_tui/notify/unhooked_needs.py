@@ -11,6 +11,7 @@ from sot_tui.agents.report import ERROR, REPORT, SCREEN, TITLE
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import labels, state as rules
 from sot_tui.fleet.evidence import COMMAND_SECS
+from sot_tui.fleet.own_marks import Marks
 from sot_tui.fleet.state import Why
 from sot_tui.notify import engine_pushes, event, text
 
@@ -28,7 +29,13 @@ NEWS_SECS = 3600.0
 
 
 def pushes(
-    fleet: Fleet, host: str, now: float, hooks_push: Callable[[], bool], *, dialogs: bool = True
+    fleet: Fleet,
+    host: str,
+    now: float,
+    hooks_push: Callable[[], bool],
+    *,
+    dialogs: bool = True,
+    read_marks: Callable[[], Marks] = Marks,
 ) -> Iterator[engine_pushes.Push]:
     """Yield a push for each such need there is; the same need has the same key.
 
@@ -47,7 +54,7 @@ def pushes(
             and _is_untold(fleet, one, need, now, hooks_push)
         ):
             words = rules.derive(fleet, one, now).summary or need.why.value
-            title = f"{text.head(text.plain(labels.label_of(fleet, one).heading), 64)} · {host}"
+            title = f"{text.head(text.plain(labels.label_of(fleet, one, read_marks()).heading), 64)} · {host}"
             about = engine_pushes.FINISHED if need.why is Why.DONE else engine_pushes.NEED
             body = text.head(text.plain(words), text.COMPOSED_BYTES)
             # A screen or a title does not say since when: that dialog is one need until it is seen to be gone.

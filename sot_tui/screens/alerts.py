@@ -14,7 +14,7 @@ from textual.notifications import Notification
 
 from sot_tui.base.text import visible
 from sot_tui.engine.client import What
-from sot_tui.fleet import glance, state as rules
+from sot_tui.fleet import glance, labels, state as rules
 from sot_tui.fleet.state import Why
 from sot_tui.fleet.values import Reading
 
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from sot_tui.engine.client import Happening
+    from sot_tui.fleet.own_marks import Marks
     from sot_tui.fleet.state import Need
     from sot_tui.fleet.values import Fleet
 
@@ -95,11 +96,11 @@ class Pushes:
         return found
 
 
-def notice(fleet: Fleet, need: Need, now: float) -> str:
+def notice(fleet: Fleet, need: Need, now: float, marks: Marks | None = None) -> str:
     """Return what a terminal is told of a need: who, why, and what it says."""
     one = rules.line_of(fleet, need.handle)
     says = rules.derive(fleet, one, now).summary if one is not None and need.why not in {Why.MAIL, Why.DEAF} else ""
-    who = f"{rules.named(one)}: " if one else ""
+    who = f"{labels.label_of(fleet, one, marks).heading}: " if one else ""
     return visible(f"{who}{glance.reason(need.why)}{f' · {says}' if says else ''}", NOTICE_CHARS)
 
 

@@ -292,7 +292,8 @@ class SotApp(App[None]):
         now = self.desk.now()
         new = self._needs.new(self.desk.fleet, now)
         for need in new:
-            self._to_terminal(alerts.sequence(self._osc, alerts.notice(self.desk.fleet, need, now), os.environ))
+            notice = alerts.notice(self.desk.fleet, need, now, self.desk.marks)
+            self._to_terminal(alerts.sequence(self._osc, notice, os.environ))
         if new and self._bell:
             self._to_terminal(alerts.BELL)
 

@@ -75,9 +75,7 @@ def _listing(home: Home, book: Registry, me: str) -> str:
         entry = book.entry(handle) or {}
         lines.append(_entry_line(handle, entry, now) + ("  <- me" if handle == me else ""))
         lines.append(_state_line(fleet, fleet.agents[handle], now))
-        label = labels.label_of(fleet, fleet.agents[handle], marks)
-        if label.title or label.place:  # the protocol fixes the two lines above
-            lines.append(f"    {visible(label.heading)}{_runs(label)}")
+        lines += _label_lines(labels.label_of(fleet, fleet.agents[handle], marks))
     if not book.agents:
         lines.append("  (none)")
     others = [one for one in rules.lines(fleet) if one.label]
@@ -85,12 +83,15 @@ def _listing(home: Home, book: Registry, me: str) -> str:
         lines.append("on this machine, not joined (they get no mail):")
     for one in others:
         label = labels.label_of(fleet, one, marks)
-        lines += [f"  {visible(label.heading):<19} {visible(one.root)}{_runs(label)}", _state_line(fleet, one, now)]
+        lines += [f"  {visible(label.name):<19} {visible(one.root)}", _state_line(fleet, one, now)]
+        lines += _label_lines(label)
     return "\n".join(map(printable_line, lines)) + "\n\n"
 
 
-def _runs(label: labels.Label) -> str:
-    return f"  ({visible(label.runs)})" if label.runs else ""
+def _label_lines(label: labels.Label) -> list[str]:
+    """Return a line for title and place, if there is either; the protocol fixes the two lines above it."""
+    runs = f"  ({label.runs})" if label.runs else ""
+    return [visible(f"    {label.heading}{runs}")] if label.title or label.place else []
 
 
 def _entry_line(handle: str, entry: dict[str, Any], now: float) -> str:

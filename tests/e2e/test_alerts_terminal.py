@@ -99,7 +99,7 @@ def test_need_when_it_is_new_then_the_terminal_is_told_once_and_rung_once(
     assert said.count(starts) == 1
     assert said.count(b"\x07") == 1
     words = said.partition(starts)[2].partition(b"\x1b\\")[0].decode()
-    assert words.startswith("@anna: it is waiting for your answer · Allow")
+    assert words.startswith("anna: it is waiting for your answer · Allow")
     assert all(character.isprintable() for character in words)
 
 

@@ -19,7 +19,9 @@ from sot_tui.engine.core import LEAVE_SECS
 from sot_tui.engine.duties import give_up, until
 from sot_tui.engine.next_fleet import Happened
 from sot_tui.fleet import state as rules
+from sot_tui.fleet.labels import label_of
 from sot_tui.fleet.needs import KEYS
+from sot_tui.fleet.own_marks import MarksFile
 from sot_tui.fleet.values import MAIL, Agent, Request
 from sot_tui.notify import engine_pushes, unhooked_needs
 from sot_tui.notify.decide import BLOCKED, INFO, WARNING, Notice
@@ -174,7 +176,9 @@ class Phone:
     async def _push(self, key: str, need: Need) -> None:
         asked, one = need
         body, labels = await self._core.run("desk", partial(buttons.worded, asked, one.root))
-        name = rules.called(one) + (f" ({asked.asker})" if asked.asker else "")
+        marks = await self._core.run("desk", MarksFile(self._home, self._core.environ).read)
+        label = label_of(self._core.fleet, one, marks)
+        name = label._replace(name=label.name + (f" ({asked.asker})" if asked.asker else "")).heading
         title = f"{visible(name, 64)} · {self._pusher.host}"
         offer, codes = self._book.add(key, title, labels, self._home.clock.now())
         await self._save()

@@ -11,7 +11,7 @@ from sot_tui.engine.limits import accounts
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.rows.launch import DEFAULT_ACCOUNT
 from sot_tui.engine.rows.row import Refused
-from sot_tui.fleet import glance, prompts, state as rules
+from sot_tui.fleet import glance, labels, prompts, state as rules
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
@@ -55,7 +55,7 @@ class Limits:
         for one, outcome in zip(due, outcomes, strict=True):
             if not outcome.good:
                 self._answered.pop(one.handle, None)
-                left.append(f"{rules.called(one)} ({outcome.sentence})")
+                left.append(f"{labels.name_of(fleet, one)} ({outcome.sentence})")
         count = f"{len(due) - len(left)} of " * bool(left) + f"{len(due)} agent{'s' * (len(due) > 1)}"
         return Outcome(not left, f"Told {count} to continue" + f". Not told: {', '.join(left)}" * bool(left))
 

@@ -50,6 +50,7 @@ class Details(Dialog[None]):
             ("status", wording.status(fleet, line, now)),
             ("your note", line.mark.note),
             ("address", "" if one.label else rules.named(one)),
+            ("agent", line.label.runs if line.label.agent else ""),
             ("machine", one.host),
             *(self.desk.git.details(line) if self.desk.git else ()),
             ("needs you", glance.reason(line.why) if line.why else ""),
@@ -60,6 +61,6 @@ class Details(Dialog[None]):
             for label, text in facts
             if text
         ]
-        self.put("details", Content("\n").join([show.words(line.name, "b"), Content(""), *told, Content("")]))
+        self.put("details", Content("\n").join([show.words(line.label.heading, "b"), Content(""), *told, Content("")]))
 
     on_resize = fleet_changed = time_passed

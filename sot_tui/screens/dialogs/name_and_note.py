@@ -1,4 +1,4 @@
-"""A person's own name for a line, and one line of notes. Nobody else sees them."""
+"""The user's own name for a line, which takes the place of its title, and one line of notes."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class NameAndNote(Dialog[None]):
         """Lay out the fields."""
         mark = self.desk.marks.of(self._key)
         with Vertical(classes="frame"):
-            yield show.Words(show.ours("[b]Name[/] [$second]for $name; only you see it[/]", name=self._called))
+            yield show.Words(show.ours("[b]Name[/] [$second]for $name; it replaces the title[/]", name=self._called))
             yield Field(show.plain(mark.name), "Leave empty for the default", id="name", compact=True)
             yield show.Words(Content.styled("Note", "b"))
             yield Field(show.plain(mark.note), "Text or #tags", id="note", compact=True, select_on_focus=False)

@@ -89,7 +89,7 @@ class Everything(Provider):
         if not isinstance(screen, Dialog):
             desk = screen.desk
             for key, line in list(desk.glance.lines.items())[:most]:
-                name = line.name if line.one.label else f"{line.name}  @{key}"
+                name = line.label.heading if line.one.label else f"{line.label.heading}  @{key}"
                 yield (
                     show.plain(name),
                     partial(_go_to, screen, key),

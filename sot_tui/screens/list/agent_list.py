@@ -17,22 +17,29 @@ from sot_tui.fleet.glance import Section
 from sot_tui.fleet.prompts import queue_of
 from sot_tui.fleet.values import MailCount, Reading, State
 from sot_tui.screens import show
-from sot_tui.screens.list import layout, wording
+from sot_tui.screens.list import columns, layout, wording
 from sot_tui.screens.list.layout import Kind, Slot
 from sot_tui.screens.prompts.wording import queue_count
 from sot_tui.screens.widgets.lines import Lines, Piece
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
     from sot_tui.fleet.glance import Line, Place
     from sot_tui.screens.desk import Desk
 
 STILL_SECS = 3.0
 """Seconds for which lines keep their places after a hand has moved."""
-_NAME_CELLS = (13, 28)
+_FULL_PLACE_FROM = 100
+"""Columns from which a line of one row spells out where it runs."""
+_LEAST_LAST_WORDS = 10
+_AT_REST = frozenset({State.IDLE, State.ENDED})
 _LONG_SECS = 3600
 _LINES = frozenset({Kind.LINE, Kind.FIRST, Kind.SECOND})
+
+
+def _cells(pieces: Sequence[Piece]) -> int:
+    return sum(len(piece.text) for piece in pieces)
 
 
 class AgentList(Lines):
@@ -53,7 +60,9 @@ class AgentList(Lines):
         self._ordered: list[Slot] = []
         self._slots: list[Slot] = []
         self._arranger = layout.Rows()
-        self._longest = 0
+        self._heights: dict[str, int] = {}
+        """The rows that each line wants, if more than one."""
+        self._longest, self._any_title = 0, False
         self._stepped_at = self._pointed_at = float("-inf")
 
     def place(self, lines: Sequence[Line], first: str = "") -> None:
@@ -64,11 +73,12 @@ class AgentList(Lines):
         if was != self._places:
             order = sorted(self._places, key=self._places.__getitem__)
             self._ordered = [Slot(Kind.LINE, self._places[key][0], key) for key in order]
-        self._longest = max((show.width(line.name) for line in lines), default=0)
+        self._longest = max((show.width(line.label.heading) for line in lines), default=0)
+        self._any_title = any(line.label.title for line in lines)
         self._arranger.uncounted = self._desk.fleet.operator
         stood = self._stands
         self.show([slot.key for slot in self._ordered], first)
-        if was != self._places:
+        if was != self._places or self._wanted_heights() != self._heights:
             self._keep_in_sight()
             self._have_moved(stood)
             self.repaint()
@@ -101,8 +111,27 @@ class AgentList(Lines):
 
     def _keep_in_sight(self) -> None:
         narrow = self.size.width < layout.BELOW_FROM
-        self._slots = self._arranger.arrange(self._ordered, self.size.height, self.selected, narrow=narrow)
+        heights = self._heights = self._wanted_heights()
+        lines = [slot._replace(rows=heights.get(slot.key, 1)) for slot in self._ordered] if heights else self._ordered
+        self._slots = self._arranger.arrange(lines, self.size.height, self.selected, narrow=narrow)
         self._stands = self._stand()
+
+    def _wanted_heights(self) -> dict[str, int]:
+        """Return the lines that want several rows. Only a need's words count: those of others change too often."""
+        if len(self._lines) >= self.size.height:
+            return {}
+        if monotonic() - self._pointed_at < STILL_SECS:
+            return self._heights
+        heights = {key: 2 for key, line in self._lines.items() if line.label.title}
+        width = self.size.width - 1
+        for key, line in self._lines.items():
+            if line.why:
+                words = self._words(line)
+                fits_one_row = show.width(f"{line.label.heading}  {words}") <= width - 3 - _cells(self._tail(line))
+                if key in heights or not fits_one_row:
+                    rows = len(list(show.folded(words, width - 3 - _cells(self._size_of(line)))))
+                    heights[key] = min(1 + rows, layout.MOST_ROWS)
+        return heights
 
     def _slot(self, row: int) -> Slot:
         return self._slots[row] if 0 <= row < len(self._slots) else layout.EMPTY
@@ -118,37 +147,59 @@ class AgentList(Lines):
         return slot.key, tuple(pieces)
 
     def _drawn(self, row: int, slot: Slot, width: int) -> list[Piece]:
-        """Return a line in exactly so many cells, whatever foreign text is in it."""
+        """Return a row of a line in exactly so many cells, whatever untrusted text is in it."""
         desk, line = self._desk, self._lines[slot.key]
-        fleet, now = desk.fleet, desk.now()
         bar = Piece("▌" if slot.key == self.selected and self.has_focus else " ", "bar")
-        said = show.plain(wording.summary(fleet, line, now, answered=desk.answered_at(slot.key) is not None))
+        words, size, narrow = self._words(line), self._size_of(line), self.size.width < layout.BELOW_FROM
         quiet = line.place[0] is Section.QUIET
-        words = "" if line.why else "dim" if quiet else "second"
-        size = desk.git.tail(line) if desk.git and line.state is not State.BLOCKED else []
+        words_style = "" if line.why else "dim" if quiet else "second"
         if slot.kind is Kind.SECOND:
-            return [bar, Piece(show.fit(f"  {said}", width - 1 - sum(len(one.text) for one in size)), words), *size]
-        shape, part = wording.sign(line)
-        marked = Piece("+" if glance.identity(fleet, line.one) in desk.marked else " ", "count")
-        tail = self._tail(line, narrow=width < layout.BELOW_FROM - 1)
-        tail[-1:-1] = size if width >= layout.BELOW_FROM - 1 else []
-        room = width - 3 - sum(len(piece.text) for piece in tail)
-        cells = (
-            room if slot.kind is Kind.FIRST else max(_NAME_CELLS[0], min(self._longest + 1, width // 3, _NAME_CELLS[1]))
-        )
-        name = show.fit(show.plain(self._called(row, line)) + " *" * line.mark.pinned, min(cells, room))
-        strength = ("blocked" if line.state is State.BLOCKED else "strong") if line.why else words if quiet else ""
+            room = width - 3 - _cells(size)
+            text = columns.wrapped(words, room, slot.rows - 1)[slot.part - 1]
+            last = size if slot.part == slot.rows - 1 else [Piece(" " * _cells(size))]
+            return [bar, Piece(f"  {show.fit(text, room)}", words_style), *last]
+        marked = Piece("+" if glance.identity(desk.fleet, line.one) in desk.marked else " ", "count")
+        tail = self._tail(line)
+        tail[-1:-1] = size if slot.kind is Kind.LINE and not narrow else []
+        room = width - 3 - _cells(tail)
+        name = show.plain(self._called(row, line)) + " *" * line.mark.pinned
+        heading = columns.Heading(name, show.plain(line.label.title))
+        if slot.kind is Kind.FIRST:
+            place = columns.place_beside_heading(line.label, heading, room, narrow=narrow)
+            cells = room = room - show.width(place)
+        else:
+            column = columns.common_column(self._longest, width, titled=self._any_title)
+            if narrow and quiet and heading.title and line.state in _AT_REST:  # the title says more than old words
+                words = words if heading.width + _LEAST_LAST_WORDS <= room else ""
+                column = max(column, heading.width + 1)
+            briefly = width < _FULL_PLACE_FROM
+            place = "" if narrow else columns.place_beside_words(line.label, words, room - column, briefly=briefly)
+            room -= show.width(place)
+            cells = min(room, columns.heading_cells(heading, words, column, room, narrow=narrow))
+        name, title = heading.fit(cells)
+        name_style = ("blocked" if line.state is State.BLOCKED else "strong") if line.why else "dim" if quiet else ""
         return [
             bar,
-            Piece(shape, part),
+            Piece(*wording.sign(line)),
             marked,
-            Piece(name, strength),
-            Piece(show.fit(f" {said}", room - cells), words),
+            Piece(name, name_style),
+            Piece(title, "dim" if quiet else ""),
+            Piece(show.fit(f" {words}", room - cells), words_style),
+            Piece(place, "dim"),
             *tail,
         ]
 
-    def _tail(self, line: Line, *, narrow: bool) -> list[Piece]:
+    def _words(self, line: Line) -> str:
+        answered = self._desk.answered_at(line.one.handle) is not None
+        return show.plain(wording.summary(self._desk.fleet, line, self._desk.now(), answered=answered))
+
+    def _size_of(self, line: Line) -> list[Piece]:
+        """Return the lines that an agent has added and removed."""
+        return self._desk.git.tail(line) if self._desk.git and line.state is not State.BLOCKED else []
+
+    def _tail(self, line: Line) -> list[Piece]:
         """Return what ends a line: its queue, its unread messages and its age, as far as there is room for them."""
+        narrow = self.size.width < layout.BELOW_FROM
         fleet, now = self._desk.fleet, self._desk.now()
         mail, since = fleet.mail_of(line.one.handle), rules.derive(fleet, line.one, now).since
         context = usage.full_context(rules.session_of(fleet, line.one), short=narrow)
@@ -167,17 +218,19 @@ class AgentList(Lines):
     def _called(self, row: int, line: Line) -> str:
         """Return its name; a worktree hangs under its repository where that stands directly above."""
         project, _, branch = line.name.partition("/")
-
-        def name_at(at: int) -> str:
-            slot = self._slot(at)
-            return self._lines[slot.key].name if slot.kind is Kind.LINE and slot.key in self._lines else ""
-
         if not branch or not project or self._slot(row).section is Section.NEEDS:
             return line.name
-        above = next(name for at in range(row - 1, -2, -1) if not (name := name_at(at)).startswith(f"{project}/"))
-        if above != project:
+
+        def names(rows: range) -> Iterator[str]:
+            """Yield the name of each line in these rows, and an empty one for any other row."""
+            for slot in map(self._slot, rows):
+                if slot.kind is not Kind.SECOND:
+                    yield self._lines[slot.key].name if slot.kind in _LINES and slot.key in self._lines else ""
+
+        if next(name for name in names(range(row - 1, -2, -1)) if not name.startswith(f"{project}/")) != project:
             return line.name
-        return f"{'├' if name_at(row + 1).startswith(f'{project}/') else '└'} {branch}"
+        below = next(names(range(row + 1, len(self._slots) + 1)))
+        return f"{'├' if below.startswith(f'{project}/') else '└'} {branch}"
 
     # -- hands ---------------------------------------------------------------------------------------------------------
 

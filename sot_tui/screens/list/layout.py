@@ -1,7 +1,8 @@
 """Where things stand: list and terminal in a window, and the lines of the list in its rows. Pure.
 
-What gives way first in the list: empty rows, the second row of a need, quiet agents, working ones. Needs fold last, and
-stay on top however far the rest is scrolled. Each fold is one row that counts what it hides.
+What gives way first in the list: the further rows of quiet agents and of working ones, empty rows, the second row of a
+need, quiet agents, working ones. Needs fold last, and stay on top however far the rest is scrolled. Each fold is one
+row that counts what it hides.
 """
 
 from __future__ import annotations
@@ -24,6 +25,10 @@ _TALL_ROWS, _PANEL_FROM = 36, 50
 _LEAST = (20, 5)
 """A terminal is made no smaller: agents draw nothing of use on less."""
 _SCROLLED_ROWS = 3
+MOST_ROWS = 4
+"""Rows of one line."""
+_ROW_LIMITS = ((MOST_ROWS, 2, 2), (MOST_ROWS, 2, 1), (2, 2, 1), (MOST_ROWS, 1, 1))
+"""The rows that a line of each section may take while there are empty rows between the groups, the roomiest first."""
 
 
 class Shape(NamedTuple):
@@ -72,6 +77,7 @@ class Kind(Enum):
     LINE = auto()
     FIRST = auto()
     SECOND = auto()
+    """Any row of a line after its first."""
     FOLD = auto()
 
 
@@ -83,9 +89,36 @@ class Slot(NamedTuple):
     key: str = ""
     """Its line; for a fold, the nearest that it hides."""
     words: str = ""
+    rows: int = 1
+    """How many rows its line wants; once arranged, how many it has."""
+    part: int = 0
+    """Which of them this is."""
 
 
 EMPTY = Slot(Kind.EMPTY)
+
+
+def _spread(sections: Sequence[list[Slot]], height: int) -> list[Slot]:
+    """Return the roomiest arrangement of lines that all fit."""
+    for limits in _ROW_LIMITS:
+        if len(slots := _arranged(sections, limits, spaced=True)) < height:
+            return slots
+    compact = _arranged(sections, (2, 1, 1), spaced=False)
+    limits = (2, 1, 1) if len(compact) <= height else (1, 1, 1)
+    spaced = _arranged(sections, limits, spaced=True)
+    return spaced if len(spaced) < height else _arranged(sections, limits, spaced=False)
+
+
+def _arranged(sections: Sequence[list[Slot]], limits: Sequence[int], *, spaced: bool) -> list[Slot]:
+    slots: list[Slot] = []
+    for section, limit in zip(sections, limits, strict=True):
+        for at, line in enumerate(section):
+            rows = min(line.rows, limit)
+            if spaced and (at == 0 or (line.section is Section.NEEDS and max(rows, slots[-1].rows) > 1)):
+                slots.append(EMPTY)
+            slots.append(line._replace(kind=Kind.FIRST if rows > 1 else line.kind, rows=rows))
+            slots += (line._replace(kind=Kind.SECOND, rows=rows, part=part) for part in range(1, rows))
+    return slots
 
 
 class Rows:
@@ -104,10 +137,8 @@ class Rows:
                 part.insert(0, Slot(Kind.HEADING, part[0].section, words=f"{count} {part[0].section.name.lower()}"))
         rest = working + quiet
         if len(needs) + len(rest) <= height:
-            twice = [[need._replace(kind=Kind.FIRST), need._replace(kind=Kind.SECOND)] for need in needs]
-            groups = [*(twice if narrow and 2 * len(needs) + len(rest) <= height else [needs]), working, quiet]
-            spaced = [slot for group in groups if group for slot in (EMPTY, *group)]
-            return spaced if len(spaced) < height else [slot for group in groups for slot in group]
+            needs = [need._replace(rows=max(need.rows, 1 + narrow)) for need in needs]
+            return _spread((needs, working, quiet), height)
         if any(need.key == selected for need in needs):
             self._tops["rest"] = 0
             return self._window("needs", needs + rest, height, selected)

@@ -18,6 +18,7 @@ from sot_tui.engine.client import Kind
 from sot_tui.fleet import explanation, state as rules
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.glance import WORDS
+from sot_tui.fleet.labels import SEPARATOR
 from sot_tui.fleet.prompts import queue_of
 from sot_tui.fleet.state import BY_HAND, MADE_ANEW, UNLISTED, Why
 from sot_tui.fleet.values import Reading, Stance, State
@@ -114,10 +115,13 @@ def card(fleet: Fleet, line: Line, now: float, facts: str, width: int, git: Sequ
     home = os.path.expanduser("~")
     word = WORDS[line.state] + "?" * rules.derive(fleet, one, now).word.endswith("?")
     program = session.agent if session else rules.program_of(row)
+    is_outside = bool(line.label.place)
+    title = show.fit(show.plain(line.label.title), width // 3).rstrip()
     about = [
         word,
+        line.label.runs if is_outside else "",
         *git,
-        program if program != word.lower() else "",
+        "" if is_outside or program == word.lower() else program,
         "~" + folder[len(home) :] if folder.startswith(f"{home}/") else folder,
     ]
     about = [*([] if line.state is State.YOU else about), "" if one.label else f"@{one.handle}"]
@@ -125,7 +129,7 @@ def card(fleet: Fleet, line: Line, now: float, facts: str, width: int, git: Sequ
         filter(
             None,
             (
-                show.words(line.name, "b"),
+                show.words(line.name, "b") + show.words(title and SEPARATOR + title),
                 show.words(line.mark.note, "i"),
                 show.words(" · ".join(filter(None, about)), "$second"),
             ),

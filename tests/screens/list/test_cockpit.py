@@ -265,9 +265,8 @@ async def test_projects_when_they_have_one_name_then_the_list_tells_them_apart_a
     rows = {key: was.rows[key]._replace(label="web", root=root) for key, root in zip(was.rows, roots, strict=True)}
     agents = {row.handle: was.agents[row.handle]._replace(root=row.root) for row in rows.values() if joined}
     scene.show(was._replace(rows=rows, agents=agents))
-    alike = ("3333-box", "4444-box") if joined else ("web (3333)", "web (4444)")
     async with cockpit(scene) as one:
-        for key, name in zip(rows, ("client-a/web", "client-b/web", *alike), strict=True):
+        for key, name in zip(rows, ("client-a/web", "client-b/web", "src/web~3333", "src/web~4444"), strict=True):
             assert f" {name} " in one.line_of(one.lines.selected)
             assert f"{key} says" in one.nav.pane.view.text
             await press(one, "j")

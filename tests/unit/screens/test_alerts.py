@@ -73,7 +73,7 @@ def test_needs_when_the_mail_is_not_counted_yet_then_no_look_counts() -> None:
 def test_notice_when_words_are_hostile_or_long_then_are_inert_and_short() -> None:
     there = agents({"a": entry(state="blocked", summary="\x1b]0;x\x07" + "y" * 5000)})
     words = alerts.notice(fleet(agents=there), Need("a", Why.BLOCKED, None), NOW)
-    assert words.startswith("@a: it is waiting for your answer · ␛]0;x␇yy")
+    assert words.startswith("a: it is waiting for your answer · ␛]0;x␇yy")
     assert len(words) == alerts.NOTICE_CHARS
     assert alerts.notice(fleet(), Need("", Why.WEDGED, None), NOW) == "the registry lock is held"
 

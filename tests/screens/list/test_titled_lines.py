@@ -1,0 +1,87 @@
+"""Lines with a title: what they show, and how they use the room that there is."""
+
+import pytest
+from hypothesis import given, strategies as st
+
+from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, Report
+from sot_tui.agents.sessions.session import Session
+from sot_tui.fleet import state as rules
+from sot_tui.screens import show
+from sot_tui.screens.list import columns
+from tests.screens.fleets import NOW
+from tests.screens.list.scenes import Scene, cockpit, press
+
+QUESTION = "Should anonymous calls keep sharing one bucket, or should they be refused with 401 from the next release?"
+
+
+def session(name, title, state, says="", **more):
+    report = Report(state, says, FILE, NOW - 60)
+    return Session("codex", name, f"/src/{name}", report=report, pid=7, title=title, place="tmux 2:api", **more)
+
+
+DAY = (
+    session("api", "Rate limiter", BLOCKED, QUESTION),
+    session("shop", "Coupon expiry", WORKING, activity="Running pytest -q"),
+    session("shop-wt-search", "Typos", WORKING, activity="Editing rank.py"),
+    session("docs", "Broken links", IDLE, answer="Every link works again."),
+)
+
+
+def show_sessions(scene, *sessions):
+    scene.show(scene.fleet._replace(sessions={rules.session_key(one): one for one in sessions}))
+    return scene
+
+
+def rows_of(opened):
+    return [opened.lines.render_line(y).text for y in range(opened.lines.size.height)]
+
+
+def text_of(opened):
+    return " ".join(" ".join(rows_of(opened)).replace("▌", " ").split())
+
+
+@pytest.mark.parametrize("size", [(50, 20), (80, 24), (120, 40), (200, 60)], ids="{0[0]}x{0[1]}".format)
+async def test_lines_when_sessions_have_titles_then_each_shows_project_title_and_words(size):
+    async with cockpit(show_sessions(Scene({}), *DAY), size) as opened:
+        expected = ("api · Rate limiter", "Should anonymous", "shop · Coupon expiry", "Running pytest -q", "codex")
+        text = text_of(opened).replace("Codex", "codex")
+        assert [words for words in (*expected, "└ search · Typos", "docs · Broken links") if words not in text] == []
+        assert "tmux" in text
+
+
+async def test_lines_when_the_screen_is_wide_then_nothing_is_cut():
+    async with cockpit(show_sessions(Scene({}), *DAY), (200, 60)) as opened:
+        assert QUESTION in text_of(opened)
+        assert "Codex in tmux 2:api" in text_of(opened)
+        assert show.ELLIPSIS not in text_of(opened)
+
+
+async def test_lines_when_an_activity_grows_then_no_line_moves():
+    async with cockpit(show_sessions(Scene({}), *DAY), (200, 60)) as opened:
+        before = [opened.lines.row_of(key) for key in opened.lines.keys]
+        show_sessions(opened.engine, DAY[0], DAY[1]._replace(activity="Running " + "long " * 50), *DAY[2:])
+        await opened.until(lambda: "Running long" in text_of(opened))
+        assert [opened.lines.row_of(key) for key in opened.lines.keys] == before
+
+
+async def test_title_when_it_is_hostile_then_it_is_inert_and_rows_keep_their_width():
+    hostile = DAY[1]._replace(title="[b]\x1b]0;x\x07世界" * 20, place="tmux \x1b[2J")
+    async with cockpit(show_sessions(Scene({}), hostile), (200, 60)) as opened:
+        assert "shop · [b]␛]0;x␇世界" in text_of(opened)
+        assert "\x1b" not in opened.screen_text()
+        assert next(row for row in rows_of(opened) if "shop" in row).endswith("  codex tmux  1m ")
+
+
+async def test_palette_when_a_title_is_typed_then_it_finds_that_agent():
+    async with cockpit(show_sessions(Scene({}), *DAY)) as opened:
+        await press(opened, "ctrl+p", *"Broken")
+        await opened.until(lambda: "Idle: Every link works again." in opened.screen_text())
+
+
+@given(st.text("a世", min_size=1, max_size=30), st.text("a 世", max_size=60), st.integers(0, 90), st.integers(20, 120))
+def test_row_when_heading_and_words_fit_together_then_neither_is_cut(name, title, length, room):
+    heading, words = columns.Heading(name, title), "w" * length
+    cells = min(room, columns.heading_cells(heading, words, room * 2 // 5, room, narrow=False))
+    assert show.width("".join(heading.fit(cells))) == cells
+    if heading.width + 1 + 2 + length <= room:
+        assert heading.width < cells <= room - 1 - length
