@@ -21,6 +21,8 @@ if TYPE_CHECKING:
     from sot_tui.fleet.evidence import Verdict
     from sot_tui.fleet.values import Agent, Fleet
 
+FILES_DUTY = "agents' files"
+"""The name of the fault that says that sessions could not be read; they are missing then, but have not ended."""
 SETTLE_SECS = 6.0
 """Seconds in which an agent that has failed writes down why, and until when."""
 _LIMIT_SECS = 3600.0
@@ -85,6 +87,8 @@ class Changes:
         self._dates: dict[str, dict[State, tuple[float | None, str]]] = {}
         self._limits: set[str] = set()
         self._fleet = fleet
+        self._gone: set[str] = set()
+        """The handles whose sessions' end was told; their entries may say so later."""
         self.new(fleet, now)
 
     def new(self, fleet: Fleet, now: float) -> list[Change]:
@@ -105,12 +109,14 @@ class Changes:
             date = (found.since, found.summary)
             # The registry's stamps have whole seconds, so there an equal date may be another change.
             is_back = seen.get(found.state) == date and found.source != REGISTRY
-            if not is_old and not is_back and self._is_change(was, found):
+            has_left = not row and not session and (one.handle in self._gone or one.handle in self._fleet.sessions)
+            is_told = found.state is State.ENDED and has_left
+            if not is_old and not is_back and not is_told and self._is_change(was, found):
                 changes.append(Change(one, found.state, was.state if was else None))
             self._last |= dict.fromkeys(keys, found)
             self._dates |= dict.fromkeys(keys, seen | {found.state: date})
-        changes += (Change(one, State.ENDED, last[one.handle].state, self._fleet) for one in self._ended(fleet, last))
-        self._fleet = fleet
+        changes += self._ended(fleet, last)
+        self._fleet, self._gone = fleet, (self._gone & fleet.agents.keys()) - fleet.sessions.keys()
         self._unread -= {row.id for row in fleet.rows.values() if row.screen.source}
         for limit in list(limits(fleet, now, self._limits)):
             self._limits.add(limit.key)
@@ -118,14 +124,16 @@ class Changes:
                 changes.append(Change(limit.first, State.LIMITED, None))
         return changes
 
-    def _ended(self, fleet: Fleet, last: Mapping[str, Verdict]) -> Iterator[Agent]:
-        """Yield the lines of the sessions that have left the list, unless their process has only moved on."""
-        running = {key for session in fleet.sessions.values() for key in (session.id, session.pid)}
+    def _ended(self, fleet: Fleet, last: Mapping[str, Verdict]) -> Iterator[Change]:
+        """Yield a change for each session outside our terminals that is gone, unless its process has only moved on."""
+        if fleet.sessions is self._fleet.sessions or any(fault.duty == FILES_DUTY for fault in fleet.faults):
+            return
+        running = {key for session in fleet.sessions.values() for key in (session.id, session.pid) if key}
         for key, session in self._fleet.sessions.items():
-            one = rules.line_of(self._fleet, key)
-            is_gone = session.id not in running and session.pid not in running and session.pid
-            if is_gone and one and rules.is_session(one) and key in last and not session.maybe_left:
-                yield one
+            one = None if session.id in running or session.pid in running else rules.line_of(self._fleet, key)
+            if one and one.handle in last and not rules.row_of(self._fleet, one):
+                self._gone.add(one.handle)
+                yield Change(one, State.ENDED, last[one.handle].state, self._fleet)
 
     def _is_change(self, was: Verdict | None, found: Verdict) -> bool:
         began = int(self._began) if found.source == REGISTRY else self._began

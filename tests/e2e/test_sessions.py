@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+import re
 import socket
 import subprocess
 import time
@@ -14,6 +15,7 @@ import pytest
 from sot_tui.base.clock import stamp
 from sot_tui.base.process_proof import SystemProcs
 from tests.machine import until
+from tests.notify import ntfy
 
 pytestmark = pytest.mark.e2e
 PROCS = SystemProcs()
@@ -105,3 +107,88 @@ def test_codex_when_its_server_hangs_then_its_files_tell_and_only_while_the_lock
         (line,) = machine.listed()["sessions"]
     assert (line["state"], line["cwd"], line["pid"]) == ("working", "/src/api", os.getpid())
     assert states(machine.listed()) == []
+
+
+def finish(machine, pid, words="Limits apply.", ago=0, **more):
+    """End a turn of a session, as Claude Code writes it down."""
+    message = {"content": [{"type": "text", "text": words}], "stop_reason": "end_turn"}
+    record = {"type": "assistant", "message": message, "timestamp": (time.time() - ago) * 1e3}
+    project = re.sub("[^A-Za-z0-9]", "-", str(machine.project))
+    machine.write(f".claude/projects/{project}/s{pid}.jsonl", json.dumps(record) + "\n")
+    claude(machine, pid, **{"status": "idle", **more})
+
+
+def test_turn_when_it_ends_in_another_terminal_then_it_is_told_once_and_finished_until_seen(
+    machine, process, monkeypatch
+):
+    command = 'echo "$SOT_STATE $SOT_SUMMARY" >> called'
+    machine.write("../config/sot/tui.toml", f"on_done = '{command}'\non_ended = '{command}'")
+    called, agent = machine.write("called", ""), process()
+    finish(machine, process().pid, "Long ago.", ago=7200)
+    claude(machine, agent.pid)
+    with ntfy.serving() as topic:
+        monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)
+        machine.start()
+        until(lambda: states(machine.ask("tui.fleet")) == ["idle", "working"])
+        finish(machine, agent.pid)
+        until(lambda: topic.bodies)
+        machine.stop()
+        machine.start()
+        until(lambda: states(machine.ask("tui.fleet")) == ["done", "idle"])
+        assert machine.do("clear_done", handle=f"session:claude:s{agent.pid}")["good"]
+        assert states(machine.ask("tui.fleet")) == ["idle", "idle"]
+        machine.stop()
+        assert states(machine.listed()) == ["idle", "idle"]
+        machine.start()
+        until(lambda: states(machine.ask("tui.fleet")) == ["idle", "idle"])
+        agent.kill()
+        agent.wait()
+        until(lambda: "ended" in called.read_text())
+    assert topic.bodies == ["Limits apply."]
+    assert called.read_text() == "done Limits apply.\nended its session has ended\n"
+
+
+def test_session_when_it_asks_in_a_container_then_it_is_a_need_and_is_pushed_despite_the_hooks(machine, monkeypatch):
+    with ntfy.serving() as topic:
+        monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)
+        machine.write(".claude/settings.json", {})
+        machine.run("hooks", "install", "--notify")
+        claude(machine, 2, status="waiting", waitingFor="permission prompt", pidDomain="linux:other:pid:[1]")
+        machine.start()
+        until(lambda: topic.bodies == ["permission prompt"])
+    assert [line["needs_you"] for line in machine.listed()["sessions"]] == ["blocked"]
+
+
+@pytest.mark.parametrize(("typed", "state"), [("/model", "idle"), ("go on", "blocked")])
+def test_dialog_when_a_slash_command_opened_it_then_it_is_no_need(machine, process, typed, state):
+    pid = process().pid
+    machine.write(".claude/history.jsonl", {"sessionId": f"s{pid}", "display": typed, "timestamp": time.time() * 1e3})
+    claude(machine, pid, status="waiting", waitingFor="dialog open")
+    assert states(machine.listed()) == [state]
+
+
+def test_session_when_in_the_background_then_its_need_names_the_command_that_attaches(machine, process):
+    claude(machine, process().pid, status="waiting", kind="bg", jobId="e4885ea3")
+    assert "claude attach e4885ea3" in machine.run("needs")
+
+
+def test_turn_when_it_ends_in_the_focused_tmux_pane_then_it_is_seen(machine):
+    terminal = machine.plain("exec sleep 300")
+    terminal.tmux("rename-window", "api")
+    terminal.tmux("new-window", "-d", "-n", "web", "exec sleep 300")
+    socket_path = terminal.tmux("display", "-p", "#{socket_path}").strip()
+    machine.plain(f"env -u TMUX tmux -S {socket_path} attach")
+    until(lambda: "focused" in terminal.tmux("list-clients", "-F", "#{client_flags}"))
+    pids = list(map(int, terminal.tmux("list-panes", "-a", "-F", "#{pane_pid}").split()))
+    for pid in pids:
+        claude(machine, pid)
+    machine.start()
+    until(lambda: states(machine.ask("tui.fleet")) == ["working", "working"])
+    for pid in pids:
+        finish(machine, pid)
+
+    def by_place():
+        return {line["place"]: (line["state"], line["summary"]) for line in machine.ask("tui.fleet")["sessions"]}
+
+    expected = {"tmux 0:api": ("idle", "Limits apply."), "tmux 1:web": ("done", "Limits apply.")}
+    until(lambda: by_place() == expected, by_place)
