@@ -22,6 +22,7 @@ TABLE = Table(
     folder_variable="CLAUDE_CONFIG_DIR",
     conversation="projects/*/{id}.jsonl",
     app="claude-code",
+    reports_done=True,
     format_1_prompt="/sot-session-start",
     turn_over=r"^\d+ .* still running$",
     command_part=r"^b[a-z0-9]{8}$",

@@ -31,6 +31,7 @@ TABLE = Table(
     conversation="sessions/*/*/*/rollout-*-{id}.jsonl",
     titles=(("blocked", r"^\[ [!.] \] Action Required"),),
     app="codex",
+    reports_done=True,
     headings=(("question", r"\AQuestion \d+/\d+"), ("trust", r"\A(?:Folder access|Hooks need review)")),
     package="@openai/codex",
     options=Options(

@@ -12,6 +12,7 @@ TABLE = Table(
     folder_variable="PI_CODING_AGENT_DIR",
     screen=(("working", r"^[ ─]*[\u2801-\u28ff] \w"), ("idle", r"[%?]/[\d.]+[kM]\b")),
     app="pi",
+    reports_done=True,
     telltales=("PI_CODING_AGENT",),
     package="@earendil-works/pi-coding-agent",
     older_packages=("@mariozechner/pi-coding-agent",),

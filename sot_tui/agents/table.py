@@ -179,6 +179,8 @@ class Table(NamedTuple):
     """How the user's prompts reach it: by our `plugin`, by its `server`, or as `keys` in a terminal of ours."""
     woken: bool = False
     """The contract lets the daemon type the wake line into it, and has the daemon stamp its dialogs."""
+    reports_done: bool = False
+    """Its status reports tell a finished turn from an idle prompt."""
 
     def folder_in(self, environ: Mapping[str, str]) -> str:
         """Return its folder for a process with this environment."""

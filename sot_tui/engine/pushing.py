@@ -284,12 +284,12 @@ class Pusher:
         if counted:
             self._seen = (handle, mail)
 
-    def _hooks_push(self) -> bool:
-        """Tell whether Claude Code's hooks push its dialogs, in any of its logins."""
+    def _hooks_push(self, event: str) -> bool:
+        """Tell whether Claude Code's hooks push at an event, in any of its logins."""
         for _, folder in launch.accounts(self._environ):
             with suppress(Refused, Unreadable):  # the agent cannot use such a file either
                 read = hook_settings.read(self._home, f"{folder}/{catalog.DEFAULT.hooks_file}")
-                if hook_entries.pushes_dialogs(read.settings):
+                if hook_entries.pushes_at(read.settings, event):
                     return True
         return False
 

@@ -13,14 +13,17 @@ from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.report import IDLE
-from sot_tui.agents.sessions import handle_links
+from sot_tui.agents.sessions import handle_links, unannounced
 from sot_tui.agents.sessions.discovery import Machine
 from sot_tui.base import paths, processes
+from sot_tui.comm import registry
 from sot_tui.engine import folder_changes
 from sot_tui.engine.doors.server_door import ServerDoor
 from sot_tui.engine.duties import until
 from sot_tui.engine.next_fleet import Faulted, Mended, SessionsAre
+from sot_tui.engine.upkeep.watched_turns import WatchedTurns
 from sot_tui.fleet import session_lines
+from sot_tui.fleet.untold_changes import FILES_DUTY
 from sot_tui.fleet.values import Stance
 
 if TYPE_CHECKING:
@@ -40,6 +43,9 @@ STEP_MS = 150
 PAUSE_SECS = 0.1
 """Seconds after a look before the next: a session's log grows by many lines a second."""
 
+FOLLOW_UP_SECS = 0.5
+"""Seconds until the look that follows a change: an agent writes its transcript a moment after its state."""
+
 
 class SessionWatch:
     """The duty."""
@@ -50,7 +56,10 @@ class SessionWatch:
         self._hint = asyncio.Event()
         self._kept: dict[str, tuple[int, str]] = {}
         """The process and the conversation that each row was last seen in."""
-        self._lines = (0, 0)
+        self._lines: tuple[int, list[str]] = (0, [])
+        self._turns = WatchedTurns(core.home, core.environ)
+        self._watched: list[Session] = []
+        """The sessions whose turn the last look found to have ended before the user's eyes."""
         self._door = ServerDoor(requests, self.speak)
         self._next_look = asyncio.Event()
 
@@ -85,13 +94,15 @@ class SessionWatch:
                 finally:
                     looked.set()
                 by_line = session_lines.by_line(core.fleet, sessions, linked, core.home.clock.now())
-                if by_line != core.fleet.sessions or linked != core.fleet.links:
+                has_changed = by_line != core.fleet.sessions
+                if has_changed or linked != core.fleet.links:
                     core.tell(SessionsAre(by_line, linked))
                 self._door.seen(asked)
                 if self._machine.fault:
-                    core.tell(Faulted("agents' files", self._machine.fault, core.home.clock.now()))
+                    core.tell(Faulted(FILES_DUTY, self._machine.fault, core.home.clock.now()))
                 elif core.fleet.faults:
-                    core.tell(Mended("agents' files"))
+                    core.tell(Mended(FILES_DUTY))
+                await self._clear_watched()
                 well()
                 folders = self._machine.watched | ({handle_links.folder(core.environ)} if linked else set())
                 if folders != watched or (watcher and watcher.done() and watcher.result()):
@@ -100,15 +111,26 @@ class SessionWatch:
                     self._hint.set()  # for what happens until it watches
                 # The watcher tells of all but a kill, and that of a session at rest can wait for another tick.
                 at_rest = watcher and not watcher.done() and all(one.report.state == IDLE for one in sessions)
-                await self._rest(2 * self._tick_s if at_rest else self._tick_s)
+                pause = 2 * self._tick_s if at_rest else self._tick_s
+                await self._rest(min(pause, FOLLOW_UP_SECS) if has_changed else pause)
         finally:
             unheard()
             await _end(watcher)
             self._machine.close()
 
+    async def _clear_watched(self) -> None:
+        """Clear the `done` that hooks have put into the registry for the turns that were watched."""
+        core, ids = self._core, {session.id for session in self._watched}
+        for handle, session in core.fleet.sessions.items():
+            if session.id in ids and handle in core.fleet.agents:
+                clear = partial(registry.clear_done, core.home, handle, core.fleet.host)
+                await core.written("our own write (clear done)", clear)
+                core.look_hint.set()
+
     def _fleet_changed(self) -> None:
-        """Look again when a handle or a row has come or gone: a session may be theirs."""
-        lines = (len(self._core.fleet.agents), len(self._core.fleet.rows))
+        """Look again when a handle or a row has come or gone, or a row's turn has begun or ended."""
+        fleet = self._core.fleet
+        lines = (len(fleet.agents), [row.report.state for row in fleet.rows.values()])
         if lines != self._lines:
             self._lines = lines
             self._hint.set()
@@ -117,6 +139,8 @@ class SessionWatch:
         home, environ = self._core.home, self._core.environ
         self._machine.attends = fleet.stance is Stance.HOST
         sessions = self._machine.look()
+        self._watched = self._turns.mark(sessions, away=fleet.away) if fleet.stance is Stance.HOST else []
+        sessions = [one._replace(unseen=False) if one in self._watched else one for one in sessions]
         if fleet.stance is Stance.HOST:
             now = {one.row: one for one in sessions if one.row in fleet.rows and self._is_own(one, fleet)}
             for row, one in now.items():
@@ -133,6 +157,8 @@ class SessionWatch:
         A person's file may start a known agent under another name: that process has had the id which the row chose.
         """
         agent, core = fleet.rows[session.row].agent, self._core
+        if session.agent in unannounced.TABLES:  # theirs is found when the run ends, with better evidence
+            return False
         if agent in catalog.SHIPPED:
             return agent == session.agent
         if session.row in self._kept:

@@ -176,10 +176,9 @@ def _working(known: Evidence, said: Report, busy: list[Part]) -> Verdict:
 def _over(known: Evidence, said: Report) -> Verdict:
     """Return what an ended turn has left. Without facts, it is done if its agent says so or its answer is unseen."""
     session = known.session
-    is_unseen = session.unseen and said.source != REPORT
-    state = State.DONE if (said.state == DONE or is_unseen) and known.entry.state is None else State.IDLE
+    state = State.DONE if (said.state == DONE or session.unseen) and known.entry.state is None else State.IDLE
     words = session.answer or ("" if said.parts else said.says) or known.note
-    since = session.finished if is_unseen else said.since
+    since = session.finished if session.unseen else said.since
     found = _left(known, said.source) or Verdict(state, words, said.source, since or None, said.says)
     servers = [f"serving on port {part.port}" for part in said.parts if part.port]
     others = [part for part in said.parts if not part.port]

@@ -13,7 +13,7 @@ from functools import lru_cache
 from types import MappingProxyType
 
 from sot_tui.agents import catalog
-from sot_tui.agents.report import ASKED, BLOCKED, ERROR, FILE, NOTHING, Report
+from sot_tui.agents.report import ASKED, BLOCKED, ERROR, FILE, NOTHING, REPORT, Report
 from sot_tui.agents.sessions.usage import NO_USAGE
 from sot_tui.base.clock import age_text, is_live_stamp, seconds_of
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -271,8 +271,16 @@ def evidence_of(fleet: Fleet, one: Agent) -> Evidence:
         report = NOTHING if hidden and not report.asks else report
     if row is None:
         return Evidence(one, link, written, NOTHING, NOTHING, "", None, 0.0, False, usage, 0.0, session or NO_SESSION)
+    if session and session.unseen and _reports_done(row, session):
+        session = session._replace(unseen=False)  # its terminal knows whether it was viewed
     run = (end_of(row), row.running, row.since)
     return Evidence(one, link, written, report, row.screen, *run, True, usage, row.interrupted, session or NO_SESSION)
+
+
+def _reports_done(row: RowSeen, session: Session) -> bool:
+    """Tell whether a row's agent reports finished turns; one with screen hints does so only in newer versions."""
+    table = catalog.table_of(session.agent)
+    return table.reports_done and (row.report.source == REPORT or not table.screen)
 
 
 def verdict(fleet: Fleet, one: Agent, now: float) -> Verdict:

@@ -151,9 +151,9 @@ def _added(events: dict[str, list[Any]], handlers: dict[Entry, Settings]) -> dic
     return events
 
 
-def pushes_dialogs(settings: Settings) -> bool:
-    """Tell whether an entry, ours or another's, pushes when a dialog waits. Raises Refused as `wanted` does."""
-    return "Notification" in _notified(settings)
+def pushes_at(settings: Settings, event: str) -> bool:
+    """Tell whether an entry, ours or another's, pushes at an event. Raises Refused as `wanted` does."""
+    return event in _notified(settings)
 
 
 def _notified(settings: Settings) -> dict[str, str]:

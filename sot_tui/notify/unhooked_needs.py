@@ -32,14 +32,14 @@ def pushes(
     fleet: Fleet,
     host: str,
     now: float,
-    hooks_push: Callable[[], bool],
+    hooks_push: Callable[[str], bool],
     *,
     dialogs: bool = True,
     read_marks: Callable[[], Marks] = Marks,
 ) -> Iterator[engine_pushes.Push]:
     """Yield a push for each such need there is; the same need has the same key.
 
-    `hooks_push` tells whether the hooks that push are installed. Without `dialogs`, those that can be
+    `hooks_push` tells whether an event's hook pushes. Without `dialogs`, those that can be
     answered from here are left to the pushes with buttons.
     """
     for key in dict.fromkeys((*map(rules.row_key, fleet.rows), *fleet.sessions)):
@@ -93,20 +93,22 @@ def _open_dialog(key: str) -> str:
     return f"{engine_pushes.NEED}:{key}:open"
 
 
-def _is_untold(fleet: Fleet, one: Agent, need: Need, now: float, hooks_push: Callable[[], bool]) -> bool:
+def _is_untold(fleet: Fleet, one: Agent, need: Need, now: float, hooks_push: Callable[[str], bool]) -> bool:
     known, row, since = rules.evidence_of(fleet, one), rules.row_of(fleet, one), need.since or now
     session, has_stood = known.session, now - since >= DIALOG_SECS
     table = catalog.reporting(known.report.app) or catalog.table_of(session.agent or (row.agent if row else ""))
     # With neither a session file of this machine nor a fact from a hook, it runs in a container without our hooks.
     has_hooks = bool(table.push_hooks) and (bool(session.id and not session.elsewhere) or one.state is not None)
+    if session.row and rules.is_session(one):
+        return False  # its row is not listed yet, or is another engine's
     if need.why is Why.DONE:
         if any(since - part.since < COMMAND_SECS for part in known.spoken.parts):
             return True
         is_agent = bool(session.id or known.report.app) and table.key != event.PI  # its extension may push
-        return is_agent and has_stood and not (has_hooks and hooks_push())
+        return is_agent and has_stood and not (has_hooks and hooks_push("Stop"))
     if need.why is Why.BLOCKED and (known.spoken.asks or known.screen.asks):
         is_before_hooks = known.screen.kind in {"trust", "api-key", "login"}
-        return has_stood and (is_before_hooks or not (has_hooks and hooks_push()))
+        return has_stood and (is_before_hooks or not (has_hooks and hooks_push("Notification")))
     if need.why is Why.ERROR:  # Codex reports a failure first, and writes its words down after
         return (
             bool(known.spoken.says or (known.written.state == ERROR and known.written.says))

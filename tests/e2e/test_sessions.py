@@ -169,7 +169,8 @@ def test_dialog_when_a_slash_command_opened_it_then_it_is_no_need(machine, proce
 
 def test_session_when_in_the_background_then_its_need_names_the_command_that_attaches(machine, process):
     claude(machine, process().pid, status="waiting", kind="bg", jobId="e4885ea3")
-    assert "claude attach e4885ea3" in machine.run("needs")
+    machine.start()
+    until(lambda: "claude attach e4885ea3" in machine.run("needs"))
 
 
 def test_turn_when_it_ends_in_the_focused_tmux_pane_then_it_is_seen(machine):

@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from tests.live.stand_in import BADLY, REFUSAL, SLOWLY
+from tests.live.stand_in import BADLY, REFUSAL, REPLY, SLOWLY
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]
@@ -45,7 +45,7 @@ def test_session_when_it_never_joined_then_the_list_is_true_of_it(machine, set_u
     session.becomes("idle")
     session.say(BADLY)
     session.shows(REFUSAL)
-    session.becomes(*(["idle"] if command == CLAUDE else ["error", REFUSAL]))
+    session.becomes("error", REFUSAL)
     session.say(SLOWLY)
     until(api.streaming.is_set)
     session.becomes("working")
@@ -70,7 +70,7 @@ def test_claude_when_work_goes_on_behind_its_turn_then_it_works(machine, set_up,
     session.shows("still running" if prompt == "build it" else "background agent")
     session.becomes("working")
     (machine.project / "go").touch()
-    session.becomes("idle")
+    session.becomes("done")
 
 
 def test_claude_when_auto_mode_cannot_check_in_a_named_session_then_it_needs_you(machine, set_up):
@@ -96,7 +96,7 @@ def test_claude_when_joined_then_it_is_one_line_and_the_others_learn_of_its_dial
     escape(session)
     session.becomes("idle")
     session.say(BADLY)
-    session.becomes("blocked", REFUSAL, done=False, turn_by=None)
+    session.becomes("error", REFUSAL, done=False, turn_by=None)
     session.say(SLOWLY)
     os.kill(session.becomes("working", turn_by="user")["session"]["pid"], signal.SIGKILL)
     session.becomes("ended")
@@ -128,6 +128,20 @@ def test_copilot_when_it_never_joined_then_the_list_is_true_of_it(machine, set_u
     session.becomes("blocked", "touch one")
     session.shows("1. Yes")
     session.type("1")
-    session.becomes("idle")
+    session.becomes("done", REPLY)
+    session.say(BADLY)
+    session.becomes("error", REFUSAL)
+
+
+@pytest.mark.parametrize(
+    ("command", "ready"), [("gemini --skip-trust", "Type your message"), ("pi", "(here) m"), ("opencode", "Sonnet")]
+)
+def test_agent_when_it_only_keeps_a_log_then_it_is_listed_from_its_first_prompt(machine, set_up, command, ready):
+    set_up(command.split()[0])
+    machine.start()
+    session = machine.plain(command)
+    session.shows(ready)
+    session.say("tidy the parser")
+    assert session.becomes("done", REPLY, needs_you="done")["title"]
     session.say(BADLY)
     session.becomes("error", REFUSAL)

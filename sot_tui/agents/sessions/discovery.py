@@ -12,7 +12,7 @@ from contextlib import suppress
 from sot_tui.agents import catalog, claude, codex, copilot
 from sot_tui.agents.doors import bell_files
 from sot_tui.agents.report import BLOCKED, IDLE
-from sot_tui.agents.sessions import claude_files, codex_files, copilot_files, seen_turns, tmux_panes
+from sot_tui.agents.sessions import claude_files, codex_files, copilot_files, seen_turns, tmux_panes, unannounced
 from sot_tui.agents.sessions.background_commands import BackgroundCommands
 from sot_tui.agents.sessions.session import BY_BELL, Files
 from sot_tui.agents.table import expanded
@@ -60,6 +60,8 @@ class Machine:
         self._commands = BackgroundCommands(home.clock)
         self._running: dict[int, tuple[str, str] | None] = {}
         """For each process that was looked at: the agent that it is, and that agent's folder."""
+        self._unannounced: dict[int, unannounced.Process] = {}
+        self._reader = unannounced.Reader(home, self._files, self._logs)
         self._young: set[int] = set()
         self._scan_at = self._rescan_at = 0.0
         self._folders: list[tuple[str, str]] = []
@@ -108,6 +110,7 @@ class Machine:
                 found += (one._replace(account=account) for one in readers[agent](folder))
             except OSError as error:
                 self.fault = f"the sessions in {folder} could not be read: {error.strerror}"
+        found += self._reader.sessions(self._unannounced.values())
         for gone in self.servers.keys() - self._reached:
             self.servers.pop(gone).socket.close()
         self.watched = set(filter(os.path.isdir, self.watched))
@@ -241,6 +244,7 @@ class Machine:
             self._panes.clear()  # windows get renamed and moved
         self._scan_at, self._young = now + SCAN_SECS, set(pids) - known.keys()
         self._running = {pid: known[pid] if pid in known and pid not in again else self._agent(pid) for pid in pids}
+        self._unannounced = {pid: one for pid, one in self._unannounced.items() if pid in self._running}
         folders = {(key, folder) for key, table in _TABLES.items() for folder in self._named(table)}
         self._defaults = {os.path.realpath(table.folder_in(self._environ)) for table in _TABLES.values()}
         self._folders = sorted(folders | set(filter(None, self._running.values())))
@@ -256,7 +260,13 @@ class Machine:
         return {os.path.realpath(folder) for folder in set(found) if folder.startswith("/") and folder.isprintable()}
 
     def _agent(self, pid: int) -> tuple[str, str] | None:
-        table = catalog.running(catalog.program_in(processes.words_of(pid)), _TABLES)
+        """Return the agent that a process is, and its folder; one that announces no sessions is noted instead."""
+        program = catalog.program_in(processes.words_of(pid))
+        self._unannounced.pop(pid, None)
+        table = catalog.running(program, unannounced.TABLES)
+        if table and (process := unannounced.process(self._home, self._environ, table, pid)):
+            self._unannounced[pid] = process
+        table = catalog.running(program, _TABLES)
         said = processes.variables_of(pid, ("HOME", table.folder_variable)) if table else {}
         if table is None or said.get("HOME") != paths.home_folder(self._environ):
             return None

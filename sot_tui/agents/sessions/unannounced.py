@@ -123,7 +123,9 @@ class Reader:
             if agent == opencode.TABLE.key:
                 stored = self._in_database(store, folder)
             else:
-                stored = list(self._in_logs(self._log_folder(agent, store, folder), folder, began))
+                stored = []
+                with suppress(OSError):
+                    stored = list(self._in_logs(self._log_folder(agent, store, folder), folder, began))
             for one, conversation in owners(group, stored).items():
                 if session := self._session(one, conversation):
                     yield session

@@ -158,14 +158,14 @@ def test_need_when_no_hook_has_pushed_it_then_the_engine_does(agent, session, re
     entry = facts(host="box", workspace_id="r", done=True, status_at=stamp(NOW - ended_ago))
     row = RowSeen("r", "r", "r", "/", agent, "ready", report=reported)
     fleet = Fleet(host="box", agents={"h": entry}, rows={"r": row}, sessions={"row:r": session} if session else {})
-    assert len(list(unhooked_needs.pushes(fleet, "box", NOW, lambda: True))) == pushed
+    assert len(list(unhooked_needs.pushes(fleet, "box", NOW, lambda _: True))) == pushed
 
 
 @pytest.mark.parametrize(("session", "pushed"), [(HERE, 0), (None, 1), (HERE._replace(elsewhere=True), 1)])
 def test_dialog_when_its_row_runs_a_container_then_the_engine_pushes_it_despite_the_hooks(session, pushed):
     row = RowSeen("r", "r", "r", "/", "claude", "ready", report=said("blocked"))
     fleet = Fleet(host="box", rows={"r": row}, sessions={"row:r": session} if session else {})
-    assert len(list(unhooked_needs.pushes(fleet, "box", NOW, lambda: True))) == pushed
+    assert len(list(unhooked_needs.pushes(fleet, "box", NOW, lambda _: True))) == pushed
 
 
 @pytest.mark.parametrize(
