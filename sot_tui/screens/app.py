@@ -33,7 +33,7 @@ from sot_tui.engine.client import What
 from sot_tui.fleet import glance
 from sot_tui.fleet.own_marks import MarksFile
 from sot_tui.fleet.values import Fleet
-from sot_tui.screens import alerts, places, themes
+from sot_tui.screens import alerts, places, show, themes
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.base_screen import Place, fault_words
 from sot_tui.screens.desk import Desk
@@ -56,6 +56,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
     from sot_tui.engine.client import Client
     from sot_tui.fleet.values import Stance
+    from sot_tui.screens.terminal.live import LiveTerminal
 
 _SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 """What ends the dashboard; Ctrl+C is a key like any other while it runs."""
@@ -246,6 +247,11 @@ class SotApp(App[None]):
             if self.nav.take(what):
                 return
         await super().on_event(event)
+
+    def on_live_terminal_copied(self, event: LiveTerminal.Copied) -> None:
+        """Pass a program's copy on, and say so: the clipboard never changes silently."""
+        self.copy_to_clipboard(event.text)
+        self.desk.tell(show.copied(show.counted(len(event.text), "character")))
 
     def on_fleet_changed(self) -> None:
         """Have every open screen show the newest fleet; what lies below a dialog is seen too."""

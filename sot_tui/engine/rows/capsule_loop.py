@@ -287,6 +287,8 @@ class Loop:
         if self._told_to_end:
             run.end("its capsule was told to stop (SIGTERM)")
         run.turn()
+        if copy := run.emulation.take_copy():
+            self._server.tell_copied(copy)
         self._server.turn(run.clock.monotonic())
         self._server.tell_signs(run.foreground.signs)
         if self._server.wanted:
