@@ -103,7 +103,12 @@ class Routes:
             return direct
         spoken = rules.evidence_of(fleet, agent).spoken
         is_expected = way == prompts.PLUGIN or (way == prompts.SERVER and session is None)
-        if is_expected and self._core.home.clock.now() < max(self._began, spoken.since) + CONNECT_SECS:
+        is_contained = session is not None and session.elsewhere  # no plugin of ours runs in a container
+        if (
+            is_expected
+            and not is_contained
+            and self._core.home.clock.now() < max(self._began, spoken.since) + CONNECT_SECS
+        ):
             return NoRoute(obstacle="it is not ready yet")
         if row is None:
             return NoRoute(failure=_NO_PLUGIN)
