@@ -47,6 +47,12 @@ def for_join(home: Home, environ: Mapping[str, str], cwd: str, name: str = "") -
                     terminal_slots.mark_terminal(home, environ, here.host, handle)
 
 
+def is_borrowed(home: Home, environ: Mapping[str, str], here: Context) -> bool:
+    """Tell whether this is an agent that has not joined, and sees the handle of another running agent as its own."""
+    is_anothers = bool(here.name) and here.self_file.shared and handle_links.is_anothers(home, environ, here.name)
+    return is_anothers and terminal_slots.is_under_agent(home, environ)
+
+
 def free_name(home: Home, environ: Mapping[str, str], here: Context) -> str:
     """Return `<project>-term-<machine>`, or that with a number; never the name that a row would derive."""
     book = registry.read(home)

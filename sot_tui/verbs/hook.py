@@ -304,6 +304,11 @@ def _for_session(home: Home, call: _Call) -> bool:
     here = identity.who_am_i(home, os.environ, _project_folder(os.environ))
     if here.refusal:
         return False
+    if here.name and here.self_file.shared and (call.event, call.agent) != ("stop", catalog.DEFAULT.key):
+        from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (as above)
+
+        if handle_links.is_anothers(home, os.environ, here.name):
+            here = here._replace(name="")  # this session has not joined, and its turns are not that agent's
     if call.event == "session-start":
         _greet(home, here, call)
         _note_session(home, here, call)

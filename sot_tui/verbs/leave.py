@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import os
+
 from sot_tui.base import options, typed_values
 from sot_tui.base.errors import Exit
 from sot_tui.comm.home import home_here
-from sot_tui.session import handle_spelling, joining
+from sot_tui.session import handle_spelling, joining, own_identity
 from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
 
 USAGE = """\
@@ -27,6 +29,8 @@ def main(argv: list[str]) -> int:
     here = who_am_i(home)
     if here.refusal:
         return failed(f"comm-leave.sh: {here.refusal}")
+    if not values and own_identity.is_borrowed(home, os.environ, here):
+        here = here._replace(name="")
     handle = handle_spelling.listed(home, here.book, values.get("--name", here.name))
     outcome = joining.leave(home, here) if handle == here.name else joining.remove(home, here, handle)
     tell(*outcome.notes)

@@ -151,7 +151,17 @@ def test_agents_when_both_join_then_each_keeps_its_own_address(machine, alpha, v
         assert second.hook("stop-gently").result() == (0, "", "")
         assert "New sot-comm mail for @alpha-box" in first.hook("stop-gently").result()[1]
         assert second.start(COMMAND, "leave").result()[1] == f"Left sot-comm (@{handle} removed).\n"
+        assert second.start(COMMAND, "leave").result()[1] == "Not joined — nothing to do.\n"
         assert "secret" in first.start(COMMAND, "poll").result()[1]
+
+
+def test_agent_when_it_has_not_joined_then_its_turn_does_not_show_on_its_neighbour(machine, alpha):
+    with agents(machine, alpha.work, alpha.work) as (joined, neighbour):
+        joined.start(COMMAND, "join").result()
+        neighbour.hook("prompt", prompt="go").result()
+        assert "state" not in alpha.book()["agents"]["alpha-box"]
+        joined.hook("prompt", prompt="go").result()
+        assert alpha.book()["agents"]["alpha-box"]["state"] == "working"
 
 
 def test_agent_when_a_script_joins_in_another_project_then_it_keeps_its_address(machine, alpha):
