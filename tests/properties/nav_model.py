@@ -226,10 +226,17 @@ class World:
         """Tell whether the fact `done` is set: what a view of it here clears."""
         return self.value(handle, "done") not in (None, False)
 
-    def name(self, handle: str) -> str:
+    def project(self, handle: str) -> str:
         if handle == self.operator:
             return "You"
-        return handle.removesuffix(f"-{self.host}").replace("-wt-", "/") if self.is_here(handle) else handle
+        host = self.value(handle, "host")
+        return handle.removesuffix(f"-{host.lower()}" if isinstance(host, str) else "").replace("-wt-", "/")
+
+    def name(self, handle: str) -> str:
+        """Return the project, with its machine if that is another and the name would clash."""
+        project = self.project(handle)
+        clashes = any(other != handle and self.project(other) == project for other in self.entries)
+        return f"{project}@{self.value(handle, 'host')}" if clashes and not self.is_here(handle) else project
 
     def line(self, handle: str) -> Line:
         unread, oldest = self.counted.get(handle, (0, ""))
@@ -288,7 +295,7 @@ class World:
 
     def place(self, handle: str) -> tuple:
         """Return what a line is sorted by: needs by rank and age, all others by project, the person last."""
-        project = (self.name(handle).lower().split("/"), handle)
+        project = (self.project(handle).lower().split("/"), handle)
         if (need := self.need_of(handle)) and not self.is_aside(handle):
             return NEEDS, need, project
         return WORKING if self.line(handle).state in ("working", "waiting") else QUIET, handle == self.operator, project

@@ -649,12 +649,16 @@ class Play:
             line, tail = world.line(handle), world.tail(handle, narrow=self.lines.size.width < 60)
             first, *second = (self.lines.render_line(y).text for y, key in enumerate(rows) if key == handle)
             begin = f"{'▌' if handle == world.selected else ' '}{model.SHAPES[line.state]} "
-            found = re.fullmatch(rf"{re.escape(begin)}(\S+) *(.*?) *{' +'.join(tail)} *", first)
+            machine = "" if world.is_here(handle) else r"(?:  on (?:another machine|\w+))?"
+            found = re.fullmatch(rf"{re.escape(begin)}(\S+) *(.*?) *{machine} *{' +'.join(tail)} *", first)
             words = "Snoozed · " * world.is_aside(handle) + (line.summary or "")
+            shown = " ".join(row[1:].strip() for row in second) if second else found and found[2]
+            if len(second) > 1:  # a row may end inside a word
+                shown, words = shown.replace(" ", ""), words.replace(" ", "")
             if not (
                 found
                 and model.is_cut_of(found[1], world.name(handle))
-                and (line.summary is None or model.is_cut_of(second[0][1:].strip() if second else found[2], words))
+                and (line.summary is None or model.is_cut_of(shown, words))
             ):
                 wrong.append(f"{handle}: {first!r} {second}, want {begin!r} {words!r} {tail}")
         return wrong

@@ -1,0 +1,54 @@
+"""Commands take the name that the list shows, and print the same name and title."""
+
+import json
+import subprocess
+
+import pytest
+
+from tests.e2e.box import COMMAND
+from tests.machine import until
+
+pytestmark = pytest.mark.e2e
+
+
+def run(*words):
+    return subprocess.run([COMMAND, *words], capture_output=True, text=True, check=False)
+
+
+def test_session_when_it_has_not_joined_then_its_name_prompts_it_and_waits_for_it(machine, start_session):
+    session = start_session()
+    until(lambda: session.queue()["count"] == 0)
+    machine.write("../state/sot/tui/marks.json", {"marks": {session.line: {"name": "Rate limiter"}}})
+    assert "    Api · Rate limiter  (Claude Code" in machine.run("list")
+    (line,) = json.loads(machine.run("list", "--json"))["sessions"]
+    assert (line["listed_as"], line["title"]) == ("Api", "Rate limiter")
+
+    with subprocess.Popen([COMMAND, "prompt", "@Api", "go on"], stdout=subprocess.DEVNULL) as prompt:
+        assert session.takes() == "go on"
+    assert prompt.returncode == 0
+    assert run("wait", "@api", "--timeout", "0").returncode == 124
+    session.finishes()
+    assert json.loads(machine.run("wait", "@Api", "--json"))["outcome"] == "done"
+
+    start_session()
+    refused = run("wait", "@Api", "--timeout", "0")
+    assert (refused.returncode, f"Api~{str(session.process.pid)[-4:]}" in refused.stderr) == (1, True)
+
+
+def test_despawn_when_given_a_worktrees_listed_name_then_that_row_ends(machine):
+    machine.start()
+    for name in ("shop", "shop-wt-search"):
+        (root := machine.folder / name).mkdir()
+        assert machine.do("create_row", label="", root=str(root), agent="none")["good"]
+    machine.run("despawn", "@shop/search")
+    until(lambda: [line["listed_as"] for line in machine.ask("tui.fleet")["agents"] if line["row"]] == ["shop"])
+
+
+def test_command_when_a_state_changes_then_it_gets_the_name_and_the_title(machine, request):
+    machine.write("../config/sot/tui.toml", """on_working = 'echo "$SOT_NAME|$SOT_TITLE" >>told'\n""")
+    session = request.getfixturevalue("start_session")()
+    until(lambda: session.queue()["count"] == 0)
+    machine.write("../state/sot/tui/marks.json", {"marks": {session.line: {"name": "Rate limiter"}}})
+    session.becomes("busy")
+    told = machine.home / "told"
+    assert until(lambda: told.exists() and told.read_text()) == "Api|Rate limiter\n"
