@@ -137,6 +137,19 @@ class Archive:
             lines.readline()
         return len(data) < file.size or needle in b"".join(filterfalse(re.compile(kind.noise).match, lines)).lower()
 
+    def is_headless(self, file: File) -> bool:
+        """Tell whether a script ran a conversation, as with `claude -p`, and nobody has continued it in a terminal."""
+        try:
+            descriptor = self.home.disk.open(file.path, os.O_RDONLY)
+            try:
+                ends = [os.pread(descriptor, _CHUNK, offset) for offset in {0, max(0, file.size - _CHUNK)}]
+            finally:
+                os.close(descriptor)
+        except OSError:
+            return False
+        origins = [origin for data in ends for origin in re.findall(file.source.format.origin, data)]
+        return bool(origins) and all(origins)
+
     def lines(self, file: File, *, with_work: bool = False) -> Iterator[tuple[int, bytes]]:
         """Yield the lines in which something may be said, numbered; `with_work` also those of edits and ends."""
         is_noise, marks, number = re.compile(file.source.format.noise).match, file.source.format.work, 1

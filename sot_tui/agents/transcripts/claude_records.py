@@ -71,4 +71,5 @@ FORMAT = events.Format(
     rb'|[^{]{0,200}+\{"role": ?"user", ?"content": ?\[\{"(?:tool_use_id|type": ?"tool_result)"' + events.NO_MAIL + b")",
     (b'"structuredPatch"', b'"new_source"'),
     _events,
+    rb'"entrypoint": ?"(sdk-)?',
 )

@@ -50,6 +50,7 @@ FORMAT = events.Format(
     rb'|message", ?(?:"id":[^,]*+, ?)?"role": ?"developer"|function_call_output"' + events.NO_MAIL + b"))",
     (b'"task_complete"', b'"changes"'),
     _events,
+    rb'\A[^\n]*?"source": ?"(exec")?',
     "session_index.jsonl",
     b'"session_meta"',
 )

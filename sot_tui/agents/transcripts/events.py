@@ -47,6 +47,8 @@ class Format(NamedTuple):
     work: tuple[bytes, ...]
     """Words by which such a line may still tell of an edit or of a turn's end."""
     events: Callable[[dict[str, Any]], Iterator[Event]]
+    origin: bytes
+    """A pattern of the field that says how the agent was started. Its group is set for a run without a terminal."""
     names: str = ""
     """The file that holds the names of all its conversations."""
     header: bytes = b""

@@ -1,0 +1,123 @@
+"""The parts of a conversation, whichever agent wrote it. All text is untrusted."""
+
+from __future__ import annotations
+
+import json
+import re
+
+from sot_tui.agents.transcripts.summaries.wording import command_in, question_in
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+PROMPT, ANSWER, MAIL, CALL, RESULT, NOTE = "prompt", "answer", "mail", "call", "result", "note"
+RAN, READ, EDITED, SEARCHED, USED = "Ran", "Read", "Edited", "Searched", "Used"
+INTERRUPTED, COMPACTED = "Interrupted", "The conversation was compacted"
+
+MESSAGE_CHARS, TOOL_CHARS = 200_000, 2000
+"""How much of a message, and of a tool's input or output, is kept. The middle of a longer one is left out."""
+
+_VERBS = {
+    RAN: "bash shell exec_command shell_command run_shell_command powershell",
+    READ: "read read_file read_many_files view view_image",
+    EDITED: "edit write multiedit notebookedit apply_patch patch write_file replace create",
+    SEARCHED: "grep glob find ls rg grep_search search_file_content list_directory websearch web_search "
+    "google_web_search",
+}
+_VERB_OF_TOOL = {tool: verb for verb, tools in _VERBS.items() for tool in tools.split()}
+_SUBJECT_KEYS = "pattern query file_path filePath notebook_path path dir_path url description input"
+_PATCHED_FILE = re.compile(r"^\*\*\* (?:Add|Update|Delete) File: (.+)", re.MULTILINE)
+
+
+class Entry(NamedTuple):
+    """A message, a tool call, a call's result, or a note such as an error."""
+
+    kind: str
+    text: str
+    """For a call, its subject: the command, file or pattern."""
+    at: float = 0.0
+    id: str = ""
+    """Pairs a result with its call. A later entry of the same kind and id replaces an earlier one."""
+    verb: str = ""
+    failed: bool = False
+    key: tuple[int, int] = (0, 0)
+    """The position of its record in the log, and its index within the record."""
+
+
+class Page(NamedTuple):
+    """Consecutive entries, oldest first, with the positions from which to read on in each direction."""
+
+    entries: list[Entry]
+    start: int
+    end: int
+    has_more: bool
+    """Whether the log goes on in the direction in which this page was read."""
+
+
+class Log:
+    """A conversation that can be read from any position. Its methods block, and raise OSError."""
+
+    def before(self, position: int | None) -> Page:
+        """Return the page that ends at a position; None stands for the end of the log."""
+        raise NotImplementedError
+
+    def after(self, position: int) -> Page:
+        """Return the page that starts at a position."""
+        raise NotImplementedError
+
+
+class LogReplacedError(OSError):
+    """The log was truncated or replaced, so earlier positions mean nothing."""
+
+
+class Excerpt(Log):
+    """Entries that are already in memory."""
+
+    def __init__(self, entries: Iterable[Entry]) -> None:
+        self._entries = [entry._replace(key=(number, 0)) for number, entry in enumerate(entries)]
+
+    def before(self, position: int | None) -> Page:
+        """Return all entries before a position."""
+        entries = self._entries[:position]
+        return Page(entries, 0, len(entries), has_more=False)
+
+    def after(self, position: int) -> Page:
+        """Return all entries from a position on."""
+        return Page(self._entries[position:], position, len(self._entries), has_more=False)
+
+
+def placed(entries: Iterable[Entry], position: int, at: float) -> list[Entry]:
+    """Return the entries of one record with their keys and time, cut to size. Empty messages are dropped."""
+    return [
+        entry._replace(
+            text=_shorten(entry.text, TOOL_CHARS if entry.kind in {CALL, RESULT} else MESSAGE_CHARS),
+            key=(position, index),
+            at=at,
+        )
+        for index, entry in enumerate(entries)
+        if entry.text.strip() or entry.kind in {CALL, RESULT}
+    ]
+
+
+def _shorten(text: str, limit: int) -> str:
+    if len(text) <= limit:
+        return text
+    return f"{text[: limit // 2]}\n… {len(text) - limit:,} characters left out …\n{text[-limit // 2 :]}"
+
+
+def tool_call(call_id: str, tool: str, arguments: object) -> Entry:
+    """Describe a call by a verb and a subject."""
+    verb, subject = _VERB_OF_TOOL.get(tool.lower(), USED), _subject(arguments)
+    if (tool == "apply_patch" or subject.startswith("apply_patch")) and (files := _PATCHED_FILE.findall(subject)):
+        verb, subject = EDITED, "\n".join(files)
+    return Entry(CALL, f"{tool} {subject}".strip() if verb == USED else subject, id=call_id, verb=verb)
+
+
+def _subject(arguments: object) -> str:
+    if not isinstance(arguments, dict):
+        return arguments if isinstance(arguments, str) else ""
+    for value in (command_in(arguments), question_in(arguments), *map(arguments.get, _SUBJECT_KEYS.split())):
+        if value and isinstance(value, str):
+            return value
+    return json.dumps(arguments, ensure_ascii=False) if arguments else ""

@@ -1,0 +1,167 @@
+"""Pages through the agents' logs. A page takes bounded time and memory, whatever the size of the log."""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+from contextlib import closing, contextmanager
+
+from sot_tui.agents import claude, codex, copilot, gemini, opencode, pi
+from sot_tui.agents.sessions.session import at, moment, object_in
+from sot_tui.agents.transcripts.reading import records
+from sot_tui.agents.transcripts.reading.entries import Entry, Log, LogReplacedError, Page, placed
+from sot_tui.base.light_typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from typing import Any
+
+    Parser = Callable[[dict[str, Any]], Iterator[Entry]]
+
+PAGE_BYTES, PAGE_ROWS = 256 << 10, 20
+RECORD_BYTES = 4 << 20
+"""A longer record is skipped. Parsing one can take fifteen times its size."""
+
+_PARSERS: dict[str, Parser] = {
+    claude.TABLE.key: records.claude,
+    codex.TABLE.key: records.codex,
+    copilot.TABLE.key: records.copilot,
+    gemini.TABLE.key: records.gemini,
+    pi.TABLE.key: records.pi,
+}
+
+
+def is_readable(agent: str) -> bool:
+    """Tell whether we know the format of an agent's log."""
+    return agent in _PARSERS or agent == opencode.TABLE.key
+
+
+def open_log(agent: str, path: str, conversation: str) -> Log:
+    """Return the log of an agent that `is_readable`. Nothing is read yet."""
+    return JsonLines(path, _PARSERS[agent]) if agent in _PARSERS else OpencodeDatabase(path, conversation)
+
+
+@contextmanager
+def _open_regular(path: str) -> Iterator[tuple[int, os.stat_result]]:
+    try:
+        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY)  # a FIFO must not block us
+    except ValueError as error:
+        raise OSError(errno.EINVAL, "its path is not valid") from error
+    try:
+        status = os.fstat(descriptor)
+        if not stat.S_ISREG(status.st_mode):
+            raise OSError(errno.EINVAL, "it is not a regular file")
+        yield descriptor, status
+    finally:
+        os.close(descriptor)
+
+
+def position_of_line(path: str, line: int) -> int:
+    """Return the offset at which a line starts, counting from 1; the end of the file if it has fewer."""
+    offset, to_skip = 0, line - 1
+    with _open_regular(path) as (descriptor, _):
+        while chunk := os.pread(descriptor, PAGE_BYTES, offset):
+            if (count := chunk.count(b"\n")) >= to_skip:
+                return offset + len(chunk) - len(chunk.split(b"\n", to_skip)[-1])
+            offset, to_skip = offset + len(chunk), to_skip - count
+    return offset
+
+
+class JsonLines(Log):
+    """A file with one JSON record per line. Positions are byte offsets. A line counts once its newline is written."""
+
+    def __init__(self, path: str, parse: Parser) -> None:
+        self._path, self._parse = path, parse
+        self._inode = 0
+
+    def before(self, position: int | None) -> Page:
+        """Return the page that ends at a position, or at the end of the file."""
+        with _open_regular(self._path) as (descriptor, status):
+            self._check(status, position)
+            stop, size = status.st_size if position is None else position, PAGE_BYTES
+            while True:
+                offset = max(0, stop - size)
+                data = os.pread(descriptor, stop - offset, offset)
+                first, last = data.find(b"\n") + 1 if offset else 0, data.rfind(b"\n") + 1
+                if first < last or not offset:
+                    entries = self._entries(data[first:last], offset + first)
+                    return Page(entries, offset + first, offset + last, has_more=offset > 0)
+                if size >= RECORD_BYTES:  # the rest of this line is no valid record either
+                    return Page([], offset, offset + last if last else stop, has_more=True)
+                size *= 4
+
+    def after(self, position: int) -> Page:
+        """Return the page that starts at a position."""
+        with _open_regular(self._path) as (descriptor, status):
+            self._check(status, position)
+            size = PAGE_BYTES
+            while True:
+                data = os.pread(descriptor, max(0, min(size, status.st_size - position)), position)
+                last, has_more = data.rfind(b"\n") + 1, len(data) == size
+                if last or not has_more:
+                    return Page(self._entries(data[:last], position), position, position + last, has_more)
+                if size >= RECORD_BYTES:
+                    return Page([], position, position + size, has_more=True)
+                size *= 4
+
+    def _check(self, status: os.stat_result, position: int | None) -> None:
+        known, self._inode = self._inode, status.st_ino
+        if position is not None and (position > status.st_size or known not in {0, status.st_ino}):
+            raise LogReplacedError
+
+    def _entries(self, data: bytes, position: int) -> list[Entry]:
+        entries: list[Entry] = []
+        for line in data.split(b"\n"):
+            if line.startswith(b"{"):
+                record = object_in(line if line.isascii() else line.decode("utf-8", "replace").encode())
+                if found := list(self._parse(record)):
+                    entries += placed(found, position, moment(record.get("timestamp")))
+            position += len(line) + 1
+        return entries
+
+
+class OpencodeDatabase(Log):
+    """One conversation in opencode's SQLite database. Positions are the sequence numbers of its messages."""
+
+    _SELECT = (
+        "SELECT seq, type, CASE WHEN length(data) <= ? THEN CAST(data AS BLOB) ELSE x'' END FROM session_message "
+        "WHERE session_id = ? AND typeof(seq) = 'integer' AND "
+    )
+
+    def __init__(self, path: str, conversation: str) -> None:
+        self._path, self._conversation = path, conversation
+
+    def before(self, position: int | None) -> Page:
+        """Return the page that ends at a position, or at the newest message."""
+        entries, numbers, end = self._read("seq < ? ORDER BY seq DESC", 1 << 62 if position is None else position)
+        return Page(entries, min(numbers, default=0), end, len(numbers) == PAGE_ROWS)
+
+    def after(self, position: int) -> Page:
+        """Return the page that starts at a position."""
+        entries, numbers, end = self._read("seq >= ? ORDER BY seq", position)
+        has_more = len(numbers) == PAGE_ROWS
+        return Page(entries, position, max(numbers) + 1 if has_more else max(end, position), has_more)
+
+    def _read(self, clause: str, position: int) -> tuple[list[Entry], list[int], int]:
+        """Return entries, their rows' numbers, and where to go on: at the last answer while that is still changing."""
+        import sqlite3  # noqa: PLC0415  (only this agent needs it)
+        from urllib.parse import quote  # noqa: PLC0415  (as above)
+
+        entries: list[Entry] = []
+        numbers, last_answer = [], (-1, True)
+        if not stat.S_ISREG(os.stat(self._path).st_mode):
+            raise OSError(errno.EINVAL, "it is not a regular file")
+        try:
+            with closing(sqlite3.connect(f"file:{quote(self._path)}?mode=ro", uri=True, timeout=1)) as database:
+                values = (RECORD_BYTES, self._conversation, position, PAGE_ROWS)
+                for number, kind, raw in database.execute(f"{self._SELECT}{clause} LIMIT ?", values):
+                    data = object_in(raw)
+                    entries += placed(records.opencode(kind, data), number, moment(at(data, "time", "created"), 1000))
+                    numbers.append(number)
+                    if kind == "assistant":
+                        last_answer = max(last_answer, (number, bool(at(data, "time", "completed"))))
+        except sqlite3.Error as error:
+            raise OSError(errno.EIO, str(error)) from error
+        end = max(numbers, default=-1) + 1 if last_answer[1] else last_answer[0]
+        return sorted(entries, key=lambda entry: entry.key), numbers, end

@@ -1,0 +1,1 @@
+"""The conversation view: prompts and answers as Markdown, with tool calls folded."""

@@ -1,0 +1,288 @@
+"""A conversation with a scroll position and a search. Everything here blocks, and runs in the view's worker thread.
+
+The position is a block and a line offset from its top. Scrolling only changes the offset; `frame` then loads and renders
+just enough to resolve it. So no operation depends on the size of the log, except a search, which runs in slices.
+"""
+
+from __future__ import annotations
+
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.transcripts.reading import logs
+from sot_tui.agents.transcripts.reading.entries import ANSWER, NOTE, RESULT, Entry, Excerpt, LogReplacedError
+from sot_tui.screens.conversation.rendering import BLANK, Renderer
+from sot_tui.screens.conversation.values import Frame
+from sot_tui.screens.conversation.window import Block, Key, Window
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from textual.strip import Strip
+
+    from sot_tui.screens.conversation.values import Look, Transcript
+
+SLICE_SECS = 0.04
+"""After this long, a frame is returned as far as it is known."""
+EMPTY = "Nothing has been said yet."
+_MARKS = str.maketrans("", "", "*`")
+
+
+def _searchable(text: str) -> str:
+    """Return a text roughly as it reads once it is rendered."""
+    return " ".join(text.lower().translate(_MARKS).split())
+
+
+class Document:
+    """One open conversation."""
+
+    def __init__(self, transcript: Transcript, look: Look) -> None:
+        self._transcript, self._look = transcript, look
+        agent, path, conversation = transcript[:3]
+        self._window = Window(logs.open_log(agent, path, conversation) if path else Excerpt(transcript.excerpt))
+        self._renderer = Renderer(look, transcript.speaker)
+        self._rendered: dict[Block, list[Strip]] = {}
+        self._follows = True
+        self._key: Key = (0, 0)
+        self._offset = 0
+        self._visible: list[tuple[Block, int]] = []
+        """The block of each visible line, and the line's index in it."""
+        self._words, self._query = transcript.words, ""
+        self._match: tuple[Key, int] | None = None
+        self._search_state = ""
+        self._task: Iterator[None] | None = self._open_at_line() if transcript.line else None
+        """A jump or a search, which yields after each page."""
+        self._deadline = 0.0
+        if not path:
+            self.go_to_start()
+
+    # -- commands ------------------------------------------------------------------------------------------------------
+
+    def restyle(self, look: Look) -> None:
+        """Render for another size or theme."""
+        if (look.width, look.styles) != (self._look.width, self._look.styles):
+            self._renderer, self._rendered = Renderer(look, self._transcript.speaker), {}
+        self._look = look
+
+    def scroll(self, lines: int) -> None:
+        """Scroll down, or up for a negative number."""
+        if self._follows and lines < 0:
+            self.frame()
+            self._follows = not self._window.blocks
+        self._offset += lines
+
+    def go_to_start(self) -> None:
+        """Show the first message."""
+        self._window.move_to(0)
+        self._follows, self._key, self._offset, self._task = False, (0, 0), 0, None
+
+    def go_to_end(self) -> None:
+        """Show the last message, and follow new ones."""
+        if self._window.has_later:
+            self._window.move_to(None)
+        self._follows, self._task = True, None
+
+    def unfold_all(self, *, unfolded: bool) -> None:
+        """Unfold or fold all tool calls."""
+        self._window.unfold_all(unfolded=unfolded)
+
+    def toggle_at(self, y: int) -> None:
+        """Unfold or fold the calls whose summary is on a visible line."""
+        if y < len(self._visible) and self._visible[y][0].group and self._visible[y][1] == 0:
+            self._window.toggle(self._visible[y][0])
+            self._follows = False
+
+    # -- searching -----------------------------------------------------------------------------------------------------
+
+    def search(self, query: str) -> None:
+        """Go to the last match in the whole conversation. An empty query ends the search."""
+        self._query, self._match, self._task, self._search_state = _searchable(query), None, None, ""
+        self._words = (self._query,) if self._query else ()
+        self.next_match(-1)
+
+    def next_match(self, direction: int) -> None:
+        """Go to the next match, or to the previous one for -1."""
+        if self._query and self._task is None:
+            self._task, self._search_state = self._find(direction), "Searching …"
+
+    def _find(self, direction: int) -> Iterator[None]:
+        key, line = self._match or (None, 0)
+        if key is not None:
+            self._load(key)
+            further = [y for y in self._matching_lines(key)[::direction] if (y - line) * direction > 0]
+            if further:
+                self._show_match(key, further[0])
+                return
+        for entry in self._entries_from(key, direction):
+            if entry is None:
+                yield
+            elif entry.kind != RESULT and self._query in _searchable(f"{entry.verb} {entry.text}"):
+                self._load(entry.key)
+                block = self._block(entry.key)
+                if block.group and not block.is_open:
+                    self._window.toggle(block)
+                if self._block(entry.key).entry.key == entry.key:  # else it repeats an earlier entry
+                    self._show_match(entry.key, self._matching_lines(entry.key)[::direction][0])
+                    return
+        self._search_state = "No more matches" if self._match else "No matches"
+
+    def _entries_from(self, key: Key | None, direction: int) -> Iterator[Entry | None]:
+        """Yield the entries beyond a key in one direction, and None after each page."""
+        log = self._window.log
+        page = log.before(None) if key is None else log.after(key[0])
+        if key is None and direction > 0:
+            return
+        while True:
+            for entry in page.entries[::direction]:
+                if key is None or (entry.key > key if direction > 0 else entry.key < key):
+                    yield entry
+            if not (page.has_more if direction > 0 else page.start > 0):
+                return
+            yield None
+            page = log.after(page.end) if direction > 0 else log.before(page.start)
+
+    def _open_at_line(self) -> Iterator[None]:
+        key = (logs.position_of_line(self._transcript.path, self._transcript.line), 0)
+        self._window.move_to(key[0])
+        while self._window.has_later and not self._window.blocks:
+            self._window.load_later()
+            yield
+        if self._window.blocks:
+            key = self._window.blocks[0].entry.key
+            self._show_match(key, self._matching_lines(key)[0])
+
+    def _load(self, key: Key) -> None:
+        if not self._window.holds(key):
+            self._window.move_to(key[0])
+            self._window.load_later()
+            self._follows, self._key, self._offset, self._visible = False, key, 0, []
+        if not self._window.blocks:
+            raise LogReplacedError
+
+    def _block(self, key: Key) -> Block:
+        return self._window.blocks[self._window.index_of(key)]
+
+    def _matching_lines(self, key: Key) -> list[int]:
+        """Return the lines of a block that match. A phrase that was wrapped is found by its first word."""
+        block = self._block(key)
+        texts = list(enumerate(_searchable(line.text) for line in self._lines(block)))
+        texts = texts[1:] if block.group or not (block.is_open or block.entry.kind == NOTE) else texts  # its heading
+        for needle in (*self._words[:1], *" ".join(self._words).split()[:1]):
+            if lines := [y for y, text in texts if needle in text]:
+                return lines
+        return [0]
+
+    def _show_match(self, key: Key, line: int) -> None:
+        self._match, self._search_state = (key, line), ""
+        if not any(block.entry.key == key and y == line for block, y in self._visible):
+            self._follows, self._key, self._offset = False, key, line - self._look.height // 2
+
+    # -- drawing -------------------------------------------------------------------------------------------------------
+
+    def frame(self) -> Frame:
+        """Read what was appended, continue a search, and return the visible lines."""
+        self._deadline = monotonic() + SLICE_SECS
+        try:
+            return self._frame()
+        except OSError as error:
+            self._window.move_to(None)
+            self._follows, self._task, self._match, self._visible, self._search_state = True, None, None, [], ""
+            if isinstance(error, LogReplacedError):
+                return Frame(is_partial=True)
+            is_missing = isinstance(error, FileNotFoundError)
+            return self._notice(f"Its log {'is missing' if is_missing else f'cannot be read: {error.strerror}'}.")
+
+    def _frame(self) -> Frame:
+        window, height = self._window, self._look.height
+        while self._task is not None and monotonic() < self._deadline:
+            if next(self._task, True):
+                self._task = None
+        if self._follows:
+            window.load_later()
+            if window.has_later:  # so much was appended that it is quicker to start at the end again
+                window.move_to(None)
+        elif not window.has_later:
+            window.load_later()
+        is_complete = self._follows or self._fill(height)
+        if not self._follows and is_complete and len(self._visible) <= height and not window.has_later:
+            self._follows = True
+        if self._follows:
+            is_complete = self._fill_from_end(height)
+        is_partial = not is_complete or self._task is not None
+        if not window.blocks:
+            return Frame(is_partial=True) if is_partial else self._notice(EMPTY)
+        del self._visible[height:]
+        lines = tuple(self._lines(block)[y] for block, y in self._visible)
+        if is_complete:
+            self._trim()
+        places = [(block.entry.key, y) for block, y in self._visible]
+        match_line = places.index(self._match) if self._query and self._match in places else None
+        answer = next((block.entry.text for block, _ in reversed(self._visible) if block.entry.kind == ANSWER), "")
+        return Frame(lines, self._follows, answer, self._words, match_line, self._search_state, is_partial)
+
+    def _notice(self, text: str) -> Frame:
+        state = "No matches" if self._query else ""
+        return Frame(tuple(self._renderer.message(Entry(NOTE, text))), search_state=state)
+
+    def _lines(self, block: Block) -> list[Strip]:
+        if block not in self._rendered:
+            lines = [self._renderer.summary(block.group, block.failures, is_open=block.is_open)] if block.group else []
+            if block.is_open:
+                lines += self._renderer.call(block.entry, block.result)
+            self._rendered[block] = (lines or self._renderer.message(block.entry)) + [BLANK] * block.is_last
+        return self._rendered[block]
+
+    def _fill_from_end(self, height: int) -> bool:
+        """Put the last line at the bottom. Return False if time ran out."""
+        window = self._window
+        while not window.blocks and window.has_earlier:
+            window.load_earlier()
+            if not window.blocks and monotonic() > self._deadline:
+                return False
+        if not window.blocks:
+            self._visible = []
+            return True
+        last = window.blocks[-1]
+        self._key, self._offset = last.entry.key, len(self._lines(last)) - 1 - height
+        return self._fill(height, reads_on=False)
+
+    def _fill(self, height: int, *, reads_on: bool = True) -> bool:
+        """Collect the visible lines, and one more if the log goes on. Return False if time ran out."""
+        window = self._window
+        while True:
+            index, offset, self._visible = self._resolve()
+            needs_earlier = offset < 0 and window.has_earlier
+            needs_later = reads_on and len(self._visible) <= height
+            if needs_earlier or (needs_later and window.has_later):
+                if monotonic() > self._deadline:
+                    return False
+                (window.load_earlier if needs_earlier else window.load_later)()
+                continue
+            if window.blocks:
+                self._key, self._offset = window.blocks[index].entry.key, max(0, offset)
+            return True
+
+    def _resolve(self) -> tuple[int, int, list[tuple[Block, int]]]:
+        """Return the block at the top, the offset within it, and the lines from there on, as far as they are loaded."""
+        blocks = self._window.blocks
+        index, offset = self._window.index_of(self._key), self._offset
+        while offset < 0 and index > 0:
+            index -= 1
+            offset += len(self._lines(blocks[index]))
+        while index < len(blocks) - 1 and offset >= len(self._lines(blocks[index])):
+            offset -= len(self._lines(blocks[index]))
+            index += 1
+        lines: list[tuple[Block, int]] = []
+        for number in range(index, len(blocks)):
+            block, first = blocks[number], max(0, offset) if number == index else 0
+            count = len(self._lines(block)) - (number == len(blocks) - 1)  # no empty line after the last
+            lines += [(block, y) for y in range(first, min(count, first + self._look.height + 1 - len(lines)))]
+            if len(lines) > self._look.height:
+                break
+        return index, offset, lines
+
+    def _trim(self) -> None:
+        window = self._window
+        if self._visible:
+            window.trim(window.index_of(self._visible[0][0].entry.key), window.index_of(self._visible[-1][0].entry.key))
+        self._rendered = {block: self._rendered[block] for block in window.blocks if block in self._rendered}

@@ -1,0 +1,166 @@
+"""Renders entries to lines. Their text is untrusted: it yields no control character, link or markup."""
+
+from __future__ import annotations
+
+import os
+import time
+from io import StringIO
+from typing import TYPE_CHECKING, ClassVar
+
+from pygments.token import Comment, Generic, Keyword, Number, String
+from rich import markdown
+from rich.console import Console
+from rich.segment import Segment
+from rich.style import Style
+from rich.syntax import ANSISyntaxTheme, Syntax
+from rich.table import Table
+from rich.theme import Theme
+from textual.strip import Strip
+
+from sot_tui.agents.transcripts.reading import entries
+from sot_tui.screens import show
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from rich.console import ConsoleOptions, RenderResult
+
+    from sot_tui.agents.transcripts.reading.entries import Entry
+    from sot_tui.screens.conversation.values import Look
+
+MARKDOWN_CHARS = 30_000
+"""A longer message is shown as plain text, because rendering it would take seconds."""
+OUTPUT_LINES = 12
+INDENT = "  "
+BLANK = Strip([], 0)
+_NOUNS = {entries.READ: "file", entries.EDITED: "file", entries.RAN: "command", entries.SEARCHED: "time"}
+
+
+class _Heading(markdown.Heading):
+    LEVEL_ALIGN: ClassVar = {}
+
+
+class _Code(markdown.CodeBlock):
+    def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
+        roles = {Keyword: "keyword", String: "literal", Number: "literal", Comment: "note"}
+        roles |= {Generic.Inserted: "added", Generic.Deleted: "failed"}
+        theme = ANSISyntaxTheme({token: console.get_style(role) for token, role in roles.items()})
+        code = str(self.text).rstrip()
+        yield Syntax(code, self.lexer_name, theme=theme, word_wrap=True, padding=(0, 0, 0, len(INDENT)))
+
+
+class _Table(markdown.TableElement):
+    def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
+        for table in super().__rich_console__(console, options):
+            if isinstance(table, Table):
+                table.show_edge = False
+                for column in table.columns:
+                    column.overflow = "fold"
+            yield table
+
+
+class _Markdown(markdown.Markdown):
+    """Markdown as in a chat: line breaks are kept, and HTML and images are shown as text."""
+
+    elements: ClassVar = markdown.Markdown.elements | {
+        "heading_open": _Heading,
+        "fence": _Code,
+        "code_block": _Code,
+        "table_open": _Table,
+    }
+
+    def __init__(self, text: str) -> None:
+        super().__init__(text, hyperlinks=False)
+        for block in self.parsed:
+            if block.type == "html_block":
+                block.type = "code_block"
+            for token in block.children or ():
+                if token.type == "image":
+                    token.content = f"{token.content} ({token.attrs.get('src')})"
+                if token.type in {"html_inline", "image"} or token.markup == "autolink":
+                    token.type, token.tag, token.nesting, token.children = "text", "", 0, None
+                elif token.type == "softbreak":
+                    token.type = "hardbreak"
+                token.content = _inert(token.content)  # the parser has decoded entities such as &#x202e;
+
+
+def _inert(text: str) -> str:
+    return "\n".join(map(show.paragraph, text.replace("\r\n", "\n").split("\n")))
+
+
+class Renderer:
+    """Renders for one width and theme."""
+
+    def __init__(self, look: Look, speaker: str) -> None:
+        self._room, self._styles = max(4, look.width - len(INDENT)), look.styles
+        self._speakers = {entries.PROMPT: "You", entries.ANSWER: speaker, entries.MAIL: "Message"}
+        self._console = Console(file=StringIO(), width=self._room, theme=_theme(look.styles), legacy_windows=False)
+
+    def message(self, entry: Entry) -> list[Strip]:
+        """Render a message under its speaker and time, or a note."""
+        if entry.kind == entries.NOTE:
+            return self._plain(entry.text, "failed" if entry.failed else "note")
+        name = Segment(self._speakers[entry.kind], self._styles["agent" if entry.kind == entries.ANSWER else "you"])
+        heading = Strip([name, Segment(_clock_time(entry.at), self._styles["note"])])
+        if len(entry.text) > MARKDOWN_CHARS:
+            return [heading, *self._plain(entry.text)]
+        lines = self._console.render_lines(_Markdown(_inert(entry.text)), pad=False)
+        body = [Strip([Segment(INDENT), *line]) for line in lines]
+        filled = [number for number, line in enumerate(body) if line.text.strip()]
+        return [heading, *(body[filled[0] : filled[-1] + 1] if filled else self._plain(entry.text))]
+
+    def summary(self, calls: Sequence[Entry], failures: int, *, is_open: bool) -> Strip:
+        """Render consecutive calls as one line, such as "▸ Read 4 files · Ran pytest -q"."""
+        subjects: dict[str, list[str]] = {}
+        for call in calls:
+            has_files = _NOUNS.get(call.verb) == "file"
+            known = subjects.setdefault(call.verb, [])
+            known += [path for path in call.text.split("\n") if path not in known] if has_files else [call.text]
+        text = f"{'▾' if is_open else '▸'} {' · '.join(_describe(*item) for item in subjects.items())}"
+        failed = f" · {failures} failed" if failures else ""
+        text = show.fit(show.plain(text), self._room - len(failed)).rstrip()
+        return Strip([Segment(INDENT + text, self._styles["tool"]), Segment(failed, self._styles["failed"])])
+
+    def call(self, call: Entry, result: Entry | None) -> list[Strip]:
+        """Render an unfolded call, with the start and end of its output."""
+        lines = self._plain(f"{call.verb} {call.text}", "failed" if result and result.failed else "", depth=2)
+        output = self._plain(result.text, "note", depth=3) if result and result.text.strip() else []
+        if len(output) > OUTPUT_LINES + 1:
+            output[OUTPUT_LINES // 2 : -OUTPUT_LINES // 2] = self._plain("…", "note", depth=3)
+        return lines + output
+
+    def _plain(self, text: str, role: str = "", depth: int = 1) -> list[Strip]:
+        room, style = self._room - len(INDENT) * (depth - 1), self._styles.get(role)
+        lines = (line for paragraph in _inert(text.rstrip()).split("\n") for line in show.folded(paragraph, room))
+        return [Strip([Segment(INDENT * depth + line, style)]) for line in lines]
+
+
+def _describe(verb: str, subjects: list[str]) -> str:
+    if len(subjects) > 1:
+        return f"{verb} {show.counted(len(subjects), _NOUNS.get(verb, 'tool'))}"
+    subject = os.path.basename(subjects[0]) if _NOUNS.get(verb) == "file" else subjects[0]
+    return " ".join([verb, *subject.split()])
+
+
+def _clock_time(at: float) -> str:
+    if not at:
+        return ""
+    local = time.localtime(at)
+    return time.strftime(", %H:%M" if local[:3] == time.localtime()[:3] else ", %Y-%m-%d %H:%M", local)
+
+
+def _theme(styles: Mapping[str, Style]) -> Theme:
+    bold, note = Style(bold=True), styles["note"]
+    own = {f"h{level}": bold for level in range(2, 7)} | {
+        "code": styles["literal"],
+        "code_block": Style(),
+        "block_quote": styles["tool"] + Style(italic=True),
+        "list": Style(),
+        "item.number": Style(),
+        "hr": note,
+        "link": Style(underline=True),
+        "link_url": note,
+        "table.border": note,
+        "table.header": bold,
+    }
+    return Theme({**styles, **{f"markdown.{name}": style for name, style in own.items()}})

@@ -1,0 +1,265 @@
+"""The widget that shows a conversation.
+
+It holds only the visible lines. Keys and the mouse queue commands for a `Document`, which a worker runs in a thread, one
+batch at a time, and which answers with the next frame.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from typing import TYPE_CHECKING, ClassVar
+
+from rich.style import Style
+from textual.message import Message
+from textual.strip import Strip
+from textual.widget import Widget
+
+from sot_tui.screens import actions, show
+from sot_tui.screens.conversation.values import Frame, Look
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from textual import events
+    from textual.binding import BindingType
+    from textual.selection import Selection
+    from textual.timer import Timer
+
+    from sot_tui.screens.conversation.document import Document
+    from sot_tui.screens.conversation.values import Transcript
+
+    Command = Callable[[Document], object]
+
+POLL_SECS = 0.5
+WHEEL_LINES = 3
+_ROLES = ("you", "agent", "tool", "note", "failed", "added", "literal", "keyword")
+_WITHOUT_COLOUR = {
+    "match": Style(underline=True),
+    "current": Style(reverse=True, bold=True),
+    "selected": Style(reverse=True),
+}
+
+
+def _run(
+    document: Document | None, transcript: Transcript, look: Look, commands: list[Command]
+) -> tuple[Document, Frame]:
+    from sot_tui.screens.conversation.document import Document  # noqa: PLC0415  (too slow for the first frame)
+
+    document = document or Document(transcript, look)
+    document.restyle(look)
+    for command in commands:
+        command(document)
+    return document, document.frame()
+
+
+class ConversationView(Widget, can_focus=True):
+    """A conversation, newest at the bottom. It follows new messages unless the user has scrolled up."""
+
+    BINDINGS: ClassVar[list[BindingType]] = [*actions.bindings(actions.Where.LINES)]
+    COMPONENT_CLASSES: ClassVar[set[str]] = {f"conversation--{role}" for role in (*_ROLES, *_WITHOUT_COLOUR)}
+    DEFAULT_CSS = """
+    ConversationView { height: 1fr; width: 1fr; }
+    ConversationView > .conversation--you { color: $state-you; text-style: bold; }
+    ConversationView > .conversation--agent { color: $primary; text-style: bold; }
+    ConversationView > .conversation--tool { color: $second; }
+    ConversationView > .conversation--note { color: $faint; }
+    ConversationView > .conversation--failed { color: $state-error; }
+    ConversationView > .conversation--added { color: $state-done; }
+    ConversationView > .conversation--literal { color: $literal; }
+    ConversationView > .conversation--keyword { color: $primary; }
+    ConversationView > .conversation--selected { background: #3b5b85; color: #f5f7fa; }
+    ConversationView > .conversation--match { background: #0d6a76; color: #f5f7fa; }
+    ConversationView > .conversation--current { background: #9fe2e8; color: #101014; }
+    """
+
+    class Changed(Message):
+        """It has left or reached the end, or its search has a new result."""
+
+    class ScrolledPastEnd(Message):
+        """The user scrolled down although the end was already visible."""
+
+    def __init__(self, *, id: str | None = None) -> None:  # noqa: A002  (Textual's own name)
+        super().__init__(id=id)
+        self.transcript: Transcript | None = None
+        self.frame = Frame()
+        self.unfolded = False
+        self._document: Document | None = None
+        self._commands: list[Command] = []
+        self._is_stale = self._is_updating = False
+        self._role_styles: dict[str, Style] = {}
+        self._poll: Timer | None = None
+
+    def show(self, transcript: Transcript | None, *, is_growing: bool = False) -> None:
+        """Show a conversation, or check the same one for new messages. One that `is_growing` is polled."""
+        if transcript != self.transcript:
+            self.transcript, self._document, self._commands = transcript, None, []
+            self._set_frame(Frame())
+            if unfolded := self.unfolded:
+                self._commands.append(lambda document: document.unfold_all(unfolded=unfolded))
+        if transcript and is_growing:
+            self._poll = self._poll or self.set_interval(POLL_SECS, self._request)
+        elif self._poll:
+            self._poll.stop()
+            self._poll = None
+        self._request()
+
+    def _request(self, *commands: Command) -> None:
+        if self.transcript is None:
+            return
+        self._commands += commands
+        self._is_stale = True
+        if not self._is_updating:
+            self._is_updating = True
+            self.run_worker(self._update, exit_on_error=False)
+
+    async def _update(self) -> None:
+        try:
+            while self._is_stale and (transcript := self.transcript) and self.size.area:
+                self._is_stale, commands, self._commands = False, self._commands, []
+                look, before = Look(*self.size, self._styles_by_role()), self._document
+                document, frame = await asyncio.to_thread(_run, before, transcript, look, commands)
+                if transcript is self.transcript and before is self._document:
+                    self._document = document
+                    self._is_stale |= frame.is_partial
+                    self._set_frame(frame)
+        finally:
+            self._is_updating = False
+
+    def _set_frame(self, frame: Frame) -> None:
+        before, self.frame = self.frame, frame
+        if frame != before:
+            if self.is_attached and self.text_selection is not None and frame.lines[:1] != before.lines[:1]:
+                self.screen.clear_selection()
+            self.refresh()
+        if (frame.at_end, frame.search_state) != (before.at_end, before.search_state):
+            self.post_message(self.Changed())
+
+    def _styles_by_role(self) -> dict[str, Style]:
+        if not self._role_styles:
+            for role in (*_ROLES, *_WITHOUT_COLOUR):
+                style = self.get_component_rich_style(f"conversation--{role}", partial=True)
+                self._role_styles[role] = _WITHOUT_COLOUR.get(role, style) if self.app.native_ansi_color else style
+        return self._role_styles
+
+    def notify_style_update(self) -> None:
+        """Render again in the colours of another theme."""
+        super().notify_style_update()
+        self._role_styles = {}
+        self._request()
+
+    def on_resize(self) -> None:
+        """Render for the new size."""
+        self._request()
+
+    on_show = on_resize
+
+    # -- painting ------------------------------------------------------------------------------------------------------
+
+    @property
+    def text(self) -> str:
+        """Return the visible text."""
+        return "\n".join(line.text.rstrip() for line in self.frame.lines)
+
+    def render_line(self, y: int) -> Strip:
+        """Return a visible line, with matches and the selection highlighted."""
+        width, base = self.size.width, self.rich_style
+        if y >= len(self.frame.lines):
+            return Strip.blank(width, base)
+        line = self.frame.lines[y].apply_style(base)
+        text = line.text
+        for start, end, role in self._highlights(text, y):
+            left, right = show.width(text[:start]), show.width(text[:end])
+            over = self._styles_by_role()[role]
+            marked = [part._replace(style=(part.style or base) + over) for part in line.crop(left, right)]
+            line = Strip.join([line.crop(0, left), Strip(marked), line.crop(right)])
+        return line.adjust_cell_length(width, base).apply_offsets(0, y)
+
+    def _highlights(self, text: str, y: int) -> list[tuple[int, int, str]]:
+        role = "current" if y == self.frame.match_line else "match"
+        matches = (match for word in self.frame.words for match in re.finditer(re.escape(word), text, re.IGNORECASE))
+        spans = [(match.start(), match.end(), role) for match in matches]
+        if self.text_selection is not None and (span := self.text_selection.get_span(y)):
+            spans.append((span[0], len(text) if span[1] == -1 else span[1], "selected"))
+        return spans
+
+    def get_selection(self, selection: Selection) -> tuple[str, str] | None:
+        """Return the text that the mouse has selected."""
+        spans = ((line, selection.get_span(y)) for y, line in enumerate(self.text.split("\n")))
+        return "\n".join(line[span[0] : None if span[1] == -1 else span[1]] for line, span in spans if span), "\n"
+
+    def selection_updated(self, selection: Selection | None) -> None:
+        """Paint the selection."""
+        del selection
+        self.refresh()
+
+    @property
+    def selected_text(self) -> str:
+        """Return the text that the mouse has selected, if any."""
+        selected = self.text_selection and self.get_selection(self.text_selection)
+        return selected[0] if selected else ""
+
+    @property
+    def text_to_copy(self) -> str:
+        """Return the selection, else the source of the lowest visible answer, else all that is visible."""
+        return self.selected_text or show.written(self.frame.answer) or self.text
+
+    # -- keys and mouse ------------------------------------------------------------------------------------------------
+
+    def step(self, lines: int) -> None:
+        """Scroll down, or up for a negative number."""
+        if lines > 0 and self.frame.at_end and not self._commands:
+            self.post_message(self.ScrolledPastEnd())
+        self._request(lambda document: document.scroll(lines))
+
+    def action_up(self) -> None:
+        """Scroll up one line."""
+        self.step(-1)
+
+    def action_down(self) -> None:
+        """Scroll down one line."""
+        self.step(1)
+
+    def action_page_up(self) -> None:
+        """Scroll up one page."""
+        self.step(-max(1, self.size.height - 1))
+
+    def action_page_down(self) -> None:
+        """Scroll down one page."""
+        self.step(max(1, self.size.height - 1))
+
+    def action_first(self) -> None:
+        """Go to the first message."""
+        self._request(lambda document: document.go_to_start())
+
+    def action_last(self) -> None:
+        """Go to the last message."""
+        self._request(lambda document: document.go_to_end())
+
+    def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
+        """Scroll up."""
+        event.stop()
+        self.step(-WHEEL_LINES)
+
+    def on_mouse_scroll_down(self, event: events.MouseScrollDown) -> None:
+        """Scroll down."""
+        event.stop()
+        self.step(WHEEL_LINES)
+
+    def on_click(self, event: events.Click) -> None:
+        """Unfold or fold the tool calls that were clicked."""
+        if not self.selected_text and (offset := event.get_content_offset(self)):
+            self._request(lambda document: document.toggle_at(offset.y))
+
+    def toggle_tool_calls(self) -> None:
+        """Unfold or fold all tool calls."""
+        unfolded = self.unfolded = not self.unfolded
+        self._request(lambda document: document.unfold_all(unfolded=unfolded))
+
+    def search(self, query: str) -> None:
+        """Go to the last match. An empty query ends the search."""
+        self._request(lambda document: document.search(query))
+
+    def next_match(self, direction: int) -> None:
+        """Go to the next match, or to the previous one for -1."""
+        self._request(lambda document: document.next_match(direction))

@@ -1,0 +1,130 @@
+"""The part of a conversation that is in memory, grouped into the blocks that are drawn."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from itertools import groupby
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.transcripts.reading.entries import CALL, RESULT
+from sot_tui.base.light_typing import NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from sot_tui.agents.transcripts.reading.entries import Entry, Log, Page
+
+Key = tuple[int, int]
+
+MARGIN_BLOCKS = 30
+"""Blocks that are kept on each side of the visible ones."""
+GROUP_CALLS = 100
+"""A longer run of calls is folded into several lines, so that one line never needs the whole log."""
+
+
+class Block(NamedTuple):
+    """A message, a folded group of calls, or one call of an unfolded group."""
+
+    entry: Entry
+    group: tuple[Entry, ...] = ()
+    """The calls whose summary line it starts with."""
+    failures: int = 0
+    is_open: bool = False
+    result: Entry | None = None
+    is_last: bool = True
+    """Whether an empty line follows it."""
+
+
+class Window:
+    """A contiguous part of a log. It grows by pages and is trimmed around what is visible."""
+
+    def __init__(self, log: Log) -> None:
+        self.log = log
+        self.blocks: list[Block] = []
+        self.has_earlier, self.has_later = True, False
+        self.unfolded = False
+        self._toggled: set[Key] = set()
+        """Calls whose group is folded the other way than the rest."""
+        self._entries: dict[Key, Entry] = {}
+        self._start: int | None = None
+        self._end: int | None = None
+
+    def move_to(self, position: int | None) -> None:
+        """Drop all entries, and read on from a position; None is the end of the log."""
+        self._entries, self.blocks = {}, []
+        self._start = self._end = position
+        self.has_earlier, self.has_later = position != 0, position is not None
+
+    def holds(self, key: Key) -> bool:
+        """Tell whether an entry is in memory."""
+        return key in self._entries
+
+    def load_earlier(self) -> None:
+        """Add the page before the first entry."""
+        page = self.log.before(self._start)
+        self._start, self.has_earlier = page.start, page.has_more
+        self._end = page.end if self._end is None else self._end
+        self._add(page)
+
+    def load_later(self) -> None:
+        """Add the page after the last entry."""
+        if self._end is not None:
+            page = self.log.after(self._end)
+            self._end, self.has_later = page.end, page.has_more
+            self._add(page)
+
+    def _add(self, page: Page) -> None:
+        if page.entries:
+            self._entries.update((entry.key, entry) for entry in page.entries)
+            self._regroup()
+
+    def trim(self, first: int, last: int) -> None:
+        """Drop what is far from the blocks with these indices. Records are kept or dropped whole."""
+        before = len(self._entries)
+        if first > 2 * MARGIN_BLOCKS:
+            start = self._start = self.blocks[first - MARGIN_BLOCKS].entry.key[0]
+            self._entries = {key: entry for key, entry in self._entries.items() if key[0] >= start}
+            self.has_earlier = True
+        if last + 2 * MARGIN_BLOCKS < len(self.blocks):
+            end = self.blocks[last + MARGIN_BLOCKS].entry.key[0]
+            if end > self.blocks[last].entry.key[0]:
+                self._entries = {key: entry for key, entry in self._entries.items() if key[0] < end}
+                self._end, self.has_later = end, True
+        if len(self._entries) != before:
+            self._regroup()
+
+    def index_of(self, key: Key) -> int:
+        """Return the index of the block that shows an entry."""
+        return max(0, bisect_right(self.blocks, key, key=lambda block: block.entry.key) - 1)
+
+    def unfold_all(self, *, unfolded: bool) -> None:
+        """Unfold or fold every group of calls."""
+        self.unfolded, self._toggled = unfolded, set()
+        self._regroup()
+
+    def toggle(self, block: Block) -> None:
+        """Unfold or fold the group that starts with a block."""
+        keys = {call.key for call in block.group}
+        self._toggled = self._toggled - keys if self._toggled & keys else self._toggled | keys
+        self._regroup()
+
+    def _regroup(self) -> None:
+        latest: dict[object, Entry] = {}
+        for key, entry in sorted(self._entries.items()):
+            name = (entry.kind, entry.id) if entry.id else key
+            latest[name] = entry._replace(key=latest[name].key) if name in latest else entry
+        shown = (entry for entry in latest.values() if entry.kind != RESULT)
+        self.blocks = []
+        for is_call, run in groupby(shown, lambda entry: entry.kind == CALL):
+            self.blocks += self._call_blocks(tuple(run), latest) if is_call else map(Block, run)
+
+    def _call_blocks(self, calls: tuple[Entry, ...], latest: dict[object, Entry]) -> Iterator[Block]:
+        for start in range(0, len(calls), GROUP_CALLS):
+            group = calls[start : start + GROUP_CALLS]
+            results = [latest.get((RESULT, call.id)) for call in group]
+            failures = sum(result.failed for result in results if result)
+            if self.unfolded == any(call.key in self._toggled for call in group):
+                yield Block(group[0], group, failures)
+                continue
+            for call, result in zip(group, results, strict=True):
+                yield Block(call, group if call is group[0] else (), failures, True, result, call is group[-1])

@@ -1,0 +1,83 @@
+"""Brings the tmux pane of a session into view.
+
+Pane ids and sockets come from other processes' environments, where they may be stale, inherited or made up. So they are
+validated, and the pane must really hold the session.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import stat
+
+from sot_tui.agents.sessions.tmux_panes import TIMEOUT_SECS, socket_in
+from sot_tui.base import processes
+from sot_tui.base.light_typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.agents.sessions.session import Session
+
+
+class TmuxError(Exception):
+    """The pane cannot be reached. The message says why."""
+
+
+def has_pane(session: Session) -> bool:
+    """Tell whether a session names a well-formed pane and socket."""
+    socket = session.tmux_socket
+    return bool(re.fullmatch(r"%[0-9]{1,9}", session.pane)) and socket.startswith("/") and socket.isprintable()
+
+
+def attach_command(session: Session) -> list[str]:
+    """Return the command that attaches a terminal to a session's pane."""
+    return ["tmux", "-S", session.tmux_socket, "attach", "-t", session.pane]
+
+
+def is_same_server(session: Session, environ: Mapping[str, str]) -> bool:
+    """Tell whether a process with this environment runs in the session's tmux server."""
+    own = socket_in(environ.get("TMUX", ""))
+    return bool(own) and os.path.realpath(own) == os.path.realpath(session.tmux_socket)
+
+
+def select(session: Session) -> None:
+    """Make a session's pane the current one of its tmux session; raises TmuxError."""
+    _verify(session)
+    _tmux(session, "select-window", "-t", session.pane, ";", "select-pane", "-Z", "-t", session.pane)
+
+
+def switch_client(session: Session) -> None:
+    """Switch the tmux client that shows this process to a session's pane; raises TmuxError."""
+    _tmux(session, "switch-client", "-Z", "-t", session.pane)
+
+
+def _verify(session: Session) -> None:
+    if not has_pane(session):
+        raise TmuxError("its tmux pane is not known")
+    try:
+        status = os.stat(session.tmux_socket)
+    except OSError as error:
+        raise TmuxError("its tmux server is gone") from error
+    if not stat.S_ISSOCK(status.st_mode) or status.st_uid != os.getuid():
+        raise TmuxError("its tmux server is not yours")
+    reply = _tmux(session, "display-message", "-p", "-t", session.pane, "#{pane_id} #{pane_pid} #{pane_tty}")
+    pane, pid, terminal = [*reply.split(), "", "", ""][:3]
+    owners = {str(other) for other in (session.pid, *processes.above(session.pid))} if session.pid else {pid}
+    if pane != session.pane or not (terminal == f"/dev/{session.terminal}" or pid in owners):
+        raise TmuxError("it is not in that tmux pane any more")
+
+
+def _tmux(session: Session, *words: str) -> str:
+    import subprocess  # noqa: PLC0415  (too slow for the hooks, which load this package)
+
+    command = ["tmux", "-S", session.tmux_socket, *words]
+    try:
+        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT_SECS, check=False)
+    except subprocess.TimeoutExpired as error:
+        raise TmuxError("tmux does not answer") from error
+    except OSError as error:
+        raise TmuxError(f"tmux could not be started: {error.strerror}") from error
+    if done.returncode:
+        raise TmuxError(f"tmux says: {done.stderr.decode(errors='replace').strip()[:200]}")
+    return done.stdout.decode(errors="replace")

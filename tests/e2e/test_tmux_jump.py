@@ -1,0 +1,55 @@
+"""Going to a session's pane, in a tmux server of the test's own."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+
+import pytest
+
+from sot_tui.agents.sessions.session import Session
+from sot_tui.session import tmux_jump
+
+
+@pytest.fixture
+def tmux(comm_home):
+    def run(*words):
+        command = ["tmux", "-S", run.socket, "-f", "/dev/null", *words]
+        return subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip()
+
+    run.socket = str(comm_home.parent / "tmux")
+    run("new-session", "-d", "cat", ";", "new-window", "-d", "cat")
+    yield run
+    run("kill-server")
+
+
+@pytest.fixture
+def session(tmux):
+    pid = int(tmux("display-message", "-p", "-t", "%1", "#{pane_pid}"))
+    return Session("claude", "s", pid=pid, pane="%1", tmux_socket=tmux.socket)
+
+
+def test_select_when_the_session_is_in_its_pane_then_that_becomes_current(tmux, session):
+    tmux_jump.select(session)
+    assert tmux("display-message", "-p", "#{pane_id}") == "%1"
+    assert tmux_jump.is_same_server(session, {"TMUX": f"{tmux.socket},12,0"})
+    assert not tmux_jump.is_same_server(session, {"TMUX": f"{tmux.socket}2,12,0"})
+
+
+@pytest.mark.parametrize(
+    ("change", "why"),
+    [
+        ({"pane": "%1 ; kill-server"}, "not known"),
+        ({"pane": "%1\n"}, "not known"),
+        ({"tmux_socket": "relative"}, "not known"),
+        ({"tmux_socket": __file__}, "not yours"),
+        ({"tmux_socket": f"{__file__}.gone"}, "is gone"),
+        ({"pane": "%9"}, "any more|find pane"),
+        ({"pid": os.getpid()}, "any more"),
+    ],
+    ids=["command", "newline", "relative", "no socket", "gone", "closed pane", "reused pane"],
+)
+def test_select_when_pane_or_socket_is_wrong_then_nothing_moves(tmux, session, change, why):
+    with pytest.raises(tmux_jump.TmuxError, match=why):
+        tmux_jump.select(session._replace(**change))
+    assert tmux("display-message", "-p", "#{pane_id}") == "%0"
