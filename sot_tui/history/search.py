@@ -1,4 +1,4 @@
-"""Finds the conversations in which one message holds all of some words, and reads one around that place.
+"""Finds the conversations in which one message holds all of some words.
 
 Case is ignored, and a word may be part of a longer one. A line is parsed only if its bytes may hold the words.
 """
@@ -6,7 +6,6 @@ Case is ignored, and a word may be part of a longer one. A line is parsed only i
 from __future__ import annotations
 
 import re
-from collections import deque
 
 from sot_tui.agents.conversations import is_id
 from sot_tui.agents.sessions.session import moment
@@ -20,7 +19,7 @@ if TYPE_CHECKING:
 
     from sot_tui.history.files import Archive, File
 
-EXCERPT_CHARS, MESSAGE_CHARS, PREVIEW_CHARS = 200, 20_000, 300_000
+EXCERPT_CHARS = 200
 _HEAD_BYTES = 1 << 18
 """Bytes at a file's beginning that are kept for its folder and its first prompt."""
 _AHEAD_SHARE, _AHEAD_BYTES = 500, 5 << 20
@@ -150,21 +149,3 @@ def cut(text: str, words: tuple[str, ...], chars: int, lead: int) -> str:
 def excerpt(text: str, words: tuple[str, ...] = ()) -> str:
     """Return one line of a text, with the first word in it."""
     return " ".join(cut(text, words if len(text) > EXCERPT_CHARS else (), EXCERPT_CHARS, 40).split())
-
-
-def preview(archive: Archive, hit: Hit, words: tuple[str, ...]) -> list[Said]:
-    """Return the messages around a hit. One without a kind says that more were left out."""
-    kept: deque[Said] = deque()
-    chars, before, after = 0, [], []
-    for said in said_in(hit.file, archive.lines(hit.file)):
-        if said.kind not in events.SAID or (said.kind == events.NAME and said.line != hit.line):
-            continue
-        if chars > PREVIEW_CHARS:
-            after = [Said("", "Later messages are not shown", 0, "")]
-            break
-        kept.append(said._replace(text=cut(said.text, words, MESSAGE_CHARS, MESSAGE_CHARS // 2)))
-        chars += len(kept[-1].text) + 40
-        while said.line <= hit.line and chars > PREVIEW_CHARS // 2:
-            chars -= len(kept.popleft().text) + 40
-            before = [Said("", "Earlier messages are not shown", 0, "")]
-    return [*before, *kept, *after]

@@ -20,7 +20,7 @@ class Where(Enum):
     EVERYWHERE = "everywhere"
     LINES = "in a list"
     NAV = "in the list of agents"
-    ROW = "while you look at a terminal"
+    ROW = "while you read a terminal or a conversation"
     WALL = "on the wall"
     CHANGES = "in an agent's changes"
     COMMENT = "while you write a comment"
@@ -47,7 +47,7 @@ class Where(Enum):
     ACCOUNT = "while you choose an account"
     HELP = "in the help"
     FILTER = "while you type a filter"
-    HITS = "while you search a terminal"
+    HITS = "while you search a terminal or a conversation"
     WORDS = "while you search messages"
 
 
@@ -71,6 +71,8 @@ _KEYS = "Show the keys that work here."
 _DRAFTS = "Show drafts, and prompts or messages that could not be sent."
 _NEW_LINE = "Start a new line."
 _EDITOR = "Continue writing in your editor."
+_SWITCH = "Switch between the agent's terminal and its conversation."
+_TOOL_CALLS = "Unfold or fold the tool calls in the conversation."
 _RECOVER = "Clear a lock that a dead process has left on the address book."
 
 TABLE = (
@@ -83,7 +85,9 @@ TABLE = (
         writes=True,
         each=True,
     ),
-    Action(Where.NAV, "open", ("enter",), "type", "Type in the agent's terminal. Without one, open its messages."),
+    Action(
+        Where.NAV, "open", ("enter",), "type", "Type in its terminal, or go to its tmux pane. Else open its messages."
+    ),
     Action(
         Where.NAV,
         "go_on",
@@ -109,18 +113,20 @@ TABLE = (
         "Prompt this agent or all marked ones, or answer it. A shell or a peer gets a message.",
         writes=True,
     ),
+    Action(Where.NAV, "switch_view", ("t",), "conversation", _SWITCH),
     Action(Where.NAV, "unsent", ("u",), "drafts", _DRAFTS),
     Action(
         Where.NAV, "open_mail", ("m",), "messages", 'Read this agent\'s messages, or your own if "You" is selected.'
     ),
-    Action(Where.NAV, "wall", ("w",), "wall", "Watch up to nine terminals side by side."),
+    Action(Where.NAV, "wall", ("w",), "wall", "Watch up to nine agents side by side."),
     Action(
         Where.NAV, "filter", ("slash",), "filter", "Filter the list: any text, is:needs, state:idle, host:name, !not."
     ),
     Action(Where.NAV, "end", ("x",), "end", "End the agent, or remove an ended one. Asks first.", writes=True),
     Action(Where.NAV, "aside", ("z",), "snooze", "Snooze it until something changes, or undo that.", writes=True),
-    Action(Where.NAV, "look", ("v",), "scroll back", "Scroll, search and copy in its terminal, without typing."),
+    Action(Where.NAV, "look", ("v",), "scroll back", "Scroll, search and copy in its terminal or conversation."),
     Action(Where.NAV, "to_terminal", ("right",), "", "Same as v."),
+    Action(Where.NAV, "tool_calls", ("O",), "", _TOOL_CALLS),
     Action(Where.NAV, "zoom", ("Z",), "full screen", "Type in its terminal on the full screen."),
     Action(Where.NAV, "shell", ("exclamation_mark",), "shell", "Open a shell in this agent's folder.", writes=True),
     Action(Where.NAV, "details", ("I",), "details", "Show details: why it has this status, and since when."),
@@ -139,9 +145,11 @@ TABLE = (
     Action(Where.NAV, "pushes", ("P",), "", "Set up push notifications to your phone. Asks first.", writes=True),
     Action(Where.NAV, "recover", ("ctrl+r",), "", _RECOVER),
     Action(Where.NAV, "back", ("escape",), "", "Clear the filter, or else the marks."),
-    Action(Where.ROW, "type", ("enter", "i"), "type", "Type in this terminal.", writes=True),
-    Action(Where.ROW, "search", ("slash",), "search", "Search the terminal and its history."),
-    Action(Where.ROW, "copy_text", ("y",), "copy", "Copy the selected text, or all that is shown."),
+    Action(Where.ROW, "type", ("enter", "i"), "type", "Type in this terminal, or go to its tmux pane.", writes=True),
+    Action(Where.ROW, "search", ("slash",), "search", "Search the terminal and its history, or the conversation."),
+    Action(Where.ROW, "copy_text", ("y",), "copy", "Copy the selection, else the screen or the last visible answer."),
+    Action(Where.ROW, "tool_calls", ("O",), "tool calls", _TOOL_CALLS),
+    Action(Where.ROW, "switch_view", ("t",), "conversation", _SWITCH),
     Action(Where.ROW, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
     Action(Where.ROW, "end", ("x",), "end", "End the agent, or remove an ended one. Asks first.", writes=True),
     Action(Where.ROW, "open_mail", ("m",), "messages", "Read this agent's messages."),
@@ -155,7 +163,7 @@ TABLE = (
         "back",
         "Scroll to the end; then go back to the list.",
     ),
-    Action(Where.WALL, "open", ("enter",), "type", "Type in the selected terminal; leaving it brings you back here."),
+    Action(Where.WALL, "open", ("enter",), "type", "Type in the terminal, or read the conversation; then come back."),
     Action(Where.WALL, "left", ("left", "shift+tab"), "select", "Select the previous terminal."),
     Action(Where.WALL, "right", ("right", "tab"), "", "Select the next terminal."),
     Action(Where.WALL, "up", ("up", "k"), "", "Select the terminal above."),
@@ -244,6 +252,8 @@ TABLE = (
     Action(Where.HISTORY, "finished", ("W",), "finished work", "Show the work that was finished today and this week."),
     Action(Where.HISTORY, "conversations", ("h",), "history", "Search all conversations."),
     Action(Where.HISTORY, "copy", ("y",), "copy id", "Copy the conversation's id."),
+    Action(Where.HISTORY, "tool_calls", ("O",), "tool calls", _TOOL_CALLS),
+    Action(Where.HISTORY, "headless", ("full_stop",), "headless", "Show or hide runs by scripts, such as claude -p."),
     Action(Where.HISTORY, "reload", ("R",), "", "Read the conversations again."),
     Action(Where.HISTORY, "back", ("escape",), "back", "Go back."),
     Action(Where.MAIL, "reply", ("r",), "reply", "Reply to the selected message.", writes=True),
@@ -376,6 +386,7 @@ _SPOKEN = {
     "ctrl+j": "^j",
     "slash": "/",
     "plus": "+",
+    "full_stop": ".",
     "left_square_bracket": "[",
     "right_square_bracket": "]",
     "exclamation_mark": "!",

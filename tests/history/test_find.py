@@ -16,7 +16,7 @@ from bench.shared import transcripts
 from bench.shared.transcripts import write
 from sot_tui.agents.transcripts.events import SAID
 from sot_tui.comm.home import home_here
-from sot_tui.history import index, search
+from sot_tui.history import index
 from sot_tui.history.files import FORMATS, LINE_BYTES, Archive
 from tests.machine import until
 
@@ -180,15 +180,6 @@ def test_index_when_much_had_to_be_read_then_it_is_made_behind_the_search(home, 
             return reader.ruled_out
 
     until(rules_out)
-
-
-def test_preview_when_the_conversation_is_long_then_it_is_the_part_around_the_hit(home):
-    filler = prompt("long " * 2000) * 40
-    append(write(home, "claude", "/p", "x"), filler + prompt("idea") + filler)
-    archive = Archive(home_here(), os.environ)
-    (hit,) = search.hits(archive, ("idea",))
-    first, *between, last = (said.text for said in search.preview(archive, hit, ("idea",)))
-    assert (first[:7], "idea" in between, last[:5]) == ("Earlier", True, "Later")
 
 
 def test_index_when_a_long_search_ends_at_its_limit_then_it_is_made_too(home, run):

@@ -10,6 +10,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import time
 
 from sot_tui.agents import catalog
 from tests.e2e.terminal import Terminal
@@ -18,6 +19,7 @@ from tests.people.clones import clone, commit
 
 _DEVELOPER_ENVIRONMENT = dict(os.environ)
 """As it is before a test redirects it. pip finds its index and its cache by it."""
+_READY = {"claude": "mode on", "codex": "stand-in"}
 _NOT_A_NEW_USERS = ("SOT_", "PYTHON", "PYTEST", "VIRTUAL_ENV", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "COLUMNS", "LINES")
 
 
@@ -44,7 +46,38 @@ class Shell(Terminal):
         folders = [path for path in os.environ["PATH"].split(":") if path != os.path.dirname(sys.executable)]
         unset = [f"-u{name}" for name in (*os.environ, "COLUMNS", "LINES") if name.startswith(_NOT_A_NEW_USERS)]
         shell = shlex.join(["env", *unset, f"PATH={commands}:{':'.join(folders)}", "PS1=shell> ", "bash", "--norc"])
+        self.shell = shell
         self.tmux("-f", "/dev/null", "new-session", "-d", "-x", "120", "-y", "40", "-c", str(machine.project), shell)
+
+
+class AttachedShell(Shell):
+    """The same shell in tmux, seen through a client, so that the screen shows whichever window is current."""
+
+    def __init__(self, machine, commands):
+        super().__init__(machine, commands)
+        self._project, inner = machine.project, self._socket
+        self._server = ["tmux", "-S", inner]
+        self._socket = str(machine.folder / "client")
+        attach = shlex.join(["env", "-uTMUX", *self._server, "set", "status", "off", ";", "attach"])
+        self.tmux("-f", "/dev/null", "new-session", "-d", "-x", "120", "-y", "40", attach)
+
+    def open_session(self, name):
+        """Start another tmux session with a shell, and switch to it."""
+        self._tell_server("new-session", "-d", "-s", name, "-c", self._project, self.shell)
+        self.switch_to(name)
+
+    def switch_to(self, name):
+        self._tell_server("switch-client", "-t", f"{name}:")
+
+    def current_session(self):
+        return self._tell_server("list-clients", "-F", "#{session_name}").strip()
+
+    def close(self):
+        self.tmux("kill-server")
+        self._tell_server("kill-server")
+
+    def _tell_server(self, *words):
+        return subprocess.run([*self._server, *words], capture_output=True, text=True, check=True).stdout
 
 
 class NewUser:
@@ -53,6 +86,11 @@ class NewUser:
     def __init__(self, terminal, agent, api):
         self.terminal, self.agent, self.api = terminal, catalog.SHIPPED[agent], api
         self.prompts = []
+
+    def set_up(self):
+        self.terminal.shows("shell>")
+        self.terminal.press("sot-tui setup --yes; echo set up with $?", "Enter")
+        self.terminal.shows("set up with 0")
 
     def open_dashboard(self):
         self.terminal.shows("shell>")
@@ -73,6 +111,18 @@ class NewUser:
         self.terminal.press("C-s")
         self.terminal.hides("^s start")
 
+    def start_agent_in_tmux(self, session, task):
+        """Start the agent by hand in a tmux session of its own, give it a task, and return to the dashboard."""
+        home = self.terminal.current_session()
+        self.terminal.open_session(session)
+        self.terminal.shows("shell>")
+        self.terminal.press(self.agent.program, "Enter")
+        self.terminal.shows(_READY[self.agent.key])
+        self._write(task)
+        time.sleep(0.5)  # an Enter right after the text would count as part of a paste
+        self.terminal.press("Enter")
+        self.terminal.switch_to(home)
+
     def answer(self, question, key):
         self.terminal.answer(question, key)
 
@@ -82,6 +132,10 @@ class NewUser:
         self._write(text)
         self.terminal.press("Enter")
         self.terminal.hides("enter send")
+
+    def go_to_agent(self):
+        self.terminal.shows("enter go to pane")
+        self.terminal.press("Enter")
 
     def end_agent(self):
         self.terminal.press("x")

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.live.first_day import NewUser, Shell, install_wheel
+from tests.live.first_day import AttachedShell, NewUser, Shell, install_wheel
+from tests.live.stand_in import REPLY
 
 pytestmark = [pytest.mark.live, pytest.mark.quick, pytest.mark.timeout(900)]
 TRUST = {"claude": "2", "codex": "1"}
@@ -64,3 +65,39 @@ def test_first_day(user, machine, agent):
 
     user.quit_dashboard()
     user.expect_prompts()
+
+
+@pytest.fixture
+def tmux_user(machine, set_up, commands, agent):
+    api = set_up(agent)
+    terminal = AttachedShell(machine, commands)
+    yield NewUser(terminal, agent, api)
+    api.open.set()
+    terminal.close()
+
+
+@pytest.mark.parametrize("agent", ["claude", "codex"])
+def test_first_day_with_a_session_in_plain_tmux(tmux_user, agent):
+    user, screen = tmux_user, tmux_user.terminal
+    if agent == "claude":
+        user.set_up()  # it takes prompts from another terminal only through our plugin
+
+    user.open_dashboard()
+    user.api.open.clear()  # the turn ends while the user looks at the dashboard
+    user.start_agent_in_tmux("work", "what is next?")
+    user.expect_prompts()
+    screen.shows("1 working")
+    user.api.open.set()
+    screen.shows("1 needs you")
+    screen.press("Space")
+    screen.until(lambda: f"│   {REPLY}" in screen.text(), "the answer in the pane")
+
+    user.prompt("and after that?")
+    user.expect_prompts()
+    screen.until(lambda: screen.text().count(f"│   {REPLY}") == 2, "the second answer")
+    assert "│   and after that?" in screen.text()
+
+    user.go_to_agent()
+    screen.until(lambda: screen.current_session() == "work", "the agent's own pane")
+    screen.hides("enter go to pane")
+    screen.shows("and after that?")

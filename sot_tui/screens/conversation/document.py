@@ -1,7 +1,7 @@
 """A conversation with a scroll position and a search. Everything here blocks, and runs in the view's worker thread.
 
-The position is a block and a line offset from its top. Scrolling only changes the offset; `frame` then loads and renders
-just enough to resolve it. So no operation depends on the size of the log, except a search, which runs in slices.
+The position is a block and a line offset from its top. Scrolling only changes the offset; `frame` then loads and
+renders just enough to resolve it. So nothing depends on the size of the log, except a search, which runs in slices.
 """
 
 from __future__ import annotations

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import time
 from io import StringIO
+from itertools import starmap
 from typing import TYPE_CHECKING, ClassVar
 
 from pygments.token import Comment, Generic, Keyword, Number, String
@@ -88,6 +89,12 @@ def _inert(text: str) -> str:
     return "\n".join(map(show.paragraph, text.replace("\r\n", "\n").split("\n")))
 
 
+def warm_up() -> None:
+    """Import and compile what the first message with a code block needs."""
+    _Markdown("*a* [b](c)\n\n- `d`")
+    Syntax("", "python").highlight("pass")
+
+
 class Renderer:
     """Renders for one width and theme."""
 
@@ -116,7 +123,8 @@ class Renderer:
             has_files = _NOUNS.get(call.verb) == "file"
             known = subjects.setdefault(call.verb, [])
             known += [path for path in call.text.split("\n") if path not in known] if has_files else [call.text]
-        text = f"{'▾' if is_open else '▸'} {' · '.join(_describe(*item) for item in subjects.items())}"
+        described = " · ".join(starmap(_describe, subjects.items()))
+        text = f"▾ {show.counted(len(calls), 'tool call')}" if is_open else f"▸ {described}"
         failed = f" · {failures} failed" if failures else ""
         text = show.fit(show.plain(text), self._room - len(failed)).rstrip()
         return Strip([Segment(INDENT + text, self._styles["tool"]), Segment(failed, self._styles["failed"])])

@@ -1,7 +1,7 @@
 """The widget that shows a conversation.
 
-It holds only the visible lines. Keys and the mouse queue commands for a `Document`, which a worker runs in a thread, one
-batch at a time, and which answers with the next frame.
+It holds only the visible lines. Keys and the mouse queue commands for a `Document`, which a worker runs in a thread,
+one batch at a time, and which answers with the next frame.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ import re
 from typing import TYPE_CHECKING, ClassVar
 
 from rich.style import Style
+from textual import work
 from textual.message import Message
 from textual.strip import Strip
 from textual.widget import Widget
@@ -31,7 +32,7 @@ if TYPE_CHECKING:
 
     Command = Callable[[Document], object]
 
-POLL_SECS = 0.5
+POLL_SECS, PRELOAD_SECS = 0.5, 1.0
 WHEEL_LINES = 3
 _ROLES = ("you", "agent", "tool", "note", "failed", "added", "literal", "keyword")
 _WITHOUT_COLOUR = {
@@ -51,6 +52,12 @@ def _run(
     for command in commands:
         command(document)
     return document, document.frame()
+
+
+def _load_renderer() -> None:
+    from sot_tui.screens.conversation import rendering  # noqa: PLC0415  (as above)
+
+    rendering.warm_up()
 
 
 class ConversationView(Widget, can_focus=True):
@@ -86,7 +93,7 @@ class ConversationView(Widget, can_focus=True):
         self.unfolded = False
         self._document: Document | None = None
         self._commands: list[Command] = []
-        self._is_stale = self._is_updating = False
+        self._is_stale = self._is_updating = self._is_preloaded = False
         self._role_styles: dict[str, Style] = {}
         self._poll: Timer | None = None
 
@@ -104,6 +111,12 @@ class ConversationView(Widget, can_focus=True):
             self._poll = None
         self._request()
 
+    def preload(self) -> None:
+        """Load the Markdown renderer soon, in the background, so that the first conversation appears as fast as any."""
+        if not self._is_preloaded:
+            self._is_preloaded = True
+            self.set_timer(PRELOAD_SECS, lambda: self.run_worker(_load_renderer, thread=True, exit_on_error=False))
+
     def _request(self, *commands: Command) -> None:
         if self.transcript is None:
             return
@@ -111,8 +124,9 @@ class ConversationView(Widget, can_focus=True):
         self._is_stale = True
         if not self._is_updating:
             self._is_updating = True
-            self.run_worker(self._update, exit_on_error=False)
+            self._update()
 
+    @work(exit_on_error=False)
     async def _update(self) -> None:
         try:
             while self._is_stale and (transcript := self.transcript) and self.size.area:

@@ -116,7 +116,8 @@ class Window:
         shown = (entry for entry in latest.values() if entry.kind != RESULT)
         self.blocks = []
         for is_call, run in groupby(shown, lambda entry: entry.kind == CALL):
-            self.blocks += self._call_blocks(tuple(run), latest) if is_call else map(Block, run)
+            entries = tuple(run)
+            self.blocks += self._call_blocks(entries, latest) if is_call else map(Block, entries)
 
     def _call_blocks(self, calls: tuple[Entry, ...], latest: dict[object, Entry]) -> Iterator[Block]:
         for start in range(0, len(calls), GROUP_CALLS):

@@ -14,14 +14,16 @@ from textual.containers import Vertical
 from textual.content import Content
 from textual.widgets import Input
 
+from sot_tui.agents.transcripts.reading.entries import NOTE, Entry
 from sot_tui.comm.home import home_here
 from sot_tui.history import search, wording
 from sot_tui.history.files import Archive
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.base_screen import Place
+from sot_tui.screens.conversation.values import Transcript
+from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.history import resuming
-from sot_tui.screens.history.preview import Preview
 from sot_tui.screens.list.entering import OPENING
 from sot_tui.screens.widgets.field import Field
 from sot_tui.screens.widgets.lines import Lines, Piece
@@ -52,6 +54,7 @@ class Browser(Place[None]):
         self.terminal, self.go_to = terminal, go_to
         self.hits: dict[str, search.Hit] = {}
         self.words: tuple[str, ...] = ()
+        self.shows_headless = False
         self._is_starting = False
 
     def compose(self) -> ComposeResult:
@@ -64,7 +67,7 @@ class Browser(Place[None]):
             yield Lines(self.paint, id="index")
             with Vertical(id="letter"):
                 yield show.Words(id="letter-head")
-                yield Preview(id="letter-text")
+                yield ConversationView(id="letter-text")
         yield MessageLine(self.desk)
         yield KeyLine(Where.HISTORY)
 
@@ -74,8 +77,8 @@ class Browser(Place[None]):
         """Find and list what fits the words."""
         raise NotImplementedError
 
-    async def read(self, archive: Archive, key: str, /) -> None:
-        """Show a result in the preview."""
+    def transcript_of(self, key: str) -> Transcript:
+        """Return what the preview shows for a result."""
         raise NotImplementedError
 
     def paint(self, key: str, width: int, chosen: bool) -> tuple[Piece, ...]:
@@ -90,12 +93,17 @@ class Browser(Place[None]):
         return self.piece("index", Lines)
 
     @property
-    def preview(self) -> Preview:
-        """Return the text beside them."""
-        return self.piece("letter-text", Preview)
+    def preview(self) -> ConversationView:
+        """Return the conversation beside them."""
+        return self.piece("letter-text", ConversationView)
 
-    def entitle(self, state: str) -> None:
-        """Say how much was found."""
+    def show_note(self, text: str) -> None:
+        """Show a sentence in place of a conversation."""
+        self.preview.show(Transcript("", excerpt=(Entry(NOTE, text),)))
+
+    def entitle(self, state: str, hidden: int = 0) -> None:
+        """Say how much was found, and how many headless runs are hidden."""
+        state += f" · {show.counted(hidden, 'headless run')} hidden" if hidden else ""
         self.put("mail-title", show.ours(" [b]$name[/]  [$faint]$state[/]", name=self.HEADING, state=state))
 
     def on_mount(self) -> None:
@@ -115,6 +123,7 @@ class Browser(Place[None]):
     def _begin(self, pause: float) -> None:
         self.hits = {}  # at once: a quick Enter must not take up a result of other words
         self.lines.show(())
+        self.preview.show(None)
         self.entitle("searching …")
         self._show_selected()
         self._fill(pause)
@@ -134,14 +143,8 @@ class Browser(Place[None]):
             form = "[b]$agent[/]$now [$faint]$id[/]\n[$second]$folder[/]"
             head = show.ours(form, agent=agent, now=now, id=hit.file.id, folder=wording.path(hit.folder)[-200:])
         self.put("letter-head", head)
-        self.preview.open_at(())
-        self._read(key)
-
-    @work(group="read", exclusive=True, exit_on_error=False)
-    async def _read(self, key: str) -> None:
-        with Archive(self.desk.home or home_here(), os.environ) as archive:
-            if key and key == self.lines.selected:
-                await self.read(archive, key)
+        if key:
+            self.preview.show(self.transcript_of(key))
 
     # -- what a person does --------------------------------------------------------------------------------------------
 
@@ -194,6 +197,21 @@ class Browser(Place[None]):
         self.visit("conversations" if self.NAME == "finished" else "finished", self.terminal, self.go_to)
 
     action_conversations = action_finished
+
+    def action_headless(self) -> None:
+        """Show or hide the runs that scripts have started."""
+        self.shows_headless = not self.shows_headless
+        self._begin(0)
+
+    def action_tool_calls(self) -> None:
+        """Unfold or fold the tool calls in the preview."""
+        self.preview.toggle_tool_calls()
+
+    def on_text_selected(self) -> None:
+        """Copy what the mouse has selected in the preview."""
+        if text := self.preview.selected_text:
+            self.app.copy_to_clipboard(text)
+            self.desk.tell(show.copied(show.counted(len(text), "character")))
 
     def action_copy(self) -> None:
         """Copy the id."""

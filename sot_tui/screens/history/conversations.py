@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import os
-from itertools import islice
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.sessions.session import moment
 from sot_tui.fleet.values import Stance
-from sot_tui.history import search, wording
+from sot_tui.history import search
 from sot_tui.screens import show
+from sot_tui.screens.conversation.values import Transcript
 from sot_tui.screens.history.browser import Browser
 from sot_tui.screens.widgets.lines import Numbered, Piece
 
@@ -30,32 +29,39 @@ class ConversationsScreen(Browser):
     async def fill(self, archive: Archive) -> None:
         """Search in a thread, and show what it has so far."""
         hits, words, may_index = self.hits, self.words, self.desk.fleet.stance is not Stance.READ_ONLY
+        shows_headless = self.shows_headless
 
-        def find() -> None:
-            for number, hit in enumerate(islice(search.hits(archive, words, may_index=may_index), HITS_LIMIT), 1):
-                hits[str(number)] = hit
+        def find() -> int:
+            hidden = 0
+            for hit in search.hits(archive, words, may_index=may_index):
+                if not shows_headless and archive.is_headless(hit.file):
+                    hidden += 1
+                    continue
+                hits[str(len(hits) + 1)] = hit
+                if len(hits) == HITS_LIMIT:
+                    break
+            return hidden
 
         finding = asyncio.ensure_future(asyncio.to_thread(find))
         while not finding.done():
             await asyncio.wait([finding], timeout=_SHOW_SECS)
             self.lines.show(Numbered(len(hits)))
-        await finding
-        self.entitle(f"the newest {HITS_LIMIT:,}" if len(hits) == HITS_LIMIT else f"{len(hits)} found, newest first")
-        if not hits:
-            self.entitle("nothing found")
-            none = "There are no conversations of Claude Code or Codex on this machine yet."
-            self.preview.open_at([("", "No message has all of these words. Try fewer." if words else none)])
+        hidden = await finding
+        count = f"the newest {HITS_LIMIT:,}" if len(hits) == HITS_LIMIT else f"{len(hits)} found, newest first"
+        self.entitle(count if hits else "nothing found", hidden)
+        if hits:
+            return
+        if hidden:
+            self.show_note("Only headless runs match. Press enter, then . to show them.")
+        elif words:
+            self.show_note("No message has all of these words. Try fewer.")
+        else:
+            self.show_note("There are no conversations of Claude Code or Codex on this machine yet.")
 
-    async def read(self, archive: Archive, key: str, /) -> None:
-        """Show the conversation at the place that was found."""
-        hit = self.hits[key]
-        said = await asyncio.to_thread(search.preview, archive, hit, self.words)
-        sections = [
-            (one.kind and f"{wording.speaker(hit, one.kind)}  {wording.moment(moment(one.stamp))}", one.text)
-            for one in said
-        ]
-        found = next((number for number, one in enumerate(said) if one.line >= hit.line), 0)
-        self.preview.open_at(sections or [("", archive.note() or "This conversation is gone.")], found, self.words)
+    def transcript_of(self, key: str) -> Transcript:
+        """Return a conversation, opened at the place that was found, or at its end without words."""
+        file, line = self.hits[key].file, self.hits[key].line if self.words else 0
+        return Transcript(file.source.format.table.key, file.path, file.id, line=line, words=self.words)
 
     def paint(self, key: str, width: int, chosen: bool) -> tuple[Piece, ...]:
         """Return age, project, and the words in their sentence."""

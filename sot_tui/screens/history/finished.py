@@ -6,13 +6,17 @@ import asyncio
 import os
 from typing import TYPE_CHECKING
 
+from sot_tui.agents.transcripts.reading.entries import ANSWER, NOTE, PROMPT, Entry
 from sot_tui.history import finished, in_git, search, wording
 from sot_tui.screens import show
+from sot_tui.screens.conversation.values import Transcript
 from sot_tui.screens.history.browser import Browser
 from sot_tui.screens.widgets.lines import Piece
 
 if TYPE_CHECKING:
     from sot_tui.history.files import Archive
+
+_FILES_CHARS = 20_000
 
 
 class FinishedScreen(Browser):
@@ -22,6 +26,8 @@ class FinishedScreen(Browser):
     AUTO_FOCUS = "#index"
 
     _all: list[finished.Group] | None = None
+    _headless: frozenset[str] = frozenset()
+    """The files of headless runs among them."""
     _groups: tuple[finished.Group, ...] = ()
 
     def action_reload(self) -> None:
@@ -32,7 +38,8 @@ class FinishedScreen(Browser):
     async def fill(self, archive: Archive) -> None:
         """List the turns that have all the words."""
         if self._all is None:
-            self._all = await asyncio.to_thread(finished.groups, archive)
+            groups, self._headless = await asyncio.to_thread(_read, archive)
+            self._all = groups
         fitting = (one._replace(turns=[turn for turn in one.turns if self._fits(one, turn)]) for one in self._all)
         self._groups, keys = tuple(group for group in fitting if group.turns), []
         for number, group in enumerate(self._groups):
@@ -41,11 +48,15 @@ class FinishedScreen(Browser):
             keys += [str(number), *hits]
         self.lines.show(keys, "0/0")
         today = sum(len(group.turns) for group in self._groups if group.period == finished.TODAY)
-        self.entitle(f"{today:,} today, {len(self.hits):,} this week")
+        self.entitle(
+            f"{today:,} today, {len(self.hits):,} this week", 0 if self.shows_headless else len(self._headless)
+        )
         if not keys:
-            self.preview.open_at([("", "Nothing matches." if self._all else "Nothing was finished since Monday.")])
+            self.show_note("Nothing matches." if self._all else "Nothing was finished since Monday.")
 
     def _fits(self, group: finished.Group, turn: finished.Turn) -> bool:
+        if not self.shows_headless and turn.hit.file.path in self._headless:
+            return False
         parts = (group.period, group.project, turn.hit.text, turn.answered, turn.branch, turn.state, *turn.files)
         return not self.words or search.holds("\n".join(parts), self.words)
 
@@ -54,16 +65,21 @@ class FinishedScreen(Browser):
         group = self._groups[int(number)]
         return group, group.turns[int(place)] if place else None
 
-    async def read(self, _archive: Archive, key: str, /) -> None:
-        """Show a turn, or the sum of a project."""
+    def transcript_of(self, key: str) -> Transcript:
+        """Return a turn with its changed files, or the sum of a project."""
         group, turn = self._at(key)
-        sections = [(_total(group), wording.path(group.project))]
+        entries = [Entry(NOTE, f"{_total(group)}\n{wording.path(group.project)}")]
         if turn:
-            facts = " · ".join(filter(None, (turn.facts, turn.branch)))
-            sections = [("", facts), ("Asked", turn.hit.text), ("Answered", turn.answered)]
-        files = turn.files if turn else sorted({path for one in group.turns for path in one.files})
-        sections.append(("Changed", search.cut("\n".join(map(show.plain, files)), (), search.MESSAGE_CHARS, 0)))
-        self.preview.open_at([section for section in sections if section[1]], 0, self.words)
+            entries = [
+                Entry(NOTE, " · ".join(filter(None, (turn.facts, turn.branch)))),
+                Entry(PROMPT, turn.hit.text, turn.hit.at),
+                Entry(ANSWER, turn.answered, turn.ended),
+            ]
+        if files := turn.files if turn else sorted({path for one in group.turns for path in one.files}):
+            listed = "\n".join(["Changed", *map(show.plain, files)])
+            entries.append(Entry(NOTE, search.cut(listed, (), _FILES_CHARS, 0)))
+        agent = turn.hit.file.source.format.table.key if turn else ""
+        return Transcript(agent, excerpt=tuple(entry for entry in entries if entry.text), words=self.words)
 
     def paint(self, key: str, width: int, chosen: bool) -> tuple[Piece, ...]:
         """Return a heading, or when a turn ended, what was asked, how long it took and what became of it."""
@@ -78,6 +94,12 @@ class FinishedScreen(Browser):
             Piece(show.fit_right(wording.duration(turn.secs), 7) + " ", "dim"),
             Piece(turn.state, "done" if turn.state in {in_git.MERGED, in_git.COMMITTED} else "second"),
         )
+
+
+def _read(archive: Archive) -> tuple[list[finished.Group], frozenset[str]]:
+    groups = finished.groups(archive)
+    files = {turn.hit.file.path: turn.hit.file for group in groups for turn in group.turns}
+    return groups, frozenset(path for path, file in files.items() if archive.is_headless(file))
 
 
 def _total(group: finished.Group) -> str:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from textual import on
 from textual.containers import Vertical
 from textual.content import Content
-from textual.events import DescendantFocus, MouseDown
+from textual.events import DescendantFocus, MouseDown, TextSelected
 
 from sot_tui.engine.client import Key
 from sot_tui.fleet import glance, state as rules
@@ -133,9 +133,11 @@ class Entering(Cockpit):
         view.try_again()
         self.pane.close_search()
         self.pane.add_class("entered")
-        view.can_focus, view.typing = True, types and self.can_type()
-        self.set_focus(view)
+        view.can_focus = self.pane.conversation.can_focus = True
+        view.typing = types and self.can_type()
         self._show_pane()
+        if self._entered:
+            self.set_focus(self.pane.body)
         self.said()
 
     def _step_out(self) -> None:
@@ -144,7 +146,7 @@ class Entering(Cockpit):
             self._entered, self._whole, self._wall, self._came_from = "", False, [], ""
             self.pane.close_search()
             self.pane.remove_class("entered")
-            view.can_focus = view.typing = False
+            view.can_focus = self.pane.conversation.can_focus = view.typing = False
             view.action_last()
             self._show_pane()
             self.set_focus(self.lines)
@@ -244,6 +246,8 @@ class Entering(Cockpit):
                 )
             self.action_leave()
             return
+        if self.focused in {None, view, self.pane.conversation} - {self.pane.body}:
+            self.set_focus(self.pane.body)
         if view.typing:
             who = f"{self.desk.fleet.operator or 'a dashboard'} (window {os.getpid()})"
             view.claim(self.terminal_size(filtered=self._filter.display), who)
@@ -284,7 +288,9 @@ class Entering(Cockpit):
 
     def action_copy_text(self) -> None:
         """Copy what is marked, else what is shown. Textual runs an action of this name for Ctrl+C too."""
-        if self._entered:
+        if self._entered and self.pane.shows_conversation:
+            self._copy(self.pane.conversation.text_to_copy)
+        elif self._entered:
             self._copy(self.pane.view.marked or self.pane.view.written)
         else:
             super().action_copy_text()
@@ -292,6 +298,11 @@ class Entering(Cockpit):
     @on(TerminalView.Marked)
     def _text_marked(self, event: TerminalView.Marked) -> None:
         self._copy(event.text)
+
+    @on(TextSelected)
+    def _text_selected(self) -> None:
+        if text := self.pane.conversation.selected_text:
+            self._copy(text)
 
     def _copy(self, text: str) -> None:
         self.app.copy_to_clipboard(text)

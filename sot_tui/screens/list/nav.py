@@ -18,7 +18,8 @@ from sot_tui.fleet.state import Why
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.list import wording
+from sot_tui.screens.conversation.values import transcript_of
+from sot_tui.screens.list import jumping, wording
 from sot_tui.screens.list.agent_list import AgentList
 from sot_tui.screens.list.entering import OPENING
 from sot_tui.screens.list.limits import Limits
@@ -26,13 +27,15 @@ from sot_tui.screens.prompts.recipients import find_line, gets_mail, recipient_o
 from sot_tui.screens.widgets.lines import Lines
 
 if TYPE_CHECKING:
+    from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.glance import Line
     from sot_tui.fleet.values import RowSeen
     from sot_tui.screens.actions import Action
     from sot_tui.screens.desk import Desk
     from sot_tui.screens.messages.drafts import Draft
 
-_ABOUT_ROW = frozenset({"end", "run_again", "look", "to_terminal", "zoom", "type"})
+_READING = frozenset({"look", "to_terminal", "zoom", "switch_view"})
+_ABOUT_ROW = frozenset({"end", "run_again", "type"}) | _READING
 _ABOUT_MAIL = frozenset({"open_mail", "copy"})
 _NOT_YOU = frozenset({"reply", "queue", "end", "shell", "mark", "rename", "pin", "changes", "merge", "clear_done"})
 _ABOUT_ONE = frozenset({"open", "clear_done", "aside", "answer", "details"}) | _ABOUT_ROW | _ABOUT_MAIL | _NOT_YOU
@@ -56,6 +59,8 @@ class NavScreen(Limits):
         if name == "next_need" and not self.next_need(shown_only=True):
             hidden = self.next_need(shown_only=False)
             return "The filter hides those who need you; esc shows all" if hidden else glance.needs_words(0)
+        if name == "tool_calls" and not self.pane.shows_conversation:
+            return "No conversation is shown. Press t to see it"
         if name == "unclear" and not (self._cleared and self.desk.line(self._cleared[-1])):
             return "There is nothing to undo"
         if name == "reply" and (
@@ -88,6 +93,10 @@ class NavScreen(Limits):
     def _why_not_row(self, name: str, line: Line) -> str:
         fleet, one = self.desk.fleet, line.one
         row = rules.row_of(fleet, one)
+        if name == "switch_view" and not transcript_of(fleet, line):
+            return f"{line.name} has no conversation to show"
+        if row is None and ((name == "type" and self._outside()) or (name in _READING and transcript_of(fleet, line))):
+            return ""
         if row is None:
             removable = name == "end" and not one.label and not rules.is_live(fleet, one, self.desk.now())
             far = name in {"look", "to_terminal"} and rules.is_row_elsewhere(fleet, one)
@@ -98,8 +107,15 @@ class NavScreen(Limits):
 
     def offers(self, name: str) -> bool:
         """Tell whether the key line shows an action: Enter where it types, the wall where there is something on it."""
-        if name in {"open", "wall"}:
-            return self.can_type() if name == "open" else len(self.desk.fleet.rows) > 1
+        fleet, outside = self.desk.fleet, self._outside()
+        if name in {"open", "type"} and outside:
+            return jumping.can_jump(self.app, outside)
+        if name == "open":
+            return self.can_type()
+        if name == "wall":
+            return len(fleet.rows) + sum(bool(one.transcript and not one.row) for one in fleet.sessions.values()) > 1
+        if name == "switch_view" and outside:
+            return False
         if name == "unsent":
             return bool(self.desk.drafts.unsent())
         if name == "unclear" and self.desk.said is not self._said_cleared:
@@ -113,7 +129,11 @@ class NavScreen(Limits):
         return super().offers(name)
 
     def label_of(self, action: Action) -> str:
-        """Call `r` "write" where it leads to a message or an answer."""
+        """Name an action after what it does to the selected line."""
+        if action.name in {"open", "type"} and self._outside():
+            return "go to pane"
+        if action.name == "switch_view" and self.pane.shows_conversation:
+            return "terminal"
         return "write" if action.name == "reply" and not self._prompt_recipients() else action.label
 
     # -- going somewhere ---------------------------------------------------------------------------------------------
@@ -142,17 +162,52 @@ class NavScreen(Limits):
             self._filter.toggle(f"is:{what}")
 
     def action_open(self, *, types: bool = True) -> None:
-        """Go into the terminal of the selected line; where none runs here, open its mail."""
+        """Go to the selected agent's terminal, here or in tmux. For a line without any, open its mail."""
         fleet, line = self.desk.fleet, self._chosen()
         if rules.is_row_elsewhere(fleet, line.one):
             self.visit("remote row", line.one.handle)
-        elif rules.row_of(fleet, line.one):
+        elif rules.row_of(fleet, line.one) or not types:
             self.enter(types=types)
+        elif session := self._outside():
+            self._jump(line, session)
+        elif not line.one.label:
+            self.action_open_mail()
+
+    def action_type(self) -> None:
+        """Go from reading to the agent itself."""
+        self.action_open()
+
+    def _outside(self) -> Session | None:
+        """Return the selected session if it runs in a terminal that is not ours."""
+        fleet, line = self.desk.fleet, self.selected
+        return rules.session_of(fleet, line.one) if line and not rules.row_of(fleet, line.one) else None
+
+    @work(group="jump", exit_on_error=False)
+    async def _jump(self, line: Line, session: Session) -> None:
+        if line.state is State.ENDED:
+            self.desk.refuse(f"{line.name} has ended. Press h to resume its conversation")
+        elif not jumping.can_jump(self.app, session):
+            if not self.pane.display and self.pane.shows_conversation:
+                self.enter()
+            self.desk.tell(jumping.directions(line.name, session))
+        elif (outcome := await jumping.jump(self.app, line.name, session)).good:
+            self.viewed(line, asked=False)
         else:
-            if rules.session_of(fleet, line.one):
-                self.desk.tell(wording.where_it_runs(fleet, line))
-            if not line.one.label:
-                self.action_open_mail()
+            self.desk.say(outcome)
+
+    def action_switch_view(self) -> None:
+        """Switch between terminal and conversation. Where only the conversation exists, go into it."""
+        is_outside = self._outside() is not None
+        if not is_outside:
+            self.pane.switch_view(to_conversation=not (self.pane.shows_conversation and self.pane.display))
+        if is_outside or not self.pane.display:
+            self.enter(types=False)
+        self._show_pane()
+        self.show_keys()
+
+    def action_tool_calls(self) -> None:
+        """Unfold or fold the tool calls in the conversation."""
+        self.pane.conversation.toggle_tool_calls()
 
     def action_look(self) -> None:
         """Look at the terminal of the selected row, and type nothing."""
@@ -182,8 +237,8 @@ class NavScreen(Limits):
 
     def action_back(self) -> None:
         """Take one step back: to the end of a terminal, to the list, to all lines, to no marks."""
-        if self.pane.view.looks_back:
-            self.pane.view.action_last()
+        if self.pane.is_scrolled:
+            self.pane.go_to_end()
         elif not self.has_list():
             self.action_leave()
         elif self._filter.display:

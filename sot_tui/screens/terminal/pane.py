@@ -1,4 +1,4 @@
-"""The selected line beside the list: its card, its living terminal or what is known instead, and what it asks.
+"""The selected line beside the list: its card, its terminal, conversation or what is known instead, and what it asks.
 
 A question stands once. A request that came through a door has numbers of its own, so it takes the place of the agent's
 dialog, except in a terminal that was entered; any other is read on the very screen that is shown. The divider is thick
@@ -22,6 +22,8 @@ from sot_tui.engine.client import OpenMail, RowDialog
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import MAIL, State
 from sot_tui.screens import actions, show
+from sot_tui.screens.conversation.values import transcript_of
+from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
 from sot_tui.screens.terminal import question
 from sot_tui.screens.terminal.view import TerminalView
@@ -66,7 +68,14 @@ class Pane(Horizontal):
         super().__init__(id="pane")
         self._desk = desk
         self.view = TerminalView(desk.client, id="terminal")
-        self.view.can_focus = False
+        self.conversation = ConversationView(id="conversation")
+        self.view.can_focus = self.conversation.can_focus = self.conversation.display = False
+        self.shows_conversation = False
+        self._prefers_conversation = False
+        """Whether the user has switched our terminals to their conversations."""
+        self._scrolled_back = ""
+        """The line whose conversation is shown only because its terminal has no scrollback."""
+        self._watched = False
         self.searched = Field(id="row-words", compact=True, select_on_focus=False, max_length=200)
         self.searched.keys, self.searched.ending = frozenset({"escape", "enter", "up", "down"}), self.search_key
         self._words = {name: show.Words(id=name) for name in ("divider", "card", "known", "ask", "panel", "row-found")}
@@ -87,7 +96,8 @@ class Pane(Horizontal):
         """Lay out the divider, and all else beside it."""
         words = self._words
         yield words["divider"]
-        yield show.Covered(words["card"], words["known"], self.view, words["ask"], self._search_line, words["panel"])
+        views = (words["known"], self.view, self.conversation)
+        yield show.Covered(words["card"], *views, words["ask"], self._search_line, words["panel"])
 
     def on_mount(self) -> None:
         """Look at what is in sight whenever something has moved."""
@@ -95,11 +105,70 @@ class Pane(Horizontal):
 
     def show(self, line: Line | None, instead: Content, *, watched: bool) -> None:
         """Show a line, or words instead of one; a terminal that nobody can see is not followed."""
-        self._line, self._instead = line, instead
+        self._line, self._instead, self._watched = line, instead, watched
         self.view.follow(rules.row_of(self._desk.fleet, line.one) if line and watched else None)
+        self._choose_view()
+        if any(session.transcript and not session.row for session in self._desk.fleet.sessions.values()):
+            self.conversation.preload()
+
+    # -- terminal or conversation --------------------------------------------------------------------------------------
+
+    @property
+    def body(self) -> TerminalView | ConversationView:
+        """Return the view that is shown."""
+        return self.conversation if self.shows_conversation else self.view
+
+    @property
+    def is_scrolled(self) -> bool:
+        """Tell whether the user has scrolled away from the end."""
+        if self.shows_conversation:
+            return bool(self._scrolled_back) or not self.conversation.frame.at_end
+        return bool(self.view.looks_back)
+
+    def go_to_end(self) -> None:
+        """Show the end again, and the terminal if scrolling has replaced it."""
+        self.body.action_last()
+        if self._scrolled_back:
+            self.switch_view(to_conversation=False)
+
+    def switch_view(self, *, to_conversation: bool) -> None:
+        """Show our terminals as their conversations, or as they are."""
+        self.close_search()
+        self._prefers_conversation, self._scrolled_back = to_conversation, ""
+        self._choose_view()
+
+    @on(TerminalView.NoScrollback)
+    def _scroll_in_conversation(self, event: TerminalView.NoScrollback) -> None:
+        if self._line and not self.shows_conversation:
+            self._scrolled_back = self._line.one.handle
+            self._choose_view()
+        self.conversation.step(event.lines)
+
+    @on(ConversationView.ScrolledPastEnd)
+    def _scroll_back_to_terminal(self) -> None:
+        if self._scrolled_back:
+            self.go_to_end()
+
+    def _choose_view(self) -> None:
+        fleet, line = self._desk.fleet, self._line
+        transcript = transcript_of(fleet, line)
+        if line is None or line.one.handle != self._scrolled_back or self.view.typing:
+            self._scrolled_back = ""
+        if line and transcript and rules.row_of(fleet, line.one):
+            # A dialog that only keys can answer is read on the terminal itself.
+            has_dialog = line.state is State.BLOCKED and not rules.answerable(fleet, line.one, self._desk.now())
+            self.view.has_conversation = not (self.view.typing or has_dialog)
+            may_replace = self.view.has_conversation or (self.has_class("entered") and not self.view.typing)
+            transcript = transcript if may_replace and (self._prefers_conversation or self._scrolled_back) else None
+        else:
+            self.view.has_conversation = False
+        self.shows_conversation = transcript is not None
+        is_growing = line is not None and line.state is State.WORKING
+        self.conversation.show(transcript if self._watched else None, is_growing=is_growing)
         self._draw()
 
     @on(TerminalView.Changed)
+    @on(ConversationView.Changed)
     def _draw(self) -> None:
         if not self.is_attached or not self.view.is_attached:
             return
@@ -107,7 +176,8 @@ class Pane(Horizontal):
         width = max(20, self._words["card"].size.width)
         asked, marked = self._show_question(line, width)
         known = self._instead
-        if line is not None and not asked.request and not (view.screen_shown or view.is_opening or view.is_live):
+        has_body = self.shows_conversation or view.screen_shown or view.is_opening or view.is_live
+        if line is not None and not asked.request and not has_body:
             why = view.not_live.sentence if view.not_live else ""
             known = Content("\n").join([wording.known(fleet, line, now, why), self._messages(line, width)])
         self._put("known", known)
@@ -126,11 +196,13 @@ class Pane(Horizontal):
             self._words["panel"].say(git.panel(line, width, messages) if git and line else messages(width))
         here, hits = view.found
         found = f" {here} of {hits}" if hits else " No matches" if self.searched.value else ""
+        if self.shows_conversation:
+            found = f" {self.conversation.frame.search_state}"
         self._words["row-found"].say(Content.styled(found, "$second"))
         self._show_divider(marked if asked.in_sight else range(0))
         if asked != self.asked:
             self.asked, self.asked_at = asked, monotonic()
-        if self._told != (told := (asked, view.is_live, view.is_opening)):
+        if self._told != (told := (asked, view.is_live, view.is_opening, self.shows_conversation)):
             self._told = told
             self.post_message(self.Changed())
 
@@ -140,6 +212,8 @@ class Pane(Horizontal):
 
     def _facts(self, asked: Asked) -> str:
         view, snapshot = self.view, self.view.snapshot
+        if self.shows_conversation:
+            return "" if self.conversation.frame.at_end else "more below ↓"
         if snapshot is None or not view.display:
             return "last screen" if view.not_live and view.not_live.screen else ""
         if asked.request and view.typing:
@@ -156,6 +230,9 @@ class Pane(Horizontal):
         """Show what a line asks; return it, and the rows of the window that it stands on."""
         fleet, now, view, entered = self._desk.fleet, self._desk.now(), self.view, self.has_class("entered")
         held, found = self._questions(line)
+        if line and self.shows_conversation:
+            return self._ask_below_conversation(line, held, width)
+        self.conversation.display = False
         there = entered or view.screen_shown is not None or view.is_opening or view.is_live
         if held.request and not entered:
             lines = question.dialog_lines(held.dialog, width)
@@ -173,6 +250,23 @@ class Pane(Horizontal):
         self._put("ask", wording.below_terminal(fleet, line, now) if line and looks else Content(""))
         # A hook may hold a request without the agent drawing anything of it.
         return Asked() if found else held, range(0)
+
+    def _ask_below_conversation(self, line: Line, held: Asked, width: int) -> tuple[Asked, range]:
+        fleet, now = self._desk.fleet, self._desk.now()
+        lines = question.dialog_lines(held.dialog, width) if held.request else []
+        self.view.display = False
+        self.conversation.display = self.has_class("entered") or not lines or len(lines) + 1 < self._room()
+        if lines:
+            lines = [""] * (len(lines) + 1 < self._room()) + lines
+            return held._replace(in_sight=self._put_lines(lines)), self._words["ask"].region.line_range
+        if line.state is State.BLOCKED:
+            asks = show.words(wording.summary(fleet, line, now), "$state-blocked")
+            self._put("ask", asks + "\n" + show.words(wording.how_to_answer(fleet, line, now), "$second"))
+        elif rules.row_of(fleet, line.one) or line.state is not State.ENDED:
+            self._put("ask", wording.below_terminal(fleet, line, now))
+        else:
+            self._put("ask", show.words(wording.status(fleet, line, now)))
+        return Asked(), range(0)
 
     def _questions(self, line: Line | None) -> tuple[Asked, OnScreen | None]:
         """Return the first request that a door holds for a line, and the dialog on its screen."""
@@ -240,15 +334,18 @@ class Pane(Horizontal):
     def close_search(self) -> None:
         """Search no longer."""
         if self._search_line.display:
-            self.screen.set_focus(self.view)
+            self.screen.set_focus(self.body)
             self._search_line.display = False
             self.searched.value = ""
             self.view.end_search()
+            self.conversation.search("")
 
     def search_key(self, key: str) -> bool:
         """Answer a key that is no part of the words."""
         if key == "escape":
             self.close_search()
+        elif self.shows_conversation:
+            self.conversation.next_match(1 if key == "down" else -1)
         else:
             self._go_on(1 if key == "down" else -1)
         return True
@@ -259,7 +356,10 @@ class Pane(Horizontal):
 
     @on(Input.Changed)
     def _words_changed(self, event: Input.Changed) -> None:
-        self._search(event.value)
+        if self.shows_conversation:
+            self.conversation.search(event.value)
+        else:
+            self._search(event.value)
 
     @work(group="search", exclusive=True, exit_on_error=False)
     async def _search(self, words: str) -> None:

@@ -60,8 +60,17 @@ class TerminalView(LiveTerminal):
             super().__init__()
             self.text = text
 
+    class NoScrollback(Message):
+        """The user scrolled up, but the program draws on the alternate screen, which keeps no history."""
+
+        def __init__(self, lines: int) -> None:
+            super().__init__()
+            self.lines = lines
+
     def __init__(self, client: Client, *, id: str) -> None:  # noqa: A002  (Textual's own name)
         super().__init__(client, id=id)
+        self.has_conversation = False
+        """Whether there is a conversation to scroll in where the terminal has no history."""
         self._is_typing = False
         self._pending: _Pending = deque()
         self._sending_to: Viewer | None = None
@@ -87,6 +96,13 @@ class TerminalView(LiveTerminal):
         """Paint what has changed, and place the cursor."""
         super().repaint()
         self._place_cursor()
+
+    def step(self, lines: int) -> None:
+        """Scroll down, or up for a negative number."""
+        if lines < 0 and self.has_conversation and self._back is None and self._screen and self._screen.alternate:
+            self.post_message(self.NoScrollback(lines))
+        else:
+            super().step(lines)
 
     @property
     def typing(self) -> bool:

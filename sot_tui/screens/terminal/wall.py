@@ -1,4 +1,4 @@
-"""The wall: up to nine living terminals side by side. It only looks, so none of them changes its size.
+"""The wall: up to nine terminals or conversations side by side. It only looks, so no terminal changes its size.
 
 It shows the marked agents; with fewer than two, also those that need the person or work. A terminal keeps its place
 until one that matters more has no other.
@@ -17,9 +17,12 @@ from textual.content import Content
 from sot_tui.fleet import glance, state as rules
 from sot_tui.fleet.glance import Section
 from sot_tui.fleet.state import Why
+from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.base_screen import Place
+from sot_tui.screens.conversation.values import transcript_of
+from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
 from sot_tui.screens.terminal.live import LiveTerminal
 from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
@@ -30,6 +33,9 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.events import Click
 
+    from sot_tui.fleet.glance import Line
+    from sot_tui.fleet.values import Fleet
+    from sot_tui.screens.actions import Action
     from sot_tui.screens.desk import Desk
 
 MOST, LEAST = 9, 2
@@ -38,11 +44,17 @@ BEAT_SECS = 0.5
 _TILE_COLUMNS, _TILE_ROWS, _SIDE = 38, 7, 3
 
 
+def _has_tile(fleet: Fleet, line: Line) -> bool:
+    """Tell whether a line has a running terminal of ours, or else a conversation that goes on."""
+    row = rules.row_of(fleet, line.one)
+    return not rules.end_of(row) if row else line.state is not State.ENDED and bool(transcript_of(fleet, line))
+
+
 def chosen(desk: Desk, before: Sequence[str], room: int, kept: str) -> list[str]:
     """Return whose terminals stand on the wall, in their places; `kept` is under the cursor, and stays."""
     fleet = desk.fleet
-    rows = ((line, rules.row_of(fleet, line.one)) for line in desk.glance.lines.values())
-    sections = {glance.identity(fleet, line.one): line.place[0] for line, row in rows if row and not rules.end_of(row)}
+    lines = (line for line in desk.glance.lines.values() if _has_tile(fleet, line))
+    sections = {glance.identity(fleet, line.one): line.place[0] for line in lines}
     wanted = [key for key in sections if key in desk.marked]
     if len(wanted) < LEAST:
         ranked = sorted(
@@ -66,6 +78,10 @@ class _Glimpse(LiveTerminal, can_focus=False):
         event.stop()
 
 
+class _ConversationTile(ConversationView, can_focus=False):
+    ALLOW_SELECT = False
+
+
 class WallScreen(Place[tuple[str, list[str]]]):
     """It is dismissed with the terminal to go into, and all that stood on it."""
 
@@ -83,7 +99,8 @@ class WallScreen(Place[tuple[str, list[str]]]):
         super().__init__(desk)
         self.here, self.shown = here, list(before)
         self._views = [_Glimpse(desk.client) for _ in range(MOST)]
-        self._tiles = [Vertical(view, classes="tile") for view in self._views]
+        self._conversations = [_ConversationTile() for _ in range(MOST)]
+        self._tiles = [Vertical(*views, classes="tile") for views in zip(self._views, self._conversations, strict=True)]
         self._titles = [Content("")] * MOST
         self._across = 1
 
@@ -105,10 +122,16 @@ class WallScreen(Place[tuple[str, list[str]]]):
         if (grid := self.piece("tiles", show.Covered).styles).grid_size_columns != self._across:
             grid.grid_size_columns = self._across  # even the same number has everything painted again
         self.piece("none", show.Words).display = not shown
-        for at, (tile, view) in enumerate(zip(self._tiles, self._views, strict=True)):
+        for at, (tile, view, conversation) in enumerate(
+            zip(self._tiles, self._views, self._conversations, strict=True)
+        ):
             line = self.desk.line(shown[at]) if at < len(shown) else None
             tile.display = line is not None
-            view.follow(line and rules.row_of(fleet, line.one))
+            row = line and rules.row_of(fleet, line.one)
+            view.display, conversation.display = row is not None, row is None
+            view.follow(row)
+            is_growing = line is not None and line.state is State.WORKING
+            conversation.show(None if row else transcript_of(fleet, line), is_growing=is_growing)
             if line is not None:
                 tile.set_class(line.why is Why.BLOCKED, "asks").set_class(shown[at] == self.here, "here")
                 shape, part = wording.sign(line)
@@ -131,6 +154,13 @@ class WallScreen(Place[tuple[str, list[str]]]):
             return "" if self.desk.glance.needs else glance.needs_words(0)
         return super().why_not(name) if self.shown or name in {"back", "recover"} else "No terminals are running here"
 
+    def label_of(self, action: Action) -> str:
+        """Call Enter "read" on a conversation."""
+        line = self.desk.line(self.here)
+        return (
+            "read" if action.name == "open" and line and not rules.row_of(self.desk.fleet, line.one) else action.label
+        )
+
     def on_click(self, event: Click) -> None:
         """Go into the terminal that was clicked."""
         for key, tile in zip(self.shown, self._tiles, strict=False):
@@ -148,6 +178,7 @@ class WallScreen(Place[tuple[str, list[str]]]):
     def _step(self, by: int) -> None:
         self.here = self.shown[(self.shown.index(self.here) + by) % len(self.shown)]
         self.time_passed()
+        self.show_keys()
 
     def action_left(self) -> None:
         """Select the previous one."""

@@ -119,7 +119,9 @@ def test_transcript_when_opened_at_a_line_then_its_word_is_in_sight(path):
 def test_text_when_hostile_then_it_is_shown_and_cannot_act(path):
     text = (
         "\x1b]52;c;eA==\a \x9b2J [b]bold[/b] &#x202e; &#27; Vec<T> [here](https://a.example/\x1b) "
-        "![pic](https://x) <https://b.example>\n\n<script>x</script>\n\n```\x1b\n\x1b[2J\n```\n\n" + "> " * 50 + "\ud800"
+        "![pic](https://x) <https://b.example>\n\n<script>x</script>\n\n```\x1b\n\x1b[2J\n```\n\n"
+        + "> " * 50
+        + "\ud800"
     )
     document = opened(path, prompt(text) + call("\x1b", text, command=text) + answer(text), width=200, height=80)
     document.unfold_all(unfolded=True)

@@ -1,0 +1,89 @@
+"""Selecting a session with a transcript of 100 MB, beside one with a small transcript: time and memory.
+
+Both end with the same records, so the same screen is drawn. Each is shown by a dashboard of its own.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+import time
+import uuid
+from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from bench.shared import transcripts
+from bench.shared.fleets import Fleet
+from bench.shared.measure import Figure, needs
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from bench.shared.pane import Pane
+
+_LARGE, _SMALL = 100 << 20, 1 << 20
+_ANSWER = (
+    "Limits now apply **per API key**.\n\n" + "- `limits.py` counts by key, and the tests cover a burst.\n" * 12
+) + "\n```python\nlimit = bucket(request.key).take()\n```\n\n"
+_PEER = "1 MB"
+
+
+def figures(folder: Path) -> Iterator[Figure]:
+    """Yield the time from a key to the last answer, and the dashboard's memory after scrolling."""
+    needs("/proc/self/status")
+    with ExitStack() as stack:
+        large, small = (_dashboard(stack, folder / str(size), size) for size in (_LARGE, _SMALL))
+        name = "selection to the last answer of a 100 MB transcript"
+        yield Figure(name, partial(_select, large), partial(_select, small), 1, "<= 1.5", peer=_PEER)
+        yield Figure(f"{name}, in time", partial(_select, large), None, 1, "<= 150 ms")
+        name = "peak memory after scrolling in 100 MB, beyond that for 1 MB"
+        yield Figure(
+            name, lambda: _memory_after_scrolling(large) - _memory_after_scrolling(small), None, 1, "<= 10 MB", rounds=2
+        )
+
+
+def _dashboard(stack: ExitStack, folder: Path, size: int) -> Pane:
+    """Open a dashboard on two idle sessions of Claude Code. The second has a transcript of this size."""
+    fleet, home = Fleet(folder, 0), folder / "home"
+    (home / ".claude/sessions").mkdir(parents=True)
+    for project, length in (("first", 0), ("second", size)):
+        session, process = str(uuid.uuid4()), stack.enter_context(subprocess.Popen(["cat"], stdin=subprocess.PIPE))
+        answer = f"{_ANSWER}{'Filler. ' * 40}End of the {project}."
+        path = transcripts.write(home, "claude", f"/src/{project}", "Limit by key", session=session, answered=answer)
+        turns = path.read_bytes()
+        with path.open("ab") as file:
+            file.writelines(turns for _ in range(length // len(turns)))
+        record = {"pid": process.pid, "sessionId": session, "cwd": f"/src/{project}", "status": "idle"}
+        (home / f".claude/sessions/{process.pid}.json").write_text(json.dumps(record | {"kind": "interactive"}))
+    pane = stack.enter_context(fleet.dashboard())
+    pane.until("second")
+    pane.drain(2.0)
+    pane.press(b"g")
+    pane.drain(1.0)
+    return pane
+
+
+def _select(pane: Pane) -> float:
+    pane.forget()
+    began = time.perf_counter()
+    pane.press(b"j")
+    took = pane.until("End of the second") - began
+    pane.press(b"k")
+    pane.until("End of the first")
+    pane.drain(0.2)
+    return took
+
+
+def _memory_after_scrolling(pane: Pane) -> float:
+    pane.press(b"jv")
+    for key in (*[b"\x1b[5~"] * 50, b"g", *[b"\x1b[6~"] * 50, b"G"):
+        pane.press(key)
+        pane.drain(0.02)
+    pane.press(b"\x1b[Dk")
+    pane.drain(1.0)
+    peak = re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{pane.pid}/status").read_text(encoding="ascii"))
+    assert peak is not None
+    return int(peak[1]) / 1024
