@@ -57,11 +57,11 @@ def test_glance_when_opened_then_who_needs_a_person_stands_first_and_each_state_
         "● Busy fitting",
         "○ Quiet Idle",
         "╌ Deaf Offline, 1 unread message",
-        "✓ Far-laptop built the pages",
+        "✓ Far built the pages",
     ):
         terminal.shows(words)
     needed = [row_of(terminal, name) for name in ("Asks", "Ready", "Deaf")]
-    others = [row_of(terminal, name) for name in ("Busy", "Quiet", "Far-laptop")]
+    others = [row_of(terminal, name) for name in ("Busy", "Quiet", "Far")]
     assert 0 < max(needed) < min(others), "who needs me is on top"
 
 
