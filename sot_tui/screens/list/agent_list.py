@@ -162,8 +162,8 @@ class AgentList(Lines):
         tail = self._tail(line)
         tail[-1:-1] = size if slot.kind is Kind.LINE and not narrow else []
         room = width - 3 - _cells(tail)
-        name = show.plain(self._called(row, line)) + " *" * line.mark.pinned
-        heading = columns.Heading(name, show.plain(line.label.title))
+        name, title, pin = show.plain(self._called(row, line)), show.plain(line.label.title), " *" * line.mark.pinned
+        heading = columns.Heading(name, title + pin) if title else columns.Heading(name + pin, "")
         if slot.kind is Kind.FIRST:
             place = columns.place_beside_heading(line.label, heading, room, narrow=narrow)
             cells = room = room - show.width(place)

@@ -51,7 +51,7 @@ class AgentPicker(Dialog[str]):
         status = show.plain(wording.status(self.desk.fleet, line, self.desk.now()))
         return (
             Piece("▌ " if selected else "  ", "bar"),
-            Piece(show.fit(show.plain(line.name), cells)),
+            Piece(show.fit(show.plain(line.label.heading), cells)),
             Piece(show.fit(f" {status}", width - cells - 2), "dim"),
         )
 
