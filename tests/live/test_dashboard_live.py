@@ -75,5 +75,4 @@ def test_first_dashboard_when_a_session_runs_already_then_it_is_there_and_enter_
     terminal = open_dashboard()
     terminal.shows("1 needs you")
     terminal.press("Space", "Enter")
-    terminal.shows("was started outside this dashboard:")
-    terminal.shows("in tmux pane %0, terminal pts/")
+    terminal.shows("runs in tmux 0:0. To attach: tmux -S")  # the dashboard is in another tmux server

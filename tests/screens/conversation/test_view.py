@@ -18,7 +18,7 @@ from sot_tui.screens.terminal import question
 from tests.screens.conversation.logs import answer, append, call, prompt, turns
 from tests.screens.fleets import NOW, fleet
 from tests.screens.list.test_requests import ASKED
-from tests.screens.pictures import opened
+from tests.screens.pictures import check, opened
 from tests.screens.real import Opened
 from tests.screens.viewers import FakeViewer
 
@@ -62,11 +62,11 @@ class Dashboard(Opened):
 
 
 @asynccontextmanager
-async def dashboard(shown, *keys, size=(120, 40), terminal=b""):
+async def dashboard(shown, *keys, size=(120, 40), terminal=b"", theme="sot-dark"):
     def lay_out(client):
         client.viewers[ROW.id] = FakeViewer(terminal)
 
-    async with opened(size, shown, *keys, laid_out=lay_out) as pilot:
+    async with opened(size, shown, *keys, theme=theme, laid_out=lay_out) as pilot:
         yield Dashboard(None, pilot.app.desk.client, pilot.app, pilot)
 
 
@@ -98,6 +98,18 @@ async def test_reading_when_searched_and_copied_then_the_keys_return_to_the_list
         await screen.sees("Anonymous calls")
         await screen.pilot.press("escape")
         assert screen.app.focused is screen.lines
+
+
+@pytest.mark.usefixtures("one_time_zone")
+@pytest.mark.parametrize(("size", "theme"), [((120, 40), "sot-dark"), ((50, 20), "sot-mono")], ids=["dark", "mono"])
+async def test_picture_of_a_search_in_a_conversation(log, size, theme, svg, txt):
+    append(log, call("Read", file_path="/src/api/limits.py") + call("Bash", failed=True, command="make"))
+    append(log, answer("```python\nif not key:  # anonymous\n    return 401\n```"))
+    shown = outside(session(log, place="tmux 2:api"))
+    async with dashboard(shown, "v", "slash", *"401", size=size, theme=theme) as screen:
+        view = screen.nav.pane.conversation
+        await screen.until(lambda: view.frame.words == ("401",) and view.frame.match_line == view.size.height - 1)
+        check(screen.pilot, svg, txt)
 
 
 async def test_mouse_when_it_clicks_and_drags_then_calls_unfold_and_text_is_copied(log):

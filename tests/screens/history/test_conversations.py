@@ -113,7 +113,7 @@ async def test_screens_when_read_only_then_all_is_read_at_its_place_and_nothing_
     async with app.run_test(size=(50, 20)) as pilot:
         opened = Opened(None, app.desk.client, app, pilot)
         await look_for(opened, "ox")
-        await sees(opened, "\n [b]ox␛ here")
+        await sees(opened, "\n   [b]ox␛ here")
         await pilot.press("F")
         await sees(opened, "It is read-only")
         await pilot.press("W")
