@@ -47,7 +47,7 @@ REASONS = {
     LOCK: "wedged registry lock",
     DIGEST: "quiet hours are over",
     NEED: "a need that no hook tells of",
-    FINISHED: "finished but for a background command",
+    FINISHED: "a finished turn that no hook tells of",
     ASKED: "a request that waits for you",
     TAPPED: "what came of a button",
     LIMITED: "held back by the server's limit",

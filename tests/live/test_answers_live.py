@@ -243,7 +243,7 @@ def test_hooks_when_the_program_is_absent_then_the_agent_shows_nothing(machine, 
     time.sleep(0.6)
     one.type("1")
     until((machine.project / "one").exists)
-    one.becomes("idle")
+    one.becomes("done")
     assert is_quiet(one), one.text()
 
 

@@ -52,7 +52,7 @@ def test_agent_when_it_meets_its_limit_then_limited_and_continued(machine, subsc
     one = machine.row(agent) if place == "row" else machine.plain("codex --no-daemon")
     one.becomes("idle")
     one.say("hello")
-    one.becomes("done" if place == "row" else "idle")
+    one.becomes("done")
     one.shows("\n     it's 1 é" if agent == "claude" else REPLY)
     until(lambda: used(one) == [61, 20] and one.line()["usage"]["model"], one.line)
     stop(one, api)

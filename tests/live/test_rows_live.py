@@ -11,7 +11,7 @@ import pytest
 
 from sot_tui.session.announced_mail import NOTICE
 from sot_tui.wake.prompt import WAKE_LINE
-from tests.live.stand_in import BADLY, REFUSAL, SLOWLY
+from tests.live.stand_in import BADLY, REFUSAL, REPLY, SLOWLY
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]
@@ -263,20 +263,22 @@ def test_other_agent_when_in_a_row_then_its_state_is_true_and_its_dialogs_are_an
         row.shows("Type your message" if agent == "gemini" else "/ commands")
     row.becomes("idle")
     row.shows("Anthropic" if agent == "opencode" else "")  # until it has a model it ignores Enter
-    over = "done" if agent == "pi" else "idle"
     row.say(SLOWLY)
     row.becomes("working")
-    row.becomes(over)
+    assert row.becomes("done", REPLY)["title"]
+    until(lambda: machine.ask("tui.fleet")["counts"]["done"])
+    machine.do("clear_done", handle=row.line()["handle"])
+    row.becomes("idle", REPLY)
     if agent != "pi":
         row.say("please make one")
         row.becomes("blocked", needs_you="blocked")
         row.answer("1")
         until((machine.project / "one").exists, row.text)
-        row.becomes(over)
+        row.becomes("done")
     if agent in {"gemini", "opencode"}:
         row.say("please ask me")
         row.becomes("blocked", "Which colour")
         row.answer("2")
-        row.becomes(over)
+        row.becomes("done")
     assert ("--resume" if agent in {"gemini", "copilot"} else "--session") in row.again()
     row.shows(SLOWLY if agent == "pi" else "touch one")

@@ -134,7 +134,8 @@ def test_copilot_when_it_never_joined_then_the_list_is_true_of_it(machine, set_u
 
 
 @pytest.mark.parametrize(
-    ("command", "ready"), [("gemini --skip-trust", "Type your message"), ("pi", "(here) m"), ("opencode", "Sonnet")]
+    ("command", "ready"),
+    [("gemini --skip-trust", "Type your message"), ("pi", "128k"), ("opencode --standalone", "Sonnet")],
 )
 def test_agent_when_it_only_keeps_a_log_then_it_is_listed_from_its_first_prompt(machine, set_up, command, ready):
     set_up(command.split()[0])

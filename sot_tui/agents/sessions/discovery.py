@@ -14,7 +14,7 @@ from sot_tui.agents.doors import bell_files
 from sot_tui.agents.report import BLOCKED, IDLE
 from sot_tui.agents.sessions import claude_files, codex_files, copilot_files, seen_turns, tmux_panes, unannounced
 from sot_tui.agents.sessions.background_commands import BackgroundCommands
-from sot_tui.agents.sessions.session import BY_BELL, Files
+from sot_tui.agents.sessions.session import BY_BELL, MENU, Files
 from sot_tui.agents.table import expanded
 from sot_tui.agents.transcripts.summaries.follower import Follower
 from sot_tui.base import paths, processes, typed_values
@@ -110,7 +110,9 @@ class Machine:
                 found += (one._replace(account=account) for one in readers[agent](folder))
             except OSError as error:
                 self.fault = f"the sessions in {folder} could not be read: {error.strerror}"
-        found += self._reader.sessions(self._unannounced.values())
+        logged = list(self._reader.sessions(self._unannounced.values()))
+        self.watched |= {os.path.dirname(one.transcript) for one in logged}
+        found += logged
         for gone in self.servers.keys() - self._reached:
             self.servers.pop(gone).socket.close()
         self.watched = set(filter(os.path.isdir, self.watched))
@@ -153,7 +155,8 @@ class Machine:
         figures = claude_files.usage_folder(self._environ)
         for session in claude_files.sessions(self._files, self._logs, self._home.procs, folder, figures):
             report = session.report
-            commands = self._commands.of(session.pid, report.parts[0].since) if report.parts and session.pid else ()
+            may_have_some = report.parts or report.kind == MENU  # its file names only one of the two
+            commands = self._commands.of(session.pid, report.since) if may_have_some and session.pid else ()
             yield session._replace(report=report._replace(parts=commands)) if commands else session
 
     def _copilot(self, folder: str) -> Iterable[Session]:
