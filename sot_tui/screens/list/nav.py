@@ -424,7 +424,7 @@ class NavScreen(Limits):
         runs = row is not None and not rules.end_of(row)
         verbs = ("End", "End and remove") if runs else ("Remove",)
         said = await self.ask(
-            "confirm", f"{verbs[0]} {line.name}?", wording.ending(desk.fleet, line, desk.now()), *verbs
+            "confirm", f"{verbs[0]} {line.label.heading}?", wording.ending(desk.fleet, line, desk.now()), *verbs
         )
         if said:
             remove = said == len(verbs)

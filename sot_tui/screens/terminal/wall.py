@@ -42,6 +42,7 @@ MOST, LEAST = 9, 2
 BEAT_SECS = 0.5
 """All terminals are asked on the same beat, so that the wall is painted once for all of them."""
 _TILE_COLUMNS, _TILE_ROWS, _SIDE = 38, 7, 3
+_HEADING_CELLS = 40
 
 
 def _has_tile(fleet: Fleet, line: Line) -> bool:
@@ -135,7 +136,8 @@ class WallScreen(Place[tuple[str, list[str]]]):
             if line is not None:
                 tile.set_class(line.why is Why.BLOCKED, "asks").set_class(shown[at] == self.here, "here")
                 shape, part = wording.sign(line)
-                name = show.words(f"{shape} {line.name}  ", f"b $state-{part}")
+                heading = show.fit(show.plain(line.label.heading), _HEADING_CELLS).rstrip()
+                name = show.words(f"{shape} {heading}  ", f"b $state-{part}")
                 title = name + show.words(wording.summary(fleet, line, self.desk.now()), "$second")
                 if title != self._titles[at]:
                     self._titles[at] = tile.border_title = title
