@@ -71,8 +71,8 @@ def heading_cells(heading: Heading, words: str, column: int, room: int, *, narro
     free = room - show.width(words) - 2
     if heading.width >= column:
         return max(column, min(heading.width + 1, free))
-    if narrow and free < heading.width:  # the words are cut either way, so they stay in their column
-        return column
+    if narrow and free < heading.width:  # the words are cut either way, so short names keep a column of their own
+        return max(heading.width + 1, _NAME_CELLS)
     return max(heading.width + 1, min(column, free + 1))
 
 
