@@ -145,8 +145,10 @@ def _slash_commands(data: bytes) -> dict[str, float]:
 
 
 def _figures(data: bytes) -> tuple[str, Usage] | None:
+    if not data:
+        return None
     try:  # the end of a longer, older input may stand behind it
-        said = json.JSONDecoder().raw_decode(data.decode("utf-8", "replace").lstrip())[0] if data else None
+        said = json.JSONDecoder().raw_decode(data.decode("utf-8", "replace").lstrip())[0]
     except (ValueError, RecursionError):
         return None
     windows = tuple(

@@ -107,7 +107,7 @@ class Machine:
         for agent, folder in self._folders:
             try:
                 account = "" if folder in self._defaults else folder
-                found += (one._replace(account=account) for one in readers[agent](folder))
+                found += (one._replace(account=account) if account else one for one in readers[agent](folder))
             except OSError as error:
                 self.fault = f"the sessions in {folder} could not be read: {error.strerror}"
         logged = list(self._reader.sessions(self._unannounced.values()))
@@ -133,20 +133,22 @@ class Machine:
         """Return a session with where it runs, and how it can be reached."""
         _, terminal, pane, socket, row = self._places[session.id, session.pid]
         has_bell = not session.door and session.pid and bell_files.of(self._home, self._environ, session.id).hangs
-        session = session._replace(row=row, door=BY_BELL if has_bell else session.door)
+        door = BY_BELL if has_bell else session.door
         if session.attach:  # its terminal is hidden, and its variables are those of whoever started it
-            return session
-        session = session._replace(terminal=terminal, pane=pane, place="" if row else terminal)
-        if row or not (socket and pane):
-            return session
+            return session._replace(row=row, door=door)
+        place, shown_in = "" if row else terminal, self._pane(socket, pane) if socket and pane and not row else None
+        if shown_in is None:
+            socket = ""
+        elif shown_in.terminal == terminal:
+            place = f"tmux {shown_in.window}"
+        else:  # another terminal program was started from that pane
+            pane = socket = ""
+        return session._replace(row=row, door=door, terminal=terminal, pane=pane, place=place, tmux_socket=socket)
+
+    def _pane(self, socket: str, pane: str) -> tmux_panes.Pane | None:
         if socket not in self._panes:
             self._panes[socket] = tmux_panes.panes(socket, self._environ)
-        shown_in = self._panes[socket].get(pane)
-        if shown_in is None:
-            return session
-        if shown_in.terminal != terminal:  # another terminal program was started from that pane
-            return session._replace(pane="")
-        return session._replace(place=f"tmux {shown_in.window}", tmux_socket=socket)
+        return self._panes[socket].get(pane)
 
     # -- each agent --------------------------------------------------------------------------------------------------
 

@@ -70,7 +70,7 @@ def test_log_when_huge_then_its_ends_are_read_and_afterwards_only_what_is_append
         file.write(b"\n" + lines(prompt("And anonymous calls?"), answer("They share a bucket.")))
     summary = follower.summary(str(path), claude_log.FORMAT)
     assert (summary.title, summary.answer) == ("Limit by key", "They share a bucket.")
-    assert disk.count < 3 * READ_BYTES
+    assert disk.count < READ_BYTES
     disk.count = 0
     assert (follower.summary(str(path), claude_log.FORMAT), disk.count) == (summary, 0)
     with path.open("ab") as file:
@@ -78,6 +78,13 @@ def test_log_when_huge_then_its_ends_are_read_and_afterwards_only_what_is_append
     summary = follower.summary(str(path), claude_log.FORMAT)
     assert (summary.title, summary.activity, summary.answer) == ("Limit by key", "Running pytest -q", "")
     assert disk.count < 2000
+
+
+def test_log_when_long_records_surround_prompt_and_answer_then_both_are_found(tmp_path):
+    path, filler = tmp_path / "log", {"type": "attachment", "content": "x" * 400_000}
+    path.write_bytes(lines(filler, prompt("Limit by key"), *[filler] * 5, answer("Done."), filler))
+    summary = Follower(Disk()).summary(str(path), claude_log.FORMAT)
+    assert (summary.title, summary.turn, summary.answer) == ("Limit by key", "done", "Done.")
 
 
 def test_log_when_rewritten_longer_then_nothing_of_the_old_one_stays(tmp_path):

@@ -64,4 +64,5 @@ FORMAT = LogFormat(
     _step,
     rb'\{"type": ?"(?!user"|assistant"|system"|custom-title"|ai-title")'
     rb'|\{"parentUuid":[^,]*+, ?"isSidechain": ?(?:true|false, ?"attachment")',
+    lambda summary: summary.has_outcome,  # it repeats its title near the end
 )

@@ -70,4 +70,5 @@ FORMAT = LogFormat(
     _step,
     rb'\{"timestamp":[^,]*+, ?(?:"ordinal":[^,]*+, ?)?"type": ?"(?:(?!response_item"|event_msg"|turn_context")'
     rb'|event_msg", ?"payload": ?\{"type": ?"item_)',
+    lambda summary: summary.has_outcome and bool(summary.usage.model and summary.usage.windows),
 )

@@ -12,7 +12,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
 
-_ANCHOR_BYTES = 256
+_ANCHOR_BYTES, _SMALL_BYTES = 256, 1 << 16
 
 
 class _Position(NamedTuple):
@@ -59,17 +59,23 @@ class Follower:
         has_grown = inode == old.stamp[0] and size > old.stamp[1]
         if not has_grown or self._anchor(descriptor, offset) != old.anchor:
             offset, summary = 0, EMPTY
-        if size - offset > READ_BYTES:
-            if not summary.first_prompt:
-                summary = summarise(self._disk.read_at(descriptor, READ_BYTES, offset), log, summary, until_prompt=True)
-            # A log grows only in turns, so the turn that was known is over or has moved on.
-            offset, summary = size - READ_BYTES, summary.begin_turn(0.0)
-        data = self._disk.read_at(descriptor, size - offset, offset)
-        last_line = data.rpartition(b"\n")[2]
-        if not object_in(last_line):  # it is still being written
-            data = data[: len(data) - len(last_line)]
-        offset += len(data)
-        return _Position(stamp, offset, self._anchor(descriptor, offset), summarise(data, log, summary))
+        for length in (_SMALL_BYTES, READ_BYTES):
+            if size - offset > length and not summary.first_prompt:
+                head = summarise(self._disk.read_at(descriptor, length, offset), log, summary, until_prompt=True)
+                summary = summary._replace(first_prompt=head.first_prompt, name=head.name)
+        # At first sight a short tail will often do, which matters to a command that reads sixty logs.
+        for length in (READ_BYTES,) if offset else (_SMALL_BYTES, 4 * _SMALL_BYTES, READ_BYTES):
+            start = max(offset, size - length)
+            data = self._disk.read_at(descriptor, size - start, start)
+            last_line = data.rpartition(b"\n")[2]
+            if not object_in(last_line):  # it is still being written
+                data = data[: len(data) - len(last_line)]
+            # A log grows only in turns, so after a gap the turn that was known is over or has moved on.
+            newer = summarise(data, log, summary if start == offset else summary.begin_turn(0.0))
+            if start == offset or log.is_complete(newer):
+                break
+        offset = start + len(data)
+        return _Position(stamp, offset, self._anchor(descriptor, offset), newer)
 
     def _anchor(self, descriptor: int, offset: int) -> bytes:
         return self._disk.read_at(descriptor, min(offset, _ANCHOR_BYTES), max(0, offset - _ANCHOR_BYTES))

@@ -58,6 +58,11 @@ class Summary(NamedTuple):
         """Return what the running turn does."""
         return "" if self.turn != WORKING else self.calls[-1].activity if self.calls else self.last_step
 
+    @property
+    def has_outcome(self) -> bool:
+        """Tell whether it says how its last turn has ended."""
+        return self.turn in {ERROR, INTERRUPTED} or (self.turn == DONE and bool(self.answer))
+
     def describe(self, session: Session, began: float) -> Session:
         """Return a session with these words. A turn from before its process `began` is neither running nor news."""
         is_current = self.since >= int(began) or not self.since
@@ -140,6 +145,8 @@ class LogFormat(NamedTuple):
     """Returns the summary after one more record; an unknown record changes nothing."""
     noise: bytes = rb"(?!)"
     """A pattern for the start of lines that need not be parsed."""
+    is_complete: Callable[[Summary], bool] = lambda _: False
+    """Tells whether the summary of a short tail lacks nothing that a longer one could add."""
 
 
 def time_of(record: object) -> float:
