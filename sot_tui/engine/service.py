@@ -434,7 +434,7 @@ class Engine:
         if self._prompts is None:
             from sot_tui.engine.prompts.dispatcher import Dispatcher  # noqa: PLC0415  (as above)
 
-            self._prompts = Dispatcher(self.core, self._sessions, self._store, self._row_work.run)
+            self._prompts = Dispatcher(self.core, self._sessions, self._store, self._row_work.run, self._forget_turn)
         return self._prompts
 
     async def _deliver_prompts(self, well: Callable[[], None]) -> None:
@@ -446,7 +446,7 @@ class Engine:
 
     def _forget_turn(self, row: str) -> None:
         if self._evidence is not None:
-            self._evidence.turns.forget(row)
+            self._evidence.turns.forget_cut_off(self.rows.find(row) if self.rows else None)
             self.core.tell(RowsAre(self._evidence.seen()))
 
     async def _tell_of_mail(self, well: Callable[[], None]) -> None:

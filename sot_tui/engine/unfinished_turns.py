@@ -47,11 +47,12 @@ class UnfinishedTurns:
         if state == WORKING and not in_this_run:
             self._replace({**self._turns, row.id: (row.run, self._home.clock.now())})
         elif state == DONE or (state in {IDLE, ERROR} and in_this_run):  # a quick turn may never show as working
-            self.forget(row.id)
+            self.keep_only(self._turns.keys() - {row.id})
 
-    def forget(self, row_id: str) -> None:
-        """Count a row's turn as over."""
-        self.keep_only(self._turns.keys() - {row_id})
+    def forget_cut_off(self, row: Row | None) -> None:
+        """Count a turn that was cut off as settled; one that runs stays noted."""
+        if row and self.cut_off_at(row):
+            self.keep_only(self._turns.keys() - {row.id})
 
     def keep_only(self, row_ids: Collection[str]) -> None:
         """Forget all other rows."""

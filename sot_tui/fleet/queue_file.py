@@ -30,6 +30,7 @@ class Prompt(NamedTuple):
     """Names a delivery that has begun. It is saved first, so that the next engine can find out how it ended."""
     skips_pause: bool = False
     """The user gave it to an idle agent while the queue was paused."""
+    first_task: bool = False
 
 
 class Queue(NamedTuple):

@@ -15,7 +15,7 @@ import pytest
 
 from sot_tui.base import processes
 from tests.e2e.box import COMMAND
-from tests.live.prompted import Prompted
+from tests.live.prompted import ESC, Prompted
 from tests.live.stand_in import BADLY, SLOWLY, Call
 from tests.machine import until
 
@@ -83,6 +83,16 @@ def test_unknown_slash_command_is_refused_and_not_queued(machine, set_up, agent)
     one.rests()
     done = subprocess.run([COMMAND, "prompt", one.name, "/nosuch"], capture_output=True, text=True, check=False)
     assert (done.returncode, "/nosuch" in done.stderr, one.queue()["count"]) == (1, True, 0)
+
+
+def test_command_that_opens_a_menu_is_delivered_and_the_next_prompt_says_what_it_waits_for(machine, set_up):
+    one = Prompted(machine, set_up, "claude", "row")
+    one.prompt("/model")
+    until(lambda: not one.queue()["count"], one.describe)
+    one.terminal.shows("Select model")
+    assert "is open" in one.prompt("after the menu")
+    one.terminal.type(ESC)
+    one.hears("after the menu")
 
 
 def test_codex_without_a_server_takes_prompts_in_a_plain_terminal(machine, set_up):

@@ -114,6 +114,7 @@ export function register(on) {
 
   on("session.state", ($, event, next) => {
     status = event.status;
+    if (pending?.command && status !== "idle") settle($, pending.id, "delivered"); // its call lasts as long as its menu
     report($);
     return next(event);
   });
@@ -130,14 +131,13 @@ export function register(on) {
 
   on("command.run", ($, event, next) => {
     noteInput($, event);
-    if (pending?.command && event.origin?.kind === "plugin") settle($, pending.id, "delivered");
     return next(event);
   });
 
   on("turn.start", ($, event, next) => {
     if (!event.agentId) {
       turnRuns = true;
-      if (pending && (pending.entered || event.text.trim() === pending.text.trim())) settle($, pending.id, "delivered");
+      if (pending && (pending.entered || pending.command || event.text.trim() === pending.text.trim())) settle($, pending.id, "delivered");
       else report($);
     }
     return next(event);

@@ -6,6 +6,7 @@ import asyncio
 import os
 import re
 from dataclasses import dataclass, field
+from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER
@@ -66,7 +67,11 @@ class _Lane:
 class Dispatcher:
     """The prompts of one engine."""
 
-    def __init__(self, core: Core, sessions: SessionWatch, drafts: DeskStore, work: InThread) -> None:
+    def __init__(
+        self, core: Core, sessions: SessionWatch, drafts: DeskStore, work: InThread, forget_turn: Callable[[str], None]
+    ) -> None:
+        """`forget_turn` is given a row whose agent has taken a prompt: a turn that was cut off is then settled."""
+        self._forget_turn = forget_turn
         self._core, self._clock, self._sessions, self._drafts, self._work = (
             core,
             core.home.clock,
@@ -126,7 +131,9 @@ class Dispatcher:
         await self._release_if_replaced(key, owner)
         lane, before = self._lane(key), self._queues.all.get(key, Queue())
         skips_pause = first or (bool(before.paused) and not await self._is_busy(lane))
-        prompt = Prompt(command.id or os.urandom(16).hex(), text, self._clock.now(), skips_pause=skips_pause)
+        prompt = Prompt(
+            command.id or os.urandom(16).hex(), text, self._clock.now(), "", skips_pause, command.first_task
+        )
         if wait:
             lane.worker.refusals[prompt.id] = ""
         try:
@@ -219,7 +226,8 @@ class Dispatcher:
 
     def _lane(self, key: str) -> _Lane:
         if key not in self._lanes:
-            self._lanes[key] = _Lane(Worker(self._core, self._queues, self._routes, key))
+            delivered = partial(self._forget_turn, key.removeprefix(rules.row_key("")))
+            self._lanes[key] = _Lane(Worker(self._core, self._queues, self._routes, key, delivered))
         return self._lanes[key]
 
     def _scan(self) -> None:
@@ -293,8 +301,8 @@ class Dispatcher:
                 raise Refused(fault)
         saved = {prompt.id for prompt in queue.prompts}
         await self._queues.update(key, lambda now: Queue(tuple(one for one in now.prompts if one.id not in saved)))
-        count = "prompt is now a draft" if len(saved) == 1 else f"{len(saved)} prompts are now drafts"
-        self._core.tell(Happened(What.NOTICE, f"{queue.name} is gone. Its queued {count}; u shows them"))
+        count = "queued prompt is now a draft" if len(saved) == 1 else f"{len(saved)} queued prompts are now drafts"
+        self._core.tell(Happened(What.NOTICE, f"{queue.name} is gone. Its {count}; u shows them"))
 
 
 def _checked(text: str) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import (
@@ -47,7 +48,7 @@ class FirstTasks:
 
     async def give(self, command: SendPrompt) -> PromptOutcome:
         """Queue the task, or keep it until the agent has joined."""
-        prompt = SendPrompt(command.to, command.text, command.id or os.urandom(16).hex())
+        prompt = replace(command, id=command.id or os.urandom(16).hex())
         outcome = await self._dispatcher.carry_out(prompt, wait=False)
         if outcome.good:
             return PromptOutcome(good=True, sentence=outcome.sentence, id=prompt.id)
@@ -67,7 +68,7 @@ class FirstTasks:
             if waited > SESSION_SECS and (handle := rules.joined_as(self._core.fleet, row, clock.now())):
                 break
             await asyncio.sleep(POLL_SECS)
-        outcome = await self._do(Send(handle, prompt.text) if handle else prompt)
+        outcome = await self._do(Send(handle, prompt.text) if handle else replace(prompt, first_task=False))
         if outcome.good:
             await self._do(DropDraft(slot))
         else:

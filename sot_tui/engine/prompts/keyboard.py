@@ -282,7 +282,7 @@ class _Attempt:
             if not self._text.startswith("/"):  # /exit ends it
                 raise _Stopped(Status.UNKNOWN, "its terminal closed as the prompt was sent")
             return
-        raise _Stopped(Status.UNKNOWN, "the prompt is still in its input box after Enter")
+        raise _Stopped(Status.UNKNOWN, "it is still in its input box; if you send it there, remove it here")
 
 
 def _bracketed(text: str) -> bytes:

@@ -31,7 +31,8 @@ CONNECT_SECS = 4.0
 """How long a plugin or a server is waited for, after the engine's start or the agent's last change of state."""
 RECOVER_SECS = 30.0
 """How long the way that a prompt has taken is waited for, before its fate counts as unknown."""
-SETTLE_SECS = {"keys": 2.0, "command": 8.0, "server": 0.3}
+BY_KEYS = "keys"
+SETTLE_SECS = {BY_KEYS: 2.0, "command": 8.0, "server": 0.3}
 """How long after a delivery the agent may still look idle, by the start of `Route.attempt`."""
 
 _NO_PLUGIN = "this Claude Code runs without the sot-tui plugin: run sot-tui setup, then restart it"
@@ -48,7 +49,7 @@ class KeyRoute:
     """What the agent says of its state, by the best way there is."""
     plugin: PluginRoute | None = None
     """It knows the session's state better than the screen does."""
-    attempt: str = "keys"
+    attempt: str = BY_KEYS
 
     async def look(self) -> Readiness:
         """Read the screen."""

@@ -11,12 +11,14 @@ from sot_tui.engine.next_fleet import Happened
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.delivery import Delivery, Status
 from sot_tui.engine.prompts.route import Readiness
-from sot_tui.engine.prompts.routes import SETTLE_SECS
+from sot_tui.engine.prompts.routes import BY_KEYS, SETTLE_SECS
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.queue_file import AGENT_ENDED, UNDELIVERED
 from sot_tui.fleet.values import MAIL, State
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from sot_tui.engine.core import Core
     from sot_tui.engine.prompts.queues import Queues
     from sot_tui.engine.prompts.route import Route
@@ -34,13 +36,16 @@ _STOPS = {State.ERROR: route.ERROR, State.LIMITED: route.LIMIT, State.INTERRUPTE
 class Worker:
     """Drives one queue. It outlives the queue's emptiness, because it knows when the last prompt was sent."""
 
-    def __init__(self, core: Core, queues: Queues, routes: Routes, key: str) -> None:
+    def __init__(self, core: Core, queues: Queues, routes: Routes, key: str, delivered: Callable[[], None]) -> None:
+        self._delivered = delivered
         self._core, self._clock, self._queues, self._routes, self._key = core, core.home.clock, queues, routes, key
         self.readiness = Readiness(busy=True)
         """As of the last step."""
         self.refusals: dict[str, str] = {}
         """The prompts whose sender still waits. One that fails is taken out of the queue, with the reason put here."""
         self._not_before = 0.0
+        self._left_in_box = ""
+        """The id of a typed prompt that may still stand in the agent's input box, where the user can send it."""
         self._blocked_since: float | None = None
         self._recovering_since: float | None = None
 
@@ -54,7 +59,8 @@ class Worker:
             return await self._recover(agent, prompt)
         if rules.end_of(rules.row_of(self._core.fleet, agent)):
             self.readiness = Readiness(busy=True)
-            await self._queues.update(self._key, _held_for_end)
+            if not prompt.first_task:  # that one is what the agent is run again for
+                await self._queues.update(self._key, _held_for_end)
             return TICK_SECS
         way = self._routes.choose(agent, prompt)
         was_busy, self.readiness = self.readiness.busy, await self._look(agent, way)
@@ -83,7 +89,7 @@ class Worker:
         verdict = rules.verdict(self._core.fleet, agent, self._clock.now())
         in_words = verdict.fact == "question" or verdict.source == MAIL
         if verdict.state is State.BLOCKED and not in_words:
-            return Readiness(busy=True, obstacle="it is waiting for your answer")
+            return Readiness(busy=True, obstacle="a question is open")
         seen = await way.look()
         if seen.busy:
             return Readiness(busy=True)
@@ -93,6 +99,9 @@ class Worker:
     def _with_pause(self, queue: Queue) -> Queue:
         """Pause after a stopped turn, unless the user knew of it when they queued the first prompt or resumed."""
         seen = self.readiness
+        if seen.busy and not queue.hold and any(prompt.id == self._left_in_box for prompt in queue.prompts):
+            self._left_in_box = ""
+            return _held_undelivered(queue, Delivery(Status.UNKNOWN, "a turn began while it stood in the input box"))
         if queue.acknowledged is None:
             if seen.obstacle and not (seen.busy or seen.stop):  # how its last turn ended may not be known yet
                 return queue
@@ -141,9 +150,12 @@ class Worker:
             queue = queue._replace(prompts=(prompt._replace(attempt=""), *rest))
             return queue if status is Status.NOT_NOW else _held_undelivered(queue, delivery)
 
+        if status is not Status.NOT_NOW:
+            self._left_in_box = prompt.id if prompt.attempt == BY_KEYS and status is not Status.DELIVERED else ""
         if handed_back:
             self.refusals[prompt.id] = delivery.reason or "the agent refused it"
         if status is Status.DELIVERED:
+            self._delivered()
             self._not_before = self._clock.monotonic() + SETTLE_SECS.get(prompt.attempt.partition(":")[0], 0.0)
         await asyncio.shield(self._queues.update(self._key, change, prompt.id if status is Status.DELIVERED else ""))
         if status is Status.DELIVERED:

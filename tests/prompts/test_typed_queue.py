@@ -1,0 +1,53 @@
+"""The queue of an agent whose prompts are typed, and which is played by a script in a real terminal."""
+
+import os
+import signal
+
+import pytest
+
+from sot_tui.base import processes
+from tests.machine import until
+
+pytestmark = pytest.mark.e2e
+
+AGENT = r"""#!/bin/bash
+[ -e ~/decline ] && rm ~/decline && sleep 2 && exit 1
+rule=$(printf '─%.0s' $(seq "$(tput cols)"))
+show() { printf '\e[2J\e[H%s\n\n%s\e[2;1H\e]7501;app=claude-code:state=%s\a' "$rule" "$rule" "$1"; }
+show idle
+while read -erp $'❯\u00a0' line; do
+  echo "$line" >> ~/heard
+  if [ "$line" = work ]; then show working; else show idle; fi
+done
+"""
+
+
+@pytest.fixture
+def heard(machine):
+    machine.write(".local/bin/claude", AGENT).chmod(0o755)
+    file = machine.write("heard", "")
+    return lambda: file.read_text().splitlines()
+
+
+def test_turn_cut_off_by_a_kill_is_continued_and_the_queue_goes_on_though_no_work_was_reported(machine, heard):
+    row = machine.row("claude")
+    for text in ("work", "next"):
+        assert machine.do("send_prompt", to=f"row:{row.id}", text=text)["good"]
+    row.becomes("working", queue={"count": 1, "paused": None})
+    for pid in machine.pids():
+        if processes.variables_of(pid, ["SOT_WORKSPACE_ID"]) and "bash" in processes.words_of(pid)[0]:
+            os.kill(pid, signal.SIGKILL)
+    row.becomes("ended", "in the middle of a turn")
+    assert machine.do("resume_row", row=row.id)["good"]
+    row.becomes("interrupted", needs_you="interrupted")
+    assert heard() == ["work"]
+    assert machine.do("continue_limited")["good"]
+    until(lambda: heard() == ["work", "continue", "next"], row.text)
+
+
+def test_first_task_is_delivered_when_an_agent_that_ended_at_its_start_is_run_again(machine, heard):
+    machine.write("decline", "")
+    machine.start()
+    row = machine.do("create_row", label="", root=str(machine.project), agent="claude", task="the task")["row"]
+    until(lambda: machine.do("resume_row", row=row)["good"])
+    until(lambda: heard() == ["the task"])
