@@ -18,6 +18,7 @@ from sot_tui.fleet.prompts import queue_of
 from sot_tui.fleet.values import MailCount, Reading, State
 from sot_tui.screens import show
 from sot_tui.screens.list import columns, layout, wording
+from sot_tui.screens.list.columns import Heading, Height
 from sot_tui.screens.list.layout import Kind, Slot
 from sot_tui.screens.prompts.wording import queue_count
 from sot_tui.screens.widgets.lines import Lines, Piece
@@ -42,6 +43,20 @@ def _cells(pieces: Sequence[Piece]) -> int:
     return sum(len(piece.text) for piece in pieces)
 
 
+def _title_style(line: Line) -> str:
+    return "dim" if line.place[0] is Section.QUIET else ""
+
+
+def _words_style(line: Line) -> str:
+    return "" if line.why else _title_style(line) or "second"
+
+
+def _heading_pieces(line: Line, heading: Heading, cells: int) -> list[Piece]:
+    name, title = heading.fit(cells)
+    name_style = ("blocked" if line.state is State.BLOCKED else "strong") if line.why else _title_style(line)
+    return [Piece(name, name_style), Piece(title, _title_style(line))]
+
+
 class AgentList(Lines):
     """`place` gives it its lines. It folds what does not fit, and has no scrollbar."""
 
@@ -60,7 +75,7 @@ class AgentList(Lines):
         self._ordered: list[Slot] = []
         self._slots: list[Slot] = []
         self._arranger = layout.Rows()
-        self._heights: dict[str, int] = {}
+        self._heights: dict[str, Height] = {}
         """The rows that each line wants, if more than one."""
         self._longest, self._any_title = 0, False
         self._stepped_at = self._pointed_at = float("-inf")
@@ -112,26 +127,30 @@ class AgentList(Lines):
     def _keep_in_sight(self) -> None:
         narrow = self.size.width < layout.BELOW_FROM
         heights = self._heights = self._wanted_heights()
-        lines = [slot._replace(rows=heights.get(slot.key, 1)) for slot in self._ordered] if heights else self._ordered
+        lines = [slot._replace(rows=sum(heights[slot.key])) if slot.key in heights else slot for slot in self._ordered]
         self._slots = self._arranger.arrange(lines, self.size.height, self.selected, narrow=narrow)
         self._stands = self._stand()
 
-    def _wanted_heights(self) -> dict[str, int]:
-        """Return the lines that want several rows. Only a need's words count: those of others change too often."""
+    def _wanted_heights(self) -> dict[str, Height]:
+        """Return the lines that want several rows."""
         if len(self._lines) >= self.size.height:
             return {}
         if monotonic() - self._pointed_at < STILL_SECS:
             return self._heights
-        heights = {key: 2 for key, line in self._lines.items() if line.label.title}
-        width = self.size.width - 1
-        for key, line in self._lines.items():
-            if line.why:
-                words = self._words(line)
-                fits_one_row = show.width(f"{line.label.heading}  {words}") <= width - 3 - _cells(self._tail(line))
-                if key in heights or not fits_one_row:
-                    rows = len(list(show.folded(words, width - 3 - _cells(self._size_of(line)))))
-                    heights[key] = min(1 + rows, layout.MOST_ROWS)
-        return heights
+        return {key: height for key, line in self._lines.items() if (height := self._height_of(line))}
+
+    def _height_of(self, line: Line) -> Height | None:
+        """Return the rows that a line wants. Only a need's words count: those of others change too often."""
+        label, room = line.label, self.size.width - 4
+        if not label.title and not line.why:
+            return None
+        words, first_room = self._words(line) if line.why else "", room - _cells(self._tail(line))
+        if not label.title and show.width(f"{label.name}  {words}") <= first_room:
+            return None
+        is_wide = self.size.width >= layout.BELOW_FROM
+        wraps = is_wide and bool(label.title) and show.width(f"{label.heading}  {label.runs}") > first_room
+        word_rows = len(list(show.folded(words, room - _cells(self._size_of(line))))) if words else 1
+        return Height(1 + wraps, min(word_rows, layout.MOST_WORD_ROWS))
 
     def _slot(self, row: int) -> Slot:
         return self._slots[row] if 0 <= row < len(self._slots) else layout.EMPTY
@@ -148,46 +167,51 @@ class AgentList(Lines):
 
     def _drawn(self, row: int, slot: Slot, width: int) -> list[Piece]:
         """Return a row of a line in exactly so many cells, whatever untrusted text is in it."""
-        desk, line = self._desk, self._lines[slot.key]
+        line, wanted = self._lines[slot.key], self._heights.get(slot.key)
         bar = Piece("▌" if slot.key == self.selected and self.has_focus else " ", "bar")
-        words, size, narrow = self._words(line), self._size_of(line), self.size.width < layout.BELOW_FROM
-        quiet = line.place[0] is Section.QUIET
-        words_style = "" if line.why else "dim" if quiet else "second"
-        if slot.kind is Kind.SECOND:
+        heading_rows = wanted.heading if wanted and sum(wanted) == slot.rows else 1
+        if slot.part >= heading_rows:
+            size, rows = self._size_of(line), slot.rows - heading_rows
             room = width - 3 - _cells(size)
-            text = columns.wrapped(words, room, slot.rows - 1)[slot.part - 1]
+            words = columns.wrapped(self._words(line), room, rows)[slot.part - heading_rows]
             last = size if slot.part == slot.rows - 1 else [Piece(" " * _cells(size))]
-            return [bar, Piece(f"  {show.fit(text, room)}", words_style), *last]
-        marked = Piece("+" if glance.identity(desk.fleet, line.one) in desk.marked else " ", "count")
-        tail = self._tail(line)
-        tail[-1:-1] = size if slot.kind is Kind.LINE and not narrow else []
+            return [bar, Piece(f"  {show.fit(words, room)}", _words_style(line)), *last]
+        name = show.plain(self._called(row - slot.part, line))
+        title, pin = show.plain(line.label.title), " *" * line.mark.pinned
+        heading = Heading(name, title + pin) if title else Heading(name + pin, "")
+        tail, narrow = self._tail(line), self.size.width < layout.BELOW_FROM
+        tail[-1:-1] = self._size_of(line) if slot.kind is Kind.LINE and not narrow else []
         room = width - 3 - _cells(tail)
-        name, title, pin = show.plain(self._called(row, line)), show.plain(line.label.title), " *" * line.mark.pinned
-        heading = columns.Heading(name, title + pin) if title else columns.Heading(name + pin, "")
-        if slot.kind is Kind.FIRST:
-            place = columns.place_beside_heading(line.label, heading, room, narrow=narrow)
-            cells = room = room - show.width(place)
+        if slot.kind is Kind.LINE:
+            middle = self._one_row(line, heading, room, width)
+        elif heading_rows > 1 and not slot.part:
+            middle = _heading_pieces(line, columns.split_title(heading, room)[0], room)
+        elif heading_rows > 1:
+            rest = columns.split_title(heading, room)[1]
+            place = columns.place_beside_heading(line.label, Heading(rest, ""), width - 3, narrow=narrow)
+            text = show.fit(rest, width - 3 - show.width(place))
+            return [bar, Piece(f"  {text}", _title_style(line)), Piece(place, "dim")]
         else:
-            column = columns.common_column(self._longest, width, titled=self._any_title)
-            if narrow and quiet and heading.title and line.state in _AT_REST:  # the title says more than old words
-                words = words if heading.width + _LEAST_LAST_WORDS <= room else ""
-                column = max(column, heading.width + 1)
-            briefly = width < _FULL_PLACE_FROM
-            place = "" if narrow else columns.place_beside_words(line.label, words, room - column, briefly=briefly)
+            place = columns.place_beside_heading(line.label, heading, room, narrow=narrow)
+            middle = [*_heading_pieces(line, heading, room - show.width(place)), Piece(place, "dim")]
+        marked = Piece("+" if glance.identity(self._desk.fleet, line.one) in self._desk.marked else " ", "count")
+        return [bar, Piece(*wording.sign(line)), marked, *middle, *tail]
+
+    def _one_row(self, line: Line, heading: Heading, room: int, width: int) -> list[Piece]:
+        """Return heading, words and place side by side, in `room` of the row's `width` cells."""
+        words, place, narrow = self._words(line), "", self.size.width < layout.BELOW_FROM
+        column = columns.common_column(self._longest, width, titled=self._any_title)
+        if not narrow:
+            briefly, asks = width < _FULL_PLACE_FROM, line.state is State.BLOCKED
+            beside = room - (min(column, heading.width + 1) if asks else column)
+            place = columns.place_beside_words(line.label, words, beside, briefly=briefly, asks=asks)
             room -= show.width(place)
-            cells = min(room, columns.heading_cells(heading, words, column, room, narrow=narrow))
-        name, title = heading.fit(cells)
-        name_style = ("blocked" if line.state is State.BLOCKED else "strong") if line.why else "dim" if quiet else ""
-        return [
-            bar,
-            Piece(*wording.sign(line)),
-            marked,
-            Piece(name, name_style),
-            Piece(title, "dim" if quiet else ""),
-            Piece(show.fit(f" {words}", room - cells), words_style),
-            Piece(place, "dim"),
-            *tail,
-        ]
+        elif heading.title and not line.why and line.state in _AT_REST:  # the title says more than old words
+            words = words if heading.width + _LEAST_LAST_WORDS <= room else ""
+            column = max(column, heading.width + 1)
+        cells = min(room, columns.heading_cells(heading, words, column, room, narrow=narrow))
+        shown = Piece(show.fit(f" {words}", room - cells), _words_style(line))
+        return [*_heading_pieces(line, heading, cells), shown, Piece(place, "dim")]
 
     def _words(self, line: Line) -> str:
         answered = self._desk.answered_at(line.one.handle) is not None

@@ -40,6 +40,19 @@ class Heading(NamedTuple):
         return self.name, show.fit(SEPARATOR + self.title, rest)
 
 
+class Height(NamedTuple):
+    """The rows that a line wants for its heading, and for its words below that."""
+
+    heading: int
+    words: int
+
+
+def split_title(heading: Heading, room: int) -> tuple[Heading, str]:
+    """Return as much of a heading as fits into one row, and the rest of its title."""
+    start, rest = wrapped(heading.title, room - show.width(heading.name) - len(SEPARATOR), 2)
+    return heading._replace(title=start), rest
+
+
 def place_beside_heading(label: Label, heading: Heading, room: int, *, narrow: bool) -> str:
     """Return kind and place for the first of several rows, with the blanks before them."""
     free = room - heading.width
@@ -47,12 +60,11 @@ def place_beside_heading(label: Label, heading: Heading, room: int, *, narrow: b
     return _first_that_fits(*forms, (label.agent if narrow else label.runs_briefly, room - _LEAST_HEADING_CELLS))
 
 
-def place_beside_words(label: Label, words: str, room: int, *, briefly: bool) -> str:
-    """Return kind and place for a line of one row, where `room` is what its heading leaves."""
+def place_beside_words(label: Label, words: str, room: int, *, briefly: bool, asks: bool) -> str:
+    """Return kind and place for a line of one row, where `room` is what its heading leaves. They cut no question."""
     cells = show.width(words) + 1
-    return _first_that_fits(
-        (label.runs, 0 if briefly else room - cells), (label.runs_briefly, room - min(cells, _LEAST_WORDS_CELLS))
-    )
+    kept = cells if asks else min(cells, _LEAST_WORDS_CELLS)
+    return _first_that_fits((label.runs, 0 if briefly else room - cells), (label.runs_briefly, room - kept))
 
 
 def _first_that_fits(*forms: tuple[str, int]) -> str:

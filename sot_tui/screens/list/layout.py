@@ -25,9 +25,9 @@ _TALL_ROWS, _PANEL_FROM = 36, 50
 _LEAST = (20, 5)
 """A terminal is made no smaller: agents draw nothing of use on less."""
 _SCROLLED_ROWS = 3
-MOST_ROWS = 4
-"""Rows of one line."""
-_ROW_LIMITS = ((MOST_ROWS, 2, 2), (MOST_ROWS, 2, 1), (2, 2, 1), (MOST_ROWS, 1, 1))
+MOST_WORD_ROWS = 3
+"""Rows that the words of a need may fill."""
+_ROW_LIMITS = ((5, 3, 3), (4, 2, 2), (4, 2, 1), (2, 2, 1), (4, 1, 1))
 """The rows that a line of each section may take while there are empty rows between the groups, the roomiest first."""
 
 

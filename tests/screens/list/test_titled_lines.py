@@ -50,7 +50,10 @@ async def test_lines_when_sessions_have_titles_then_each_shows_project_title_and
 
 
 async def test_lines_when_the_screen_is_wide_then_nothing_is_cut():
-    async with cockpit(show_sessions(Scene({}), *DAY), (200, 60)) as opened:
+    title = "Split each invoice by its tax rate, and round once for each of those rates"
+    async with cockpit(show_sessions(Scene({}), *DAY, session("billing", title, WORKING)), (200, 60)) as opened:
+        assert "billing · Split each invoice by its tax rate" in text_of(opened)
+        assert "those rates Codex in tmux 2:api" in text_of(opened)
         assert QUESTION in text_of(opened)
         assert "Codex in tmux 2:api" in text_of(opened)
         assert show.ELLIPSIS not in text_of(opened)
@@ -69,7 +72,7 @@ async def test_title_when_it_is_hostile_then_it_is_inert_and_rows_keep_their_wid
     async with cockpit(show_sessions(Scene({}), hostile), (200, 60)) as opened:
         assert "shop · [b]␛]0;x␇世界" in text_of(opened)
         assert "\x1b" not in opened.screen_text()
-        assert next(row for row in rows_of(opened) if "shop" in row).endswith("  codex tmux  1m ")
+        assert next(row for row in rows_of(opened) if "shop" in row).endswith(" 1m ")
 
 
 async def test_palette_when_a_title_is_typed_then_it_finds_that_agent():
