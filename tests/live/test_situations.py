@@ -114,7 +114,8 @@ def test_claude_when_it_leaves_a_helper_a_server_or_a_menu_then_only_the_helper_
     session.shows("Sonnet")
     until(lambda: any('"dialog open"' in path.read_text() for path in machine.home.glob(".claude/sessions/*.json")))
     listed = machine.listed()
-    assert [line["state"] for line in (*listed["agents"], *listed["sessions"]) if line["session"]] == ["idle"]
+    (line,) = (line for line in (*listed["agents"], *listed["sessions"]) if line["session"])
+    assert line["state"] == "idle", line
 
 
 def test_claude_when_auto_mode_cannot_check_then_it_needs_you(start):

@@ -58,6 +58,7 @@ class Conversation(NamedTuple):
     created: float
     written: float
     log: str = ""
+    """Its file, or the database that holds it."""
     summary: Summary | None = None
 
 
@@ -177,7 +178,8 @@ class Reader:
                         str(name),
                         moment(created, 1000),
                         moment(written, 1000),
-                        summary=opencode_log.summarise(database, name, text(title)),
+                        path,
+                        opencode_log.summarise(database, name, text(title)),
                     )
                     for name, created, written, title in database.execute(_SESSIONS, (folder,)).fetchall()
                 ]
