@@ -29,8 +29,8 @@ if TYPE_CHECKING:
     from sot_tui.agents.transcripts.reading.entries import Entry
     from sot_tui.screens.conversation.values import Look
 
-MARKDOWN_CHARS = 30_000
-"""A longer message is shown as plain text, because rendering it would take seconds."""
+MARKDOWN_CHARS, MARKDOWN_TOKENS = 30_000, 5000
+"""A larger message is shown as plain text, because rendering it would take seconds."""
 OUTPUT_LINES = 12
 INDENT = "  "
 BLANK = Strip([], 0)
@@ -109,9 +109,10 @@ class Renderer:
             return self._plain(entry.text, "failed" if entry.failed else "note")
         name = Segment(self._speakers[entry.kind], self._styles["agent" if entry.kind == entries.ANSWER else "you"])
         heading = Strip([name, Segment(_clock_time(entry.at), self._styles["note"])])
-        if len(entry.text) > MARKDOWN_CHARS:
+        parsed = _Markdown(_inert(entry.text)) if len(entry.text) <= MARKDOWN_CHARS else None
+        if parsed is None or len(parsed.parsed) > MARKDOWN_TOKENS:
             return [heading, *self._plain(entry.text)]
-        lines = self._console.render_lines(_Markdown(_inert(entry.text)), pad=False)
+        lines = self._console.render_lines(parsed, pad=False)
         body = [Strip([Segment(INDENT), *line]) for line in lines]
         filled = [number for number, line in enumerate(body) if line.text.strip()]
         return [heading, *(body[filled[0] : filled[-1] + 1] if filled else self._plain(entry.text))]

@@ -6,11 +6,14 @@ import gc
 import tracemalloc
 
 import pytest
+from hypothesis import given, strategies as st
 from rich.style import Style
 
 from sot_tui.agents.transcripts.reading import logs
+from sot_tui.agents.transcripts.reading.entries import ANSWER, Entry
 from sot_tui.base.text import visible
 from sot_tui.screens.conversation.document import Document
+from sot_tui.screens.conversation.rendering import Renderer
 from sot_tui.screens.conversation.values import Look, Transcript
 from tests.screens.conversation.logs import answer, append, call, prompt, turns
 
@@ -130,6 +133,27 @@ def test_text_when_hostile_then_it_is_shown_and_cannot_act(path):
     assert not any(part.control or (part.style and part.style.link) for line in lines for part in line)
     for words in ("[b]bold[/b]", "Vec<T>", "pic (https://x)", "<script>x</script>"):
         assert any(words in line.text for line in lines[:6])
+
+
+PIECES = [
+    *"[]()!<>*_`#|-~&\\:; \n\t界x",
+    "\n\n",
+    "> ",
+    "- ",
+    "1. ",
+    "```",
+    "|-|-|\n",
+    "[a](b)",
+    "![a](b)",
+    "<b>",
+    "&#27;",
+]
+
+
+@given(st.lists(st.sampled_from(PIECES), max_size=40).map("".join), st.integers(6, 40))
+def test_markdown_when_arbitrary_then_it_is_rendered_within_the_width(text, width):
+    lines = Renderer(Look(width, 10, STYLES), "AI").message(Entry(ANSWER, text))
+    assert all(line.cell_length <= width and line.text == visible(line.text) for line in lines)
 
 
 def test_table_when_narrow_then_no_text_is_lost(path):
