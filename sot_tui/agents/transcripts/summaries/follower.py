@@ -64,18 +64,20 @@ class Follower:
                 head = summarise(self._disk.read_at(descriptor, length, offset), log, summary, until_prompt=True)
                 summary = summary._replace(first_prompt=head.first_prompt, name=head.name)
         # At first sight a short tail will often do, which matters to a command that reads sixty logs.
-        for length in (READ_BYTES,) if offset else (_SMALL_BYTES, 4 * _SMALL_BYTES, READ_BYTES):
-            start = max(offset, size - length)
-            data = self._disk.read_at(descriptor, size - start, start)
-            last_line = data.rpartition(b"\n")[2]
-            if not object_in(last_line):  # it is still being written
-                data = data[: len(data) - len(last_line)]
+        lengths = [READ_BYTES] if offset else [_SMALL_BYTES, 4 * _SMALL_BYTES, READ_BYTES]
+        while True:
+            start = max(offset, size - lengths.pop(0))
+            data = self._whole_records(descriptor, start, size)
             # A log grows only in turns, so after a gap the turn that was known is over or has moved on.
             newer = summarise(data, log, summary if start == offset else summary.begin_turn(0.0))
-            if start == offset or log.is_complete(newer):
-                break
-        offset = start + len(data)
-        return _Position(stamp, offset, self._anchor(descriptor, offset), newer)
+            if start == offset or not lengths or log.is_complete(newer):
+                return _Position(stamp, start + len(data), self._anchor(descriptor, start + len(data)), newer)
+
+    def _whole_records(self, descriptor: int, start: int, end: int) -> bytes:
+        """Return the bytes in a range, without a last line that is still being written."""
+        data = self._disk.read_at(descriptor, end - start, start)
+        last_line = data.rpartition(b"\n")[2]
+        return data if object_in(last_line) else data[: len(data) - len(last_line)]
 
     def _anchor(self, descriptor: int, offset: int) -> bytes:
         return self._disk.read_at(descriptor, min(offset, _ANCHOR_BYTES), max(0, offset - _ANCHOR_BYTES))
