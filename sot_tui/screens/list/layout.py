@@ -1,8 +1,8 @@
 """Where things stand: list and terminal in a window, and the lines of the list in its rows. Pure.
 
-What gives way first in the list: the further rows of quiet agents and of working ones, empty rows, the second row of a
-need, quiet agents, working ones. Needs fold last, and stay on top however far the rest is scrolled. Each fold is one
-row that counts what it hides.
+What gives way first in the list: the further rows of quiet agents, empty rows, the second rows of working agents and
+then of needs, quiet agents, working ones. Needs fold last, and stay on top however far the rest is scrolled. Each fold
+is one row that counts what it hides.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _LEAST = (20, 5)
 _SCROLLED_ROWS = 3
 MOST_WORD_ROWS = 3
 """Rows that the words of a need may fill."""
-_ROW_LIMITS = ((5, 3, 3), (4, 2, 2), (4, 2, 1), (2, 2, 1), (4, 1, 1))
+_ROW_LIMITS = ((5, 3, 3), (4, 2, 2), (4, 2, 1), (2, 2, 1))
 """The rows that a line of each section may take while there are empty rows between the groups, the roomiest first."""
 
 
@@ -103,6 +103,13 @@ def _spread(sections: Sequence[list[Slot]], height: int) -> list[Slot]:
     for limits in _ROW_LIMITS:
         if len(slots := _arranged(sections, limits, spaced=True)) < height:
             return slots
+    needs, working, quiet = sections
+    if any(line.rows > 1 for line in working):
+        groups = (_arranged(part, (2, 2, 1), spaced=False) for part in ((needs, [], []), ([], working, quiet)))
+        if len(slots := [slot for group in groups if group for slot in (EMPTY, *group)]) <= height:
+            return slots
+    if len(slots := _arranged(sections, (4, 1, 1), spaced=True)) < height:
+        return slots
     compact = _arranged(sections, (2, 1, 1), spaced=False)
     limits = (2, 1, 1) if len(compact) <= height else (1, 1, 1)
     spaced = _arranged(sections, limits, spaced=True)

@@ -6,8 +6,9 @@ from hypothesis import given, strategies as st
 from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, Report
 from sot_tui.agents.sessions.session import Session
 from sot_tui.fleet import state as rules
+from sot_tui.fleet.glance import Section
 from sot_tui.screens import show
-from sot_tui.screens.list import columns
+from sot_tui.screens.list import columns, layout
 from tests.screens.fleets import NOW
 from tests.screens.list.scenes import Scene, cockpit, press
 
@@ -65,6 +66,14 @@ async def test_lines_when_an_activity_grows_then_no_line_moves():
         show_sessions(opened.engine, DAY[0], DAY[1]._replace(activity="Running " + "long " * 50), *DAY[2:])
         await opened.until(lambda: "Running long" in text_of(opened))
         assert [opened.lines.row_of(key) for key in opened.lines.keys] == before
+
+
+def test_rows_when_the_list_is_crowded_then_empty_rows_go_before_an_activity():
+    sections = [Section.NEEDS] * 7 + [Section.WORKING] * 5 + [Section.QUIET] * 2
+    lines = [layout.Slot(layout.Kind.LINE, section, f"k{at}", rows=2) for at, section in enumerate(sections)]
+    slots = layout.Rows().arrange(lines, 36, "k0", narrow=True)
+    assert sum(slot.kind is layout.Kind.SECOND for slot in slots) == 12
+    assert len(slots) <= 36
 
 
 async def test_title_when_it_is_hostile_then_it_is_inert_and_rows_keep_their_width():
