@@ -105,7 +105,7 @@ def _spread(sections: Sequence[list[Slot]], height: int) -> list[Slot]:
             return slots
     needs, working, quiet = sections
     if any(line.rows > 1 for line in working):
-        groups = (_arranged(part, (2, 2, 1), spaced=False) for part in ((needs, [], []), ([], working, quiet)))
+        groups = (_arranged([needs], [2], spaced=False), _arranged([working, quiet], [2, 1], spaced=False))
         if len(slots := [slot for group in groups if group for slot in (EMPTY, *group)]) <= height:
             return slots
     if len(slots := _arranged(sections, (4, 1, 1), spaced=True)) < height:
