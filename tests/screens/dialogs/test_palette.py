@@ -205,7 +205,8 @@ def _meaning(action: actions.Action) -> str:
         "further_up": "up", "further_down": "down", "start": "send", "keep": "go in", "open": "go in", "type": "go in",
         "to_terminal": "beside", "to_list": "beside", "left": "beside", "right": "beside", "copy_text": "copy",
         "comment": "compose", "fold": "go in", "to_files": "beside", "to_diff": "beside",
-        "take_up": "go in", "edit": "go in", "pause": "aside",
+        "take_up": "go in", "edit": "go in", "pause": "aside", "threads": "conversation",
+        "switch_view": "conversation",
     }  # fmt: skip
     return about.get(action.name, action.name)
 
@@ -213,7 +214,7 @@ def _meaning(action: actions.Action) -> str:
 @pytest.mark.parametrize("where", [Where.NAV, Where.LOCKS, Where.EVENTS])
 async def test_help_when_asked_then_shows_the_keys_of_this_screen_alone(comm_home: Path, where: Where) -> None:
     put(comm_home, anna=WORKING)
-    async with joined(comm_home, (120, 60)) as opened:
+    async with joined(comm_home, (120, 70)) as opened:
         if where is not Where.NAV:
             await opened.pilot.press("l" if where is Where.LOCKS else "e")
         await opened.pilot.press("question_mark")
