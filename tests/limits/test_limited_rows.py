@@ -52,13 +52,14 @@ def test_rows_when_limited_then_one_need_one_push_and_one_key_that_spares_a_draf
     assert [need["kind"] for need in machine.ask("tui.needs")["needs"]] == ["limited"]
     terminal = open_dashboard(120, 40)
     terminal.shows("1 needs you")
-    until(lambda: topic.got and logged(machine, "on_limited"))
+    until(lambda: any("limit" in body for body in topic.bodies) and logged(machine, "on_limited"))
     terminal.press("C")
     until(lambda: logged(machine, "Told 3 agents to continue"), terminal.text)
     for one in rows:
         one.becomes("working")
     assert ("continue" in drafted.text(), drafted.line()["queue"]["count"]) == (False, 1)
-    assert (len(topic.got), logged(machine, "on_limited")) == (1, 1)
+    pushes = [body for body in topic.bodies if "it is done" not in body]  # each row began with a finished turn
+    assert (len(pushes), logged(machine, "on_limited")) == (1, 1), pushes
 
 
 def test_account_when_changed_and_changed_back_then_no_word_of_the_conversation_is_lost(machine):
