@@ -172,7 +172,7 @@ def test_demo_when_it_has_a_terminal_then_the_dashboard_opens_on_it_and_its_end_
         see("Each key gets 600 calls a minute", "Claude Code in the background")
         (folder,) = folders_of(terminal.dashboard())
         select("infra")
-        see("@infra-box", "1 2 3 answer")
+        see("infra · Clean build Asking", "1 2 3 answer")
         # A question that has only just appeared takes no key.
         terminal.until(lambda: terminal.says("Not run, as you asked") or terminal.press("3"), "it is answered")
         select("mobile")
