@@ -783,6 +783,7 @@ async def test_version_when_asked_then_the_daemon_and_who_is_connected(one: Daem
         "uptime_s": 0,
         "comm_home": one.home.path,
         "program": "sot-tui",
+        "row_arguments": True,
     }
     assert said["clients"][0] == {
         "client_id": "fe-1",

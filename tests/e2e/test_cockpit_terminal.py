@@ -69,7 +69,7 @@ def test_tasks_when_walked_through_then_each_reaches_the_right_terminal(machine,
 
     # A new terminal begins at the pane's size. The form is opened and filled in one burst.
     (web := machine.folder / "web").mkdir()
-    terminal.send(f"n{web}\r\x1b[D\rsh {script}\x13")
+    terminal.send(f"n\x1b[Z{web}\r\t\x1b[D\rsh {script}\x13")
     terminal.until(lambda: any(one[:1] == "▌" and " web " in one for one in terminal.text().split("\n")), "its line")
     do("Enter", "began at" if has_pane else "enter type")
     terminal.shows(TYPING)

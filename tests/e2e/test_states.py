@@ -134,7 +134,7 @@ def test_agent_when_it_crashes_then_it_needs_you_and_is_pushed_once_and_one_that
         until(lambda: "API Error" in topic.bodies)
         machine.do("end_row", row=row.id, remove=False)
         row.becomes("ended", needs_you=None)
-    assert topic.bodies == ["crashed: it exited with 134", "API Error"]
+    assert topic.bodies == ["crashed: it exited with 134, in the middle of a turn", "API Error"]
 
 
 def test_row_when_a_hook_reports_another_conversation_then_that_one_is_taken_up(machine):

@@ -2,6 +2,7 @@
 
 import pytest
 
+from sot_tui.engine.client import Folders
 from sot_tui.engine.rows import new_row
 from sot_tui.screens.dialogs.spawn import Form
 
@@ -14,8 +15,8 @@ def test_folder_when_typed_as_in_a_shell_then_the_form_finds_it(tmp_path, monkey
     (here / "My Project").mkdir()
     monkeypatch.chdir(here)
     monkeypatch.setenv("HOME", str(here))
-    assert Form(text.format(here)).wish().root == f"{here}/My Project"
-    assert Form(".").wish().root == str(here)
+    assert Form(text.format(here)).wish(Folders()).root == f"{here}/My Project"
+    assert Form(".").wish(Folders()).root == str(here)
 
 
 def test_completion_when_a_folder_has_thousands_of_names_then_none_is_left_out(tmp_path, monkeypatch):

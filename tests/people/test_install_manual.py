@@ -78,7 +78,8 @@ def test_options_when_a_help_text_shows_them_then_they_are_completed():
     for verb in cli.VERBS:
         text = import_module(cli.module_of(verb)).USAGE
         assert usage.of(verb) == text
-        shown = " ".join(re.findall(rf"(?m)^  (?:sot-tui {verb} |(?=--))(\S+(?: \S+)*)", text))
+        own = re.sub(r" -- --\S+", "", text)  # what follows -- is the agent's
+        shown = " ".join(re.findall(rf"(?m)^  (?:sot-tui {verb} |(?=--))(\S+(?: \S+)*)", own))
         assert set(re.findall(r"--[a-z-]+", shown)) <= set(completion.candidates("sot-tui", [verb], "-")), verb
     assert {"working", "idle", "done"} <= set(completion.candidates("sot-tui", ["status"], ""))
 

@@ -24,6 +24,8 @@ from sot_tui.fleet.values import (
     LockState,
     Mail,
     MailCount,
+    PromptQueue,
+    QueuedPrompt,
     Reading,
     RegistryState,
     Request,
@@ -108,6 +110,7 @@ FLEET = st.builds(
     links=mapping(st.builds(Link, TEXT, TEXT, st.booleans())),
     requests=mapping(REQUEST),
     away=st.booleans(),
+    queues=mapping(st.builds(PromptQueue, st.tuples(st.builds(QueuedPrompt, TEXT, TEXT, NUMBER)), TEXT, TEXT, TEXT)),
     lock_cleared=st.none() | st.builds(LockCleared, TEXT, TEXT, NUMBER),
 )
 
@@ -123,7 +126,7 @@ def orders(fleet: Fleet) -> list[list[str]]:
 def test_fleet_when_a_field_is_new_then_it_is_drawn_here_too() -> None:
     drawn = {"home", "host", "operator", "revision", "agents", "mail", "registry", "lock", "faults", "live_secs"}
     drawn |= {"doubt_secs", "aside", "stance", "stance_why", "events", "rows", "unwoken", "sessions", "links"}
-    drawn |= {"requests", "away", "lock_cleared"}
+    drawn |= {"requests", "away", "lock_cleared", "queues"}
     assert set(Fleet._fields) == drawn
 
 

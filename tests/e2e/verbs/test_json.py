@@ -369,12 +369,12 @@ def test_doctor_when_a_read_cursor_says_nothing_then_its_step_shows_the_mail_aga
     assert joined.comm.joinpath("read", "beta-box.cursor").exists()
 
 
-def heal(box: Box, what: str, code: int = 0) -> None:
+def heal(box: Box, what: str, code: int = 0, consent: str = "") -> None:
     """Run the one step that the doctor names, and see its finding changed."""
     box.env["PATH"] = f"{Path(COMMAND).parent}:{os.environ['PATH']}"
     found = levels(box, code)
     assert set(found) == {what}
-    subprocess.run(["bash", "-c", str(found[what][1])], cwd=box.work, env=box.env, check=True)
+    subprocess.run(["bash", "-c", f"{found[what][1]}{consent}"], cwd=box.work, env=box.env, check=True)
     assert levels(box).get(what) != found[what]
 
 
@@ -406,7 +406,7 @@ def test_doctor_when_what_was_set_aside_cannot_be_read_then_says_so_and_no_need_
 def test_doctor_when_an_agent_runs_no_hooks_then_the_install_it_names_mends_that(joined: Box) -> None:
     folder = Path(os.environ["HOME"], ".claude")
     folder.mkdir()
-    heal(joined, "hooks of claude")
+    heal(joined, "hooks of claude", consent=" --yes")
     assert levels(joined) == {}
     folder.joinpath("settings.json").write_text("{")
     assert levels(joined, 1) == {"hooks of claude": ("FAULT", f"${{EDITOR:-vi}} {folder}/settings.json")}

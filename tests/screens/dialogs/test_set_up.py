@@ -12,7 +12,8 @@ from sot_tui.comm.home import home_here
 from sot_tui.notify import running_senders, settings
 from sot_tui.screens.dialogs import set_up
 from sot_tui.setup import other_terminals
-from sot_tui.verbs import hooks, setup
+from sot_tui.verbs import hooks
+from sot_tui.verbs.installing import setup
 from tests.e2e.box import COMMAND
 from tests.notify import ntfy
 from tests.screens.list.scenes import cockpit, press

@@ -212,8 +212,9 @@ async def test_form_when_an_agent_has_ended_there_then_a_task_starts_the_same_ag
         await opened.until(lambda: "--model 'a b'" in opened.screen_text(), "the remembered arguments")
         assert "● this folder" in opened.says("#spawn-where")
         await opened.pilot.press(*"go on", "ctrl+s")
-        await opened.until(lambda: log.read_text().count("\n") == 2, "the second start")
-        assert log.read_text().splitlines() == ["--model|a b|hello|", "--model|a b|"]
+        await opened.until(lambda: log.exists() and log.read_text().count("\n") == 2, "the second start")
+        starts = [line.partition("--skill|")[0] for line in log.read_text().splitlines()]
+        assert starts == ["--model|a b|hello|", "--model|a b|"]
         await opened.until(lambda: len(opened.fleet.rows) == 1 and first not in opened.fleet.rows, "a new row")
 
 

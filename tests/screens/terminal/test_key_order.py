@@ -64,10 +64,10 @@ async def test_keys_when_their_terminal_is_left_before_it_has_taken_them_then_it
         assert (typed(one, "a"), typed(one, "b")) == ("", "go! closed")
 
 
-async def test_burst_when_it_opens_the_form_then_the_rest_is_its_folder():
+async def test_burst_when_it_opens_the_form_then_the_rest_is_its_task():
     async with cockpit(TWO) as one:
-        await burst(one, "n/srv/next")
-        assert one.app.focused.value == "/srv/next"
+        await burst(one, "nfix the build")
+        assert one.app.focused.text == "fix the build"
 
 
 async def test_burst_when_it_has_a_tab_for_the_folder_then_the_rest_follows_the_completion():
@@ -77,7 +77,7 @@ async def test_burst_when_it_has_a_tab_for_the_folder_then_the_rest_follows_the_
 
     async with cockpit(TWO) as one:
         one.engine.answers[ListFolders] = listed
-        await burst(one, "n/s\tx")
+        await burst(one, "n\x1b[Z/s\tx")
         assert one.app.focused.value == "/srv/x"
 
 

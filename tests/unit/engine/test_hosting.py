@@ -237,6 +237,8 @@ async def test_engine_when_the_state_root_cannot_be_used_then_only_looks_and_say
         (DropDraft("s"), Outcome(good=False, sentence="why; nothing was written")),
         (Recover("r"), Recovered(Recovery.REFUSED, "why; the lock was left as it is")),
         (LayOut("x"), Sheet(fault="why; no file was made")),
+        (client.SendPrompt("anna", "x"), client.PromptOutcome(good=False, sentence="Not sent: why")),
+        (client.RemovePrompt("p"), Outcome(good=False, sentence="why; nothing was written")),
         (Listed(1), Outcome(good=True)),
         (OpenMail("anna"), None),
         (ReadEvents(), None),
@@ -254,7 +256,8 @@ def test_every_command_when_it_is_new_then_is_said_to_write_or_to_look() -> None
              ReadLetter, ResumeLine, Search}  # fmt: skip
     writes = {AnswerDialog, Broadcast, ClearDone, CreateRow, DropDraft, EndRow, KeepDraft, LayOut, Leave, Listed,
               MarkOpened, Recover, RestWrites, ResumeRow, Send, SetAside, TakeUp, AnswerNeed, SetAway,
-              OpenShell, client.ChangeAccount, client.ContinueLimited}  # fmt: skip
+              OpenShell, client.ChangeAccount, client.ContinueLimited, client.SendPrompt, client.EditPrompt,
+              client.MovePrompt, client.RemovePrompt, client.PauseQueue}  # fmt: skip
     assert made == looks | writes
     assert not looks & writes
     letter = Letter(1, Kind.DIRECTED, "", "", "", "", "", read=False)
@@ -264,6 +267,7 @@ def test_every_command_when_it_is_new_then_is_said_to_write_or_to_look() -> None
         KeepDraft: (KeptDraft("s", "a", "x"),), LayOut: (), Listed: (1,), MarkOpened: (letter,),
         RestWrites: (True,), Send: ("a", "x"), TakeUp: (Sheet(),),
     }  # fmt: skip
+    words |= {client.SendPrompt: ("a", "b"), client.EditPrompt: ("a", "b"), client.MovePrompt: ("a", 0)}
     for kind in writes:
         assert hosting.refusal(kind(*words.get(kind, ("a",))), "why") is not None, kind
 
