@@ -127,9 +127,19 @@ class Reader:
                 stored = []
                 with suppress(OSError):
                     stored = list(self._in_logs(self._log_folder(agent, store, folder), folder, began))
+            if agent == gemini.TABLE.key:
+                stored = [conversation for conversation in stored if not self._is_only_tidied(conversation, group)]
             for one, conversation in owners(group, stored).items():
                 if session := self._session(one, conversation):
                     yield session
+
+    def _is_only_tidied(self, conversation: Conversation, running: Sequence[Process]) -> bool:
+        """Tell whether nobody has taken an old conversation up: at its start, Gemini CLI adds notes to earlier logs."""
+        began = min(one.began for one in running)
+        if conversation.created >= began or any({conversation.id, "--resume", "-r"} & {*one.words} for one in running):
+            return False
+        summary = self._logs.summary(conversation.log, gemini_log.FORMAT)
+        return summary is None or summary.since < began
 
     def _session(self, one: Process, conversation: Conversation) -> Session | None:
         is_gemini = one.agent == gemini.TABLE.key

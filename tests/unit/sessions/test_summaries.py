@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import json
+import os
+import time
 from pathlib import Path
 
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.agents.sessions.session import READ_BYTES
-from sot_tui.agents.sessions.unannounced import Conversation, Process, owners
+from sot_tui.agents.sessions.session import READ_BYTES, Files
+from sot_tui.agents.sessions.unannounced import Conversation, Process, Reader, owners
 from sot_tui.agents.transcripts.summaries import claude_log, codex_log, copilot_log, gemini_log, pi_log, wording
 from sot_tui.agents.transcripts.summaries.follower import Follower, summarise
 from sot_tui.base.disk import Disk
+from sot_tui.comm.home import home_here
 
 RECORDED = Path(__file__).parents[2] / "data" / "conversations"
 LOGS = [claude_log, codex_log, copilot_log, gemini_log, pi_log]
@@ -213,3 +216,18 @@ FIRST, SECOND = (Process(pid, "pi", "/p", "", began, ("pi",)) for pid, began in 
 def test_conversations_when_processes_share_a_folder_then_only_certain_owners_count(running, stored, owned):
     found = owners(running, [Conversation(*fields) for fields in stored])
     assert {process.pid: conversation.id for process, conversation in found.items()} == owned
+
+
+@pytest.mark.parametrize(("words", "listed"), [((), []), (("--resume", "latest"), ["old"])])
+def test_old_log_that_a_new_gemini_only_adds_notes_to_is_not_its_conversation(comm_home, words, listed):
+    store = comm_home.parent / "gemini"
+    (logs := store / "tmp/p/chats").mkdir(parents=True)
+    (store / "projects.json").write_text(json.dumps({"projects": {"/p": "p"}}))
+    said = (
+        {"type": "user", "content": "go"},
+        {"type": "gemini", "content": "Done."},
+        {"$set": {"memoryScratchpad": {}}},
+    )
+    (logs / "old.jsonl").write_bytes(lines({"sessionId": "old"}, *said).replace(b"2026-", b"2020-"))
+    process = Process(os.getpid(), "gemini", "/p", str(store), time.time() - 60, ("gemini", *words))
+    assert [one.id for one in Reader(home_here(), Files(Disk()), Follower(Disk())).sessions([process])] == listed
