@@ -53,6 +53,8 @@ class Document:
         self._task: Iterator[None] | None = self._open_at_line() if transcript.line else None
         """A jump or a search, which yields after each page."""
         self._deadline = 0.0
+        self._opening = self._task
+        """Finds the line to start at. Nothing is drawn meanwhile, because that would move the window."""
         if not path:
             self.go_to_start()
 
@@ -197,6 +199,8 @@ class Document:
         while self._task is not None and monotonic() < self._deadline:
             if next(self._task, True):
                 self._task = None
+        if self._task is not None and self._task is self._opening:
+            return Frame(is_partial=True)
         if self._follows:
             window.load_later()
             if window.has_later:  # so much was appended that it is quicker to start at the end again

@@ -6,7 +6,7 @@ from bisect import bisect_right
 from itertools import groupby
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.transcripts.reading.entries import CALL, RESULT
+from sot_tui.agents.transcripts.reading.entries import CALL, RESULT, with_outcome
 from sot_tui.base.light_typing import NamedTuple
 
 if TYPE_CHECKING:
@@ -123,6 +123,7 @@ class Window:
         for start in range(0, len(calls), GROUP_CALLS):
             group = calls[start : start + GROUP_CALLS]
             results = [latest.get((RESULT, call.id)) for call in group]
+            group = tuple(map(with_outcome, group, results))
             failures = sum(result.failed for result in results if result)
             if self.unfolded == any(call.key in self._toggled for call in group):
                 yield Block(group[0], group, failures)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import tracemalloc
+from itertools import count
 
 import pytest
 from hypothesis import given, strategies as st
@@ -92,11 +93,19 @@ def test_calls_when_folded_then_one_line_sums_them_up_and_a_click_unfolds_them(p
     reads = b"".join(call("Read", file_path=f"/p/{number}.py") for number in range(4))
     data = reads + call("Edit", file_path="/p/rank.py") + call("Bash", "1 failed", failed=True, command="pytest -q")
     document = opened(path, data, width=80)
-    assert shown(document) == ["▸ Read 4 files · Edited rank.py · Ran pytest -q · 1 failed"]
+    assert shown(document) == ["▸ Read 4 files · Edited rank.py · Tried pytest -q · 1 failed"]
     document.toggle_at(0)
-    assert shown(document)[-3:] == ["Edited /p/rank.py", "Ran pytest -q", "1 failed"]
+    assert shown(document)[-3:] == ["Edited /p/rank.py", "Tried pytest -q", "1 failed"]
     document.toggle_at(0)
     assert len(shown(document)) == 1
+
+
+def test_call_without_a_result_is_not_said_to_have_run(path):
+    asked, result = call("Bash", command="touch z").splitlines(keepends=True)
+    document = opened(path, asked)
+    assert shown(document) == ["▸ Pending: touch z"]
+    append(path, result)
+    assert shown(document) == ["▸ Ran touch z"]
 
 
 def test_search_when_matches_are_pages_apart_then_each_is_found_in_both_directions(path):
@@ -114,7 +123,10 @@ def test_search_when_matches_are_pages_apart_then_each_is_found_in_both_directio
     assert match(document) == "No matches"
 
 
-def test_transcript_when_opened_at_a_line_then_its_word_is_in_sight(path):
+@pytest.mark.parametrize("tick", [0.0, 0.03])
+def test_transcript_when_opened_at_a_line_then_its_word_is_in_sight(path, monkeypatch, tick):
+    """With the larger tick, each frame has time for one step only."""
+    monkeypatch.setattr("sot_tui.screens.conversation.document.monotonic", count(0.0, tick).__next__)
     long = answer("line\n\n" * 50 + "the idea" + "\n\nline" * 50)
     assert "the idea" in shown(opened(path, turns(200, 3000) + long + turns(200, 3000), line=601, words=("idea",)))
 

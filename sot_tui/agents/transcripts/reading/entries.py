@@ -13,6 +13,7 @@ if TYPE_CHECKING:
 
 PROMPT, ANSWER, MAIL, CALL, RESULT, NOTE = "prompt", "answer", "mail", "call", "result", "note"
 RAN, READ, EDITED, SEARCHED, USED = "Ran", "Read", "Edited", "Searched", "Used"
+PENDING, TRIED = "Pending:", "Tried"
 INTERRUPTED, COMPACTED = "Interrupted", "The conversation was compacted"
 
 MESSAGE_CHARS, TOOL_CHARS = 200_000, 2000
@@ -112,6 +113,13 @@ def tool_call(call_id: str, tool: str, arguments: object) -> Entry:
     if (tool == "apply_patch" or subject.startswith("apply_patch")) and (files := _PATCHED_FILE.findall(subject)):
         verb, subject = EDITED, "\n".join(files)
     return Entry(CALL, f"{tool} {subject}".strip() if verb == USED else subject, id=call_id, verb=verb)
+
+
+def with_outcome(call: Entry, result: Entry | None) -> Entry:
+    """Return a call with a verb that claims no more than is known: it may await approval, or have been refused."""
+    if result is None:
+        return call._replace(verb=PENDING) if call.id else call
+    return call._replace(verb=TRIED) if result.failed else call
 
 
 def _subject(arguments: object) -> str:

@@ -85,7 +85,7 @@ def codex(record: Record) -> Iterator[Entry]:
         yield tool_call(call_id, "web_search", at(payload, "action"))
     elif kind in {"function_call_output", "custom_tool_call_output"}:
         header, separator, output = _joined(at(payload, "output")).partition("Output:")
-        failed = bool(separator and _EXIT_CODE.search(header))
+        failed = bool(_EXIT_CODE.search(header) if separator else re.search("(?:aborted|rejected) by user", header))
         yield from _result(call_id, output.strip() if separator else header, failed=failed)
     elif kind == "turn_aborted":
         yield Entry(NOTE, INTERRUPTED)
