@@ -1,7 +1,6 @@
 """What a person reads who tries two sessions in plain terminals, with nothing set up."""
 
 import os
-import re
 
 import pexpect
 
@@ -13,11 +12,9 @@ def typed(folder, *words, **more):
     return pexpect.run(" ".join((COMMAND, *words)), cwd=folder, env=os.environ | more, timeout=120).decode()
 
 
-def test_second_join_when_its_advice_is_followed_then_the_warnings_end_and_each_failure_has_a_step(comm_home):
+def test_second_join_leaves_the_first_its_address_and_a_failure_names_a_step(comm_home):
     first, second = comm_home.parent / "a", comm_home.parent / "b"
     typed(first, "join", "alice")
-    own = re.search(r"export SOT_COMM_SELF_FILE=(\S+);", typed(second, "join", "bob"))[1]
-    assert "Run `sot-tui join NAME` here" in typed(first, "ask", "@bob", "which?")
-    assert "takes over" not in typed(second, "join", "bob", SOT_COMM_SELF_FILE=own)
-    assert "takes over" not in typed(first, "join", "alice")
+    assert "takes over" not in typed(second, "join", "bob")
+    assert '"name":"alice"' in "".join(typed(first, "context", "--json").split())
     assert "start `sotd run`" in typed(first, "send", "@bob", "hello")

@@ -106,7 +106,7 @@ FLEET = st.builds(
     events=COUNT,
     rows=mapping(ROW),
     unwoken=mapping(UNWOKEN),
-    sessions=mapping(st.builds(Session, TEXT, TEXT, report=REPORT, usage=USAGE)),
+    sessions=mapping(st.builds(Session, TEXT, TEXT, report=REPORT, usage=USAGE, finished=NUMBER)),
     links=mapping(st.builds(Link, TEXT, TEXT, st.booleans())),
     requests=mapping(REQUEST),
     away=st.booleans(),
