@@ -154,7 +154,7 @@ async def test_new_when_the_folder_is_taken_then_a_worktree_is_proposed_and_each
         assert form(opened).query_one("#spawn-folder").value == str(tree)
         await opened.pilot.press("tab", "enter", *"cat", "ctrl+s")
         await until_started(opened, tree.name)
-        assert opened.app.desk.said.sentence == f"Started Fix login in {tree}"
+        assert opened.app.desk.said.sentence == f"Started Api/fix-login in {tree}"
         assert list(tree.parent.iterdir()) == [tree]
         assert (folder / ".git/worktrees" / tree.name / "sot-tui-worktree").exists()
 
