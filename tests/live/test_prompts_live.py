@@ -95,6 +95,18 @@ def test_command_that_opens_a_menu_is_delivered_and_the_next_prompt_says_what_it
     one.hears("after the menu")
 
 
+def test_codex_in_a_plain_terminal_takes_the_commands_that_its_server_has(machine, set_up):
+    one = Prompted(machine, set_up, "codex", "terminal")
+    one.prompt("hello")
+    one.hears("hello")
+    one.prompt("/rename Pelican")
+    one.terminal.shows("Pelican")
+    one.prompt("/compact")
+    one.terminal.shows("ompacted")
+    one.prompt("/review look at the locks")
+    until(lambda: one.api.heard("look at the locks"), one.describe)
+
+
 def test_codex_without_a_server_takes_prompts_in_a_plain_terminal(machine, set_up):
     one = Prompted(machine, set_up, "codex", "terminal", "--no-daemon")
     one.terminal.say("typed")
