@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.table import Table
 
 USER, ASSISTANT, MAIL, NAME = SAID = ("user", "assistant", "message", "name")
-"""The kinds that are searched. A first task reaches an agent as mail, so mail counts as said."""
+"""The kinds that are searched. A task from another agent arrives as mail, so mail counts as said."""
 WOKEN, CHANGED, ENDED = "woken", "changed", "ended"
 """A turn begins without a person's words; a file was edited; a turn ends with an answer."""
 LOCAL, COPIED = "local", "copied"
