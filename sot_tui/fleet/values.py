@@ -176,6 +176,21 @@ class Request(NamedTuple):
     """More than one option may be chosen."""
     asker: str = ""
     """The sub-agent that asks; empty for the session itself."""
+    effects: tuple[str, ...] = ()
+    """The effect of each option (`agents/doors/effects.py`); empty where only the labels are known."""
+    body_format: str = ""
+    """`diff` or `markdown` if the lines from `body_start` on are in that format."""
+    body_start: int = 0
+    action: str = ""
+    """What a permission is for: `command`, `edit` or `read`; empty for anything else."""
+    command: str = ""
+    """The shell command of the action `command`, exactly as it would run."""
+    paths: tuple[str, ...] = ()
+    """Every file that the action `edit` or `read` touches."""
+    folder: str = ""
+    """The working directory of the action; empty if unknown."""
+    escalates: bool = False
+    """It also asks for more than the action, such as running outside the agent's sandbox."""
 
 
 class MailCount(Enum):

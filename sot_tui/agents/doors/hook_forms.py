@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 
 _REFUSED = "The user refused this."
 _PLAN = "ExitPlanMode"
+_ACTIONS = {"Bash": "command", "Edit": "edit", "Write": "edit", "NotebookEdit": "edit", "Read": "read"}
 _KEPT = {
     "session": "in this session",
     "localSettings": "in this project (.claude/settings.local.json)",
@@ -49,8 +50,20 @@ def form_of(agent: str, event: Mapping[str, Any]) -> Form | None:
     if agent in {claude.TABLE.key, copilot.TABLE.key}:
         options[STOP] = said("deny", message=_REFUSED, interrupt=True)
     fields = {"command": None, **given}  # what would run comes first
-    return request_form.permission(
+    form = request_form.permission(
         tool, fields, options, lambda words: Reply(said("deny", message=f"{_REFUSED} They say: {words}"))
+    )
+    return _with_action(form, tool, given, as_text(event.get("cwd")))
+
+
+def _with_action(form: Form, tool: str, given: Mapping[str, Any], folder: str) -> Form:
+    action = _ACTIONS.get(tool, "")
+    return form._replace(
+        action=action,
+        command=as_text(given.get("command")) if action == "command" else "",
+        paths=tuple(as_text(given[key]) for key in ("file_path", "notebook_path") if key in given),
+        folder=folder,
+        escalates=bool(given.get("dangerouslyDisableSandbox")),
     )
 
 

@@ -44,6 +44,15 @@ class Form(NamedTuple):
     after: Callable[[Sequence[int], str], Form | Reply]
     """Takes the chosen options, from 0, or else words; returns the reply, or the next question."""
     several: bool = False
+    effects: tuple[str, ...] = ()
+    """This field and those below it are copied to `fleet.values.Request`, which describes them."""
+    body_format: str = ""
+    body_start: int = 0
+    action: str = ""
+    command: str = ""
+    paths: tuple[str, ...] = ()
+    folder: str = ""
+    escalates: bool = False
 
     @property
     def is_whole(self) -> bool:

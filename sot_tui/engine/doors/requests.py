@@ -50,7 +50,9 @@ class Waiting:
             tuple(map(_in_sight, form.lines)),
             tuple(map(_in_sight, form.options)),
         )
-        return Request(*whose, *what, form.words, form.several, self.asker[:NAME_LIMIT])
+        body = (form.effects, form.body_format, form.body_start)
+        action = (form.action, form.command, form.paths, form.folder, form.escalates)
+        return Request(*whose, *what, form.words, form.several, self.asker[:NAME_LIMIT], *body, *action)
 
 
 def _in_sight(text: str) -> str:
