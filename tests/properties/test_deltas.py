@@ -72,6 +72,7 @@ ROW = st.builds(
     report=REPORT,
     screen=REPORT,
     running=st.none() | TEXT,
+    interrupted=NUMBER,
 )
 USAGE = st.builds(
     Usage, TEXT, st.none() | NUMBER, NUMBER, st.tuples(st.builds(Window, COUNT, NUMBER, NUMBER, NUMBER)), NUMBER
