@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from hashlib import sha256
 
+from sot_tui.agents.doors.effects import CHOICE, effect_of_label
+from sot_tui.agents.doors.request_form import QUESTION
 from sot_tui.base.clock import stamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import explanation, labels, state as rules
@@ -65,9 +67,15 @@ def _object(fleet: Fleet, one: Agent | None, asked: Request, *, is_blocked: bool
         "since": stamp(asked.since) if asked.since else None,
         "title": asked.title,
         "text": "\n".join(line.replace("\n", "␊") for line in asked.lines),
-        "answers": [{"number": number, "label": label} for number, label in enumerate(asked.options, 1)],
+        "answers": _answers(asked),
         "several": asked.several,
         "words": asked.words or None,
         "door": asked.door or None,
         "where": (where or None) if is_blocked else None,
     }
+
+
+def _answers(asked: Request) -> list[dict[str, Any]]:
+    effects = asked.effects or [CHOICE if asked.kind == QUESTION else effect_of_label(it) for it in asked.options]
+    numbered = enumerate(zip(asked.options, effects, strict=False), 1)
+    return [{"number": number, "label": label, "effect": effect} for number, (label, effect) in numbered]

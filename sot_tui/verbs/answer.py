@@ -8,8 +8,10 @@ from __future__ import annotations
 import os
 import re
 
+from sot_tui.agents.doors.effects import NO_NUMBER
 from sot_tui.base import options
 from sot_tui.base.errors import Exit, Refused
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import visible
 from sot_tui.comm import questions, registry
 from sot_tui.comm.home import Home, home_here
@@ -17,9 +19,13 @@ from sot_tui.session import identity, operators, replying
 from sot_tui.verbs.shared.console import answer, misused
 from sot_tui.wire.own_engine import NO_ENGINE, OwnEngine
 
+if TYPE_CHECKING:
+    from typing import Any
+
 USAGE = """\
 Examples:
   sot-tui answer 3fa9c210 1                         choose the first answer
+  sot-tui answer 3fa9c210 0                         say no to a permission, or decline a choice
   sot-tui answer 3fa9c210 1,3                       choose several, if the question allows it
   sot-tui answer 3fa9c210 the one from Monday       answer a question in your own words
   sot-tui answer 3fa9c210 --text 'use make test'    send exactly these words; this denies a permission, with a reason
@@ -61,10 +67,16 @@ def _for_person(home: Home, name: str, words: str, text: str) -> int:
     engine = OwnEngine(home, os.environ)
     by_number = re.fullmatch(r" *(0|[1-9][0-9]{0,3})( *, *[0-9]{1,4})* *", words)
     numbers = [int(word) for word in words.split(",")] if by_number else []
-    if words and not numbers:
+    if numbers == [NO_NUMBER] and any(_is_open_question(need, name) for need in engine.needs()["needs"]):
+        numbers, text = [], words  # "How many retries?"
+    elif words and not numbers:
         # Words deny a permission, which is not what `answer ID yes` means.
         if any((need["id"], need["kind"]) == (name, "permission") for need in engine.needs()["needs"]):
             return misused(USAGE, "sot-tui answer: a permission takes a number, or --text to deny it with a reason")
         text = words
     answer(visible(engine.do("answer_need", id=name, numbers=numbers, text=text)["sentence"]))
     return Exit.OK
+
+
+def _is_open_question(need: dict[str, Any], name: str) -> bool:
+    return (need["id"], need["kind"], need["answers"]) == (name, "question", []) and bool(need["words"])

@@ -51,7 +51,10 @@ def form_of(agent: str, event: Mapping[str, Any]) -> Form | None:
         options[STOP] = said("deny", message=_REFUSED, interrupt=True)
     fields = {"command": None, **given}  # what would run comes first
     form = request_form.permission(
-        tool, fields, options, lambda words: Reply(said("deny", message=f"{_REFUSED} They say: {words}"))
+        tool,
+        fields,
+        options,
+        lambda words: Reply(said("deny", message=f"{_REFUSED} They say: {words}" if words else _REFUSED)),
     )
     return _with_action(form, tool, given, as_text(event.get("cwd")))
 

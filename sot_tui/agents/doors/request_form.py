@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 
+from sot_tui.agents.doors.effects import CHOICE, effect_of_label
 from sot_tui.agents.sessions.session import at
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
 PERMISSION, QUESTION = "permission", "question"
 YES, NO, STOP = "Yes", "No", "No, and stop the turn"
 WHY_NOT, OWN_WORDS = "No, and say what to do instead", "Answer in your own words"
+DECLINED = "The user declined to answer."
 
 MOST_OPTIONS = 8
 """One number key is left for words."""
@@ -53,6 +55,8 @@ class Form(NamedTuple):
     paths: tuple[str, ...] = ()
     folder: str = ""
     escalates: bool = False
+    refusal: Reply | None = None
+    """What the answer 0 sends. Only a form that cannot be answered from here has none."""
 
     @property
     def is_whole(self) -> bool:
@@ -63,7 +67,7 @@ class Form(NamedTuple):
 def permission(
     what: str, fields: Mapping[str, Any], options: Mapping[str, Mapping[str, object]], refusal: Callable[[str], Reply]
 ) -> Form:
-    """Return the form of a permission; `options` has the data for each label."""
+    """Return the form of a permission; `options` has the data for each label, and the answer 0 is `refusal("")`."""
     replies = list(options.values())
     first = next((value for value in fields.values() if isinstance(value, str) and value), "")
     return Form(
@@ -73,13 +77,21 @@ def permission(
         tuple(options),
         WHY_NOT,
         lambda chosen, words: Reply(replies[chosen[0]]) if chosen else refusal(words),
+        effects=tuple(map(effect_of_label, options)),
+        refusal=refusal(""),
     )
 
 
 def questions(
-    asked: Sequence[Any], finish: Callable[[Sequence[list[str]]], Reply], given: Sequence[list[str]] = ()
+    asked: Sequence[Any],
+    finish: Callable[[Sequence[list[str]]], Reply],
+    given: Sequence[list[str]] = (),
+    refusal: Reply | None = None,
 ) -> Form:
-    """Return the form of the first question without an answer; the agent hears nothing before the last one."""
+    """Return the form of the first question without an answer; the agent hears nothing before the last one.
+
+    Without a `refusal`, the answer 0 tells the agent that the remaining questions were declined.
+    """
     one = asked[len(given)]
     offered, question = listed(at(one, "options")), as_text(at(one, "question"))
     labels = [as_text(at(option, "label")) for option in offered]
@@ -87,12 +99,22 @@ def questions(
 
     def after(chosen: Sequence[int], words: str) -> Form | Reply:
         so_far = [*given, [labels[number] for number in chosen] or [words]]
-        return finish(so_far) if len(so_far) == len(asked) else questions(asked, finish, so_far)
+        return finish(so_far) if len(so_far) == len(asked) else questions(asked, finish, so_far, refusal)
 
     previews = spelled({as_text(at(option, "label")): at(option, "preview") for option in offered})
     options = (": ".join(filter(None, (as_text(at(it, "label")), as_text(at(it, "description"))))) for it in offered)
     lines = (*f"{question}{place}".split("\n"), *previews)
-    return Form(QUESTION, question + place, lines, tuple(options), OWN_WORDS, after, at(one, "multiSelect") is True)
+    return Form(
+        QUESTION,
+        question + place,
+        lines,
+        tuple(options),
+        OWN_WORDS,
+        after,
+        several=at(one, "multiSelect") is True,
+        effects=(CHOICE,) * len(offered),
+        refusal=refusal or finish([*given, *([DECLINED] for _ in asked[len(given) :])]),
+    )
 
 
 def spelled(fields: Mapping[str, Any]) -> list[str]:

@@ -6,6 +6,8 @@ import os
 import re
 from typing import TYPE_CHECKING
 
+from sot_tui.agents.doors.effects import NO_NUMBER
+from sot_tui.agents.doors.request_form import DECLINED
 from sot_tui.base.errors import SotError
 from sot_tui.comm import questions
 from sot_tui.engine.client import AnswerNeed, Outcome
@@ -34,6 +36,8 @@ async def answer(core: Core, mailroom: Mailroom, given: AnswerNeed) -> Outcome |
                 chosen(open_questions.as_request(asked), given)
             words = questions.Reply(questions.ANSWER, given.text)
             reply = asked.meaning(str(given.numbers[0])) if given.numbers else words
+            if tuple(given.numbers) == (NO_NUMBER,):
+                reply = questions.Reply(questions.ANSWER, DECLINED)
             return Outcome(True, replying.send(home, core.environ, os.path.basename(home.path), asked, reply))
         except SotError as fault:
             return Outcome(good=False, sentence=fault.sentence) if asked else None

@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 from unicodedata import category
 
-from sot_tui.agents.doors.request_form import PERMISSION, Form, Reply, as_text
+from sot_tui.agents.doors.effects import NO_NUMBER
+from sot_tui.agents.doors.request_form import NO, PERMISSION, Form, Reply, as_text
 from sot_tui.agents.report import NAME_LIMIT, WORDS_LIMIT
 from sot_tui.base.errors import Refused
 from sot_tui.engine.client import Outcome
@@ -24,6 +25,8 @@ if TYPE_CHECKING:
 TOO_LATE = "it was answered at its terminal first, or has ended; your answer was not used"
 NOT_KNOWN = "its agent did not confirm the answer; look at its terminal"
 MOST_WORDS = 20_000
+REFUSAL = [NO_NUMBER - 1]
+"""What `chosen` returns for the answer 0."""
 
 
 @dataclass(slots=True)
@@ -91,9 +94,12 @@ class Requests:
             raise Refused(f"a question had the same id as a dialog, which is now {one.id}; nothing was sent")
         who = next((rules.named(it) for it in rules.lines(fleet) if asked in rules.requests_of(fleet, it)), "a session")
         numbers = chosen(asked, given)
-        what = ", ".join(f"“{asked.options[number][:NAME_LIMIT]}”" for number in numbers)
+        labels = [NO] if numbers == REFUSAL else [asked.options[number] for number in numbers]
+        what = ", ".join(f"“{label[:NAME_LIMIT]}”" for label in labels)
         what = what or ("a no with your words" if asked.kind == PERMISSION else "your words")
-        after = one.form.after(numbers, as_text(given.text))
+        after = one.form.refusal if numbers == REFUSAL else one.form.after(numbers, as_text(given.text))
+        if after is None:
+            raise Refused(f"{one.id} takes no answer from here; answer it in its terminal")
         if isinstance(after, Form):
             one.form, one.id = after, needs.id_of(one.id)
             self._show()
@@ -118,10 +124,14 @@ class Requests:
 
 
 def chosen(asked: Request, given: AnswerNeed) -> list[int]:
-    """Return the options of an answer, from 0, and none for one in words; raises Refused where it does not fit."""
+    """Return the chosen options, counted from 0: none for words, `REFUSAL` for 0. Raises Refused for a misfit."""
     numbers = sorted(set(given.numbers))
     if bool(numbers) == bool(given.text.strip()):
         raise Refused("an answer is either a number or some words")
+    if NO_NUMBER in numbers:
+        if len(numbers) > 1:
+            raise Refused(f"{NO_NUMBER} refuses the request, so it cannot be combined with other answers")
+        return REFUSAL
     if not numbers and not asked.words:
         raise Refused(f"{asked.id} is answered by keys, so it takes a number and no words")
     if len(given.text) > MOST_WORDS:
