@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.desk import Desk
 
 T = TypeVar("T")
+R = TypeVar("R")
 W = TypeVar("W", bound=Widget)
 
 NARROW, MEDIUM, WIDE = "-narrow", "-medium", "-wide"
@@ -85,9 +86,13 @@ class Place(Screen[T]):
 
     async def ask(self, name: str, *given: object, **named: object) -> Any:
         """Open another place, from a worker, and return what it is dismissed with."""
+        return await self.wait_for(places.make(name, self.desk, *given, **named))
+
+    async def wait_for(self, screen: Screen[R]) -> R:
+        """Open a screen from a worker, and return its result."""
         self.askers.add(worker := get_current_worker())
         try:
-            return await self.app.push_screen_wait(places.make(name, self.desk, *given, **named))
+            return await self.app.push_screen_wait(screen)
         finally:
             self.askers.discard(worker)
 

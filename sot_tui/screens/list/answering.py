@@ -1,73 +1,66 @@
-"""How the selected line's question is answered: through a door where one is open, else by keys in its row.
+"""Answers the selected agent's question: through its hook or server if it has one, else by keys in its terminal.
 
-No key answers what was not all in sight when it was typed, or what has only just come there by itself. After an answer
-the cursor goes to the next need.
+A key never answers a question that was not fully visible when the key was pressed, or that has only just appeared by
+itself. After an answer, the selection moves to the next agent that needs the user.
 """
 
 from __future__ import annotations
 
+from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING
-
-from textual import on, work
 
 from sot_tui.engine.client import AnswerDialog, AnswerNeed, Outcome, ReadWholeDialog
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import Stance, State
 from sot_tui.screens.list import wording
-from sot_tui.screens.list.entering import Entering
 from sot_tui.screens.terminal import question
-from sot_tui.screens.terminal.pane import Asked, Pane
+from sot_tui.screens.terminal.pane import Asked
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from textual.content import Content
 
     from sot_tui.fleet.glance import Line
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.base_screen import Place
+    from sot_tui.screens.list.selection import Selection
+    from sot_tui.screens.terminal.pane import Pane
 
 
-class Answering(Entering):
-    """The cockpit, whose number keys answer."""
+class Answerer:
+    """Decides whether a key may answer the question in the pane, and sends the answer."""
 
-    def __init__(self, desk: Desk) -> None:
-        super().__init__(desk)
-        desk.on_answered = self._go_on
-        self._asked: tuple[str, Asked, bool] = ("", Asked(), False)
-        """The line that was shown last, what it asked, and whether it was blocked."""
-        self._answering: set[str] = set()
-        self._moved_on_at = 0.0
+    def __init__(self, screen: Place[None], selection: Selection, pane: Pane, is_typing: Callable[[], bool]) -> None:
+        self._screen, self._desk, self._selection, self._pane = screen, screen.desk, selection, pane
+        self._is_typing = is_typing
+        self._shown: tuple[str, Asked, bool] = ("", Asked(), False)
+        """The identity of the line that was shown last, its question, and whether it was blocked."""
+        self._in_flight: set[str] = set()
+        """The agents whose answer is being sent."""
+        self._advanced_at = 0.0
 
-    def _show_pane(self) -> None:
-        super()._show_pane()
-        line, (whose, asked, was_blocked) = self.selected, self._asked
-        self._asked = (self._identity, self.pane.asked, line is not None and line.state is State.BLOCKED)
-        # Who moves to a line knows that it asks; any other change may come between the eye and the key.
-        if whose == self._identity and (not was_blocked or (asked.dialog.lines and asked[:2] != self.pane.asked[:2])):
-            self._chosen_by_hand = False
+    def pane_updated(self) -> None:
+        """Note what the pane shows now. The screen calls this after each update of the pane."""
+        line, current = self._selection.line, self._pane.asked
+        identity, previous, was_blocked = self._shown
+        self._shown = (self._selection.identity, current, line is not None and line.state is State.BLOCKED)
+        # A user who moves to a line knows that it asks. Any other change may come between reading and pressing a key.
+        is_replaced = previous.dialog.lines and previous[:2] != current[:2]
+        if identity == self._selection.identity and (not was_blocked or is_replaced):
+            self._selection.by_user = False
 
-    @on(Pane.Changed)
-    def _keep_question_in_sight(self) -> None:
-        if self.pane.asked.in_sight:
-            self.app.clear_notifications()
-
-    def tells_push(self, words: str, *, good: bool) -> bool:
-        """Say it at the foot while a toast would hide a question, or what is typed."""
-        hides = self.pane.asked.in_sight or self.takes_keys or self.prompt_bar.draft is not None
-        if hides:
-            self.desk.say(Outcome(good, words))
-        return hides
-
-    def leading_keys(self) -> list[tuple[Content, str]]:
-        """Return the keys that answer."""
-        line, asked = self.selected, self.pane.asked
-        if line is None or self.desk.fleet.stance is not Stance.HOST or self._why_no_question(line):
+    def key_hints(self) -> list[tuple[Content, str]]:
+        """Return the answer keys for the key line."""
+        line, asked = self._selection.line, self._pane.asked
+        if line is None or self._desk.fleet.stance is not Stance.HOST or self._why_no_question(line):
             return []
         if asked.in_sight:
             return question.answer_keys(asked.dialog.keys, "answer")
-        return question.answer_keys(("1",), "show question") if asked.dialog.lines or not self.pane.display else []
+        return question.answer_keys(("1",), "show question") if asked.dialog.lines or not self._pane.display else []
 
     def _why_no_question(self, line: Line) -> str:
-        fleet = self.desk.fleet
+        fleet, now, asked = self._desk.fleet, self._desk.now(), self._pane.asked
         if line.state is State.YOU:
             is_asked = rules.questions_of(fleet, line.one)
             return "Press m, then reply to the question" if is_asked else "Select an agent first"
@@ -75,73 +68,82 @@ class Answering(Entering):
             return f"{line.name} is offline and cannot get an answer. Press z to snooze it, or x to remove it"
         if line.state is not State.BLOCKED:
             return f"{line.name} is not asking anything"
-        by_mail = (
-            rules.verdict(fleet, line.one, self.desk.now()).fact == "question" and not self.pane.asked.dialog.lines
-        )
-        if self.pane.asked.request is None and (by_mail or rules.row_of(fleet, line.one) is None):
-            return wording.how_to_answer(fleet, line, self.desk.now())
+        by_mail = rules.verdict(fleet, line.one, now).fact == "question" and not asked.dialog.lines
+        if asked.request is None and (by_mail or rules.row_of(fleet, line.one) is None):
+            return wording.how_to_answer(fleet, line, now)
         return ""
 
-    def _why_no_answer(self, line: Line) -> str:
-        if why := self._why_no_question(line):
-            return why
-        if line.one.handle in self._answering:
+    def why_not(self, line: Line) -> str:
+        """Return why a number key cannot answer this line now. Empty if it can."""
+        if reason := self._why_no_question(line):
+            return reason
+        if line.one.handle in self._in_flight:
             return "Your answer is on its way"
-        by_hand = self._chosen_by_hand and self._asked[1] == self.pane.asked
-        since = max(self.pane.asked_at, self._moved_on_at) + (0 if by_hand else question.READ_SECS)
-        if self.pane.view.is_opening or (self.pane.asked.in_sight and self.desk.typed_at < since):
+        pane = self._pane
+        by_user = self._selection.by_user and self._shown[1] == pane.asked
+        readable_at = max(pane.asked_at, self._advanced_at) + (0 if by_user else question.READ_SECS)
+        if pane.view.is_opening or (pane.asked.in_sight and self._desk.typed_at < readable_at):
             return "This question has only just appeared. Read it, then press the number again"
         return ""
 
-    def action_answer(self, key: str) -> None:
-        """Give an answer to what the selected line asks."""
-        self._answering.add(self._chosen().one.handle)
-        self._answer(self._chosen(), self.pane.asked, key)
+    def answer(self, key: str) -> None:
+        """Answer the selected agent's question with a number key."""
+        self._in_flight.add(self._selection.require().one.handle)
+        self._start(self._pane.asked, key)
 
     def answer_in_words(self) -> None:
-        """Open the field for an answer to the selected line's request."""
-        self._answer(self._chosen(), self.pane.asked._replace(in_sight=True), self.pane.asked.dialog.keys[-1])
+        """Open the field for a free-text answer to the selected agent's request."""
+        self._start(self._pane.asked._replace(in_sight=True), self._pane.asked.dialog.keys[-1])
 
-    @work(group="answer", exit_on_error=False)
+    def _start(self, asked: Asked, key: str) -> None:
+        work = partial(self._answer, self._selection.require(), asked, key)
+        self._screen.run_worker(work, group="answer", exit_on_error=False)
+
     async def _answer(self, line: Line, asked: Asked, key: str) -> None:
-        row = rules.row_of(self.desk.fleet, line.one)
+        from sot_tui.screens.dialogs.whole_dialog import WholeDialog  # noqa: PLC0415  (not in the first frame)
+
+        desk, screen = self._desk, self._screen
+        row = rules.row_of(desk.fleet, line.one)
         try:
             if not asked.in_sight:
                 if row and not asked.request and (asked.dialog.cut or not asked.dialog.lines):
-                    asked = Asked(await self.desk.client.do(ReadWholeDialog(row.id)))
+                    asked = Asked(await desk.client.do(ReadWholeDialog(row.id)))
                 if asked.dialog.fault:
-                    self.desk.refuse(f"{line.name}: {asked.dialog.fault}")
+                    desk.refuse(f"{line.name}: {asked.dialog.fault}")
                     return
-                is_typing = self.takes_keys or self.prompt_bar.draft
-                still_here = self.is_active and not is_typing and self.lines.selected == line.one.handle
-                key = await self.ask("whole dialog", line.name, asked.dialog) if still_here else ""
+                still_here = screen.is_active and not self._is_typing() and self._selection.key == line.one.handle
+                key = await screen.wait_for(WholeDialog(desk, line.name, asked.dialog)) if still_here else ""
             if key and key not in asked.dialog.keys:
-                self.desk.refuse(f"This question has no answer {key}")
-            elif key and await self._given(line, row.id if row else "", asked, key):
-                self._go_on(line.one.handle)
+                desk.refuse(f"This question has no answer {key}")
+            elif key and await self._send(line, row.id if row else "", asked, key):
+                self.advance(line.one.handle)
         finally:
-            self._answering.discard(line.one.handle)
+            self._in_flight.discard(line.one.handle)
 
-    async def _given(self, line: Line, row: str, asked: Asked, key: str) -> bool:
-        """Give an answer, and tell whether the line has all that it asked for."""
-        desk, request = self.desk, asked.request
+    async def _send(self, line: Line, row: str, asked: Asked, key: str) -> bool:
+        """Send an answer, and return whether the agent has nothing more to ask."""
+        from sot_tui.screens.dialogs.own_words import OwnWords  # noqa: PLC0415  (not in the first frame)
+
+        desk, request = self._desk, asked.request
         if request is None:
             outcome = await desk.client.do(AnswerDialog(row, key, asked.dialog.lines))
         elif key == asked.dialog.keys[-1]:
-            outcome = Outcome(good=bool(await self.ask("own words", request)))
+            outcome = Outcome(good=bool(await self._screen.wait_for(OwnWords(desk, request))))
         else:
             outcome = await desk.client.do(AnswerNeed(request.id, (int(key),)))
         desk.say(outcome)
-        now = desk.line(line.one.handle)
-        if not outcome.good or now is None or key in asked.unfinished:
+        current = desk.line(line.one.handle)
+        if not outcome.good or current is None or key in asked.unfinished:
             return False
-        # What an agent reports now is a new question; only the registry's word lags behind the answer.
-        if request is None and rules.verdict(desk.fleet, now.one, desk.now()).fact:
-            desk.have_answered(now.one.handle)
-        return request is None or all(one.id == request.id for one in rules.answerable(desk.fleet, now.one, desk.now()))
+        if request is not None:
+            return all(other.id == request.id for other in rules.answerable(desk.fleet, current.one, desk.now()))
+        # A question that the agent reports now is a new one. Only the registry lags behind the answer.
+        if rules.verdict(desk.fleet, current.one, desk.now()).fact:
+            desk.have_answered(current.one.handle)
+        return True
 
-    def _go_on(self, answered: str) -> None:
-        """Go to the next need, unless the person has gone elsewhere meanwhile."""
-        if self.lines.selected == answered and self.has_list():
-            self.select(self.next_need(shown_only=True))
-            self._chosen_by_hand, self._moved_on_at = False, monotonic()
+    def advance(self, answered: str) -> None:
+        """Select the next agent that needs the user, unless the user has left the answered one meanwhile."""
+        if self._selection.key == answered and self._screen.has_list():
+            self._selection.select(self._selection.next_need(shown_only=True))
+            self._selection.by_user, self._advanced_at = False, monotonic()

@@ -126,9 +126,10 @@ class Entering(Cockpit):
         """Give the keys to the selected terminal; where it cannot be typed into, to look at it."""
         view = self.pane.view
         self.prompt_bar.act("back")
-        self._settles_at, self._was_done = 0.0, True
+        self.selection.stop_following_top()
+        self._was_done = True
         self._whole = whole or self._whole or not self.shape.roomy
-        self._entered = self._identity
+        self._entered = self.selection.identity
         self.viewed(self.selected, asked=False)
         view.try_again()
         self.pane.close_search()
@@ -173,7 +174,7 @@ class Entering(Cockpit):
 
     def go_to_next_need(self) -> None:
         """Go to the next who needs the person, from anywhere; with nobody, all stays as it is."""
-        if key := self.next_need(shown_only=False, after_this=self.is_active):
+        if key := self.selection.next_need(shown_only=False, after_this=self.is_active):
             self.go_to(key)
         else:
             self.desk.tell(glance.needs_words(0))
@@ -199,7 +200,7 @@ class Entering(Cockpit):
                 self.enter()
                 self._wall = chosen[1]
 
-        self.app.push_screen(places.make("wall", self.desk, self._identity, before), go_in)
+        self.app.push_screen(places.make("wall", self.desk, self.selection.identity, before), go_in)
 
     @on(DescendantFocus)
     def _focus_moved(self, event: DescendantFocus) -> None:
@@ -235,12 +236,12 @@ class Entering(Cockpit):
         self.piece("message", show.Words).set_class(view.typing, "one-line")
         if not self._entered:
             return
-        if self._identity != self._entered or (
+        if self.selection.identity != self._entered or (
             view.typing and not (self.can_type() and (view.is_live or view.is_opening))
         ):
-            if view.typing and not (self._identity != self._entered and self._chosen_by_hand):
+            if view.typing and not (self.selection.identity != self._entered and self.selection.by_user):
                 self.drop_typing()
-                silent = self._identity == self._entered and self.can_type()
+                silent = self.selection.identity == self._entered and self.can_type()
                 self.desk.tell(
                     "That terminal does not answer. Press enter to try again" if silent else "That terminal has closed"
                 )
@@ -251,7 +252,7 @@ class Entering(Cockpit):
         if view.typing:
             who = f"{self.desk.fleet.operator or 'a dashboard'} (window {os.getpid()})"
             view.claim(self.terminal_size(filtered=self._filter.display), who)
-        is_done = self._chosen().state is State.DONE
+        is_done = self.selection.require().state is State.DONE
         if is_done and not self._was_done and self.is_active and self.app.app_focus:
             self.viewed(self.selected, asked=False)  # the turn was watched to its end
         self._was_done = is_done

@@ -12,14 +12,13 @@ from sot_tui.fleet import state as rules, usage
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.list import wording
-from sot_tui.screens.list.answering import Answering
-from sot_tui.screens.list.entering import OPENING
+from sot_tui.screens.list.entering import OPENING, Entering
 
 if TYPE_CHECKING:
     from sot_tui.fleet.glance import Line
 
 
-class Limits(Answering):
+class Limits(Entering):
     """The part of the first screen that deals with limits."""
 
     def why_not(self, name: str) -> str:
@@ -50,7 +49,7 @@ class Limits(Answering):
     def action_go_on(self) -> None:
         """Continue the selected agent if it is interrupted, else all that can go on."""
         if self._selects_interrupted():
-            self._continue_one(self._identity, self._chosen().name)
+            self._continue_one(self.selection.identity, self.selection.require().name)
         else:
             self._continue_all()
 
@@ -79,7 +78,7 @@ class Limits(Answering):
     @work(group=OPENING, exit_on_error=False)
     async def action_account(self) -> None:
         """Move the selected agent to another account, or all that the same limit has stopped."""
-        line, identity = self._chosen(), self._identity
+        line, identity = self.selection.require(), self.selection.identity
         found = await self.desk.client.do(ListFolders(""))
         if found.accounts[1:]:
             self._move(line, identity, found.accounts)

@@ -6,7 +6,6 @@ and with their age, and is never shown as an empty fleet.
 
 from __future__ import annotations
 
-from time import monotonic
 from typing import TYPE_CHECKING
 
 from textual import on, work
@@ -14,13 +13,13 @@ from textual.containers import Vertical
 from textual.content import Content
 
 from sot_tui.engine.client import ClearDone
-from sot_tui.fleet import filters, glance, state as rules
+from sot_tui.fleet import glance, state as rules
 from sot_tui.fleet.values import Reading, Stance, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.base_screen import Place
 from sot_tui.screens.list import layout, wording
-from sot_tui.screens.list.agent_list import AgentList
+from sot_tui.screens.list.selection import Selection
 from sot_tui.screens.prompts.bar import PromptBar
 from sot_tui.screens.terminal.pane import Pane
 from sot_tui.screens.widgets.filter import FilterLine
@@ -34,8 +33,6 @@ if TYPE_CHECKING:
     from sot_tui.screens.desk import Desk
 
 _KINDS = ("beside", "below", "alone", "whole")
-_SETTLE_SECS = 3.0
-"""Seconds after the first line in which rows, sessions and mail may still bring somebody else to the top."""
 
 
 class Cockpit(Place[None]):
@@ -46,14 +43,9 @@ class Cockpit(Place[None]):
 
     def __init__(self, desk: Desk) -> None:
         super().__init__(desk)
-        self.lines, self.pane = AgentList(desk), Pane(desk)
+        self.selection = Selection(desk, on_move=self._show_pane, in_use=self._line_in_use)
+        self.lines, self._filter, self.pane = self.selection.lines, self.selection.filter, Pane(desk)
         self.prompt_bar = PromptBar(desk, self._prompt_box_toggled)
-        self._filter = FilterLine("fleet", id="filter")
-        self._identity = ""
-        """That of the selected line: when a session joins in its row, the selection goes along."""
-        self._settles_at = float("inf")
-        """From when the selection is the person's own."""
-        self._chosen_by_hand = False
         self._whole = False
         """Whether the terminal has the whole screen."""
         self._cleared: list[str] = []
@@ -77,13 +69,11 @@ class Cockpit(Place[None]):
     @property
     def selected(self) -> Line | None:
         """Return the selected line."""
-        return self.desk.line(self.lines.selected) or self.desk.line(self._identity)
+        return self.selection.line
 
-    def _chosen(self) -> Line:
-        """Return the selected line, of which `why_not` has said that there is one."""
-        if self.selected is None:
-            raise LookupError("nothing is selected")
-        return self.selected
+    def _line_in_use(self) -> Line | None:
+        is_used = self.pane.has_class("entered") or self.prompt_bar.draft
+        return self.prompt_bar.line or (self.selected if is_used else None)
 
     @property
     def is_current(self) -> bool:
@@ -104,9 +94,7 @@ class Cockpit(Place[None]):
     def _filter_changed(self) -> None:
         """Show what fits; a name that was typed whole selects its line."""
         self.time_passed()
-        lines = self.desk.glance.lines
-        if named := [key for key in self.lines.keys if key in lines and lines[key].name == self._filter.text]:
-            self.select(named[0])
+        self.selection.select_exact_match()
 
     def time_passed(self) -> None:
         """Show what is so at this moment, by difference."""
@@ -116,7 +104,7 @@ class Cockpit(Place[None]):
         for name, words in (("stance", wording.stance(fleet)), ("registry", wording.registry_trouble(fleet, now))):
             self.piece(f"{name}-banner", show.Words).display = bool(words)
             self.put(f"{name}-banner", words)
-        self._show_lines()
+        self.selection.refresh()
         self._show_pane()
 
     def fleet_changed(self) -> None:
@@ -124,26 +112,6 @@ class Cockpit(Place[None]):
         self.time_passed()
 
     on_mount = on_resize = on_screen_resume = on_screen_suspend = fleet_changed
-
-    def _show_lines(self) -> None:
-        fleet, everyone, was = self.desk.fleet, self.desk.glance.lines, self.prompt_bar.line or self.selected
-        shown = filters.filtered(fleet, everyone.values(), self._filter.text, self.desk.now())
-        if was is not None and (self.pane.has_class("entered") or self.prompt_bar.draft) and was not in shown:
-            shown.append(was)  # no filter takes an agent from under a person's hands
-        self.lines.place(shown, was.one.handle if was else "")
-        if shown and monotonic() < self._settles_at:
-            self.lines.select(shown[0].one.handle)
-            if shown[0].one.handle != fleet.operator:
-                self._settles_at = min(self._settles_at, monotonic() + _SETTLE_SECS)
-        if was is None or was.one.handle != self.lines.selected:
-            self._chosen_by_hand = False
-        if self._filter.display:
-            hidden = self.desk.glance.needs - glance.in_need(shown)
-            told = f"{len(shown)} of {len(everyone)}" + (f" · {show.counted(hidden, 'need')} hidden" if hidden else "")
-            wrong = filters.no_fields(self._filter.text)
-            if self.size.width >= layout.BELOW_FROM:
-                told = wrong or f"{told} · esc shows all"
-            self._filter.say(show.words(told, "$error" if wrong else "$state-blocked" if hidden else "$second"))
 
     @property
     def shape(self) -> layout.Shape:
@@ -154,8 +122,7 @@ class Cockpit(Place[None]):
         return shape.while_prompting() if self.prompt_bar.draft else shape
 
     def _show_pane(self) -> None:
-        fleet, line, shape = self.desk.fleet, self.desk.line(self.lines.selected), self.shape
-        self._identity = glance.identity(fleet, line.one) if line else ""
+        fleet, line, shape = self.desk.fleet, self.selection.sync(), self.shape
         if self.desk.git:
             self.desk.git.look_at(line)
         instead = Content("")
@@ -186,36 +153,17 @@ class Cockpit(Place[None]):
     def on_key(self) -> None:
         """From the first key on, the selection is the person's own."""
         if self.lines.selected not in {None, self.desk.fleet.operator}:
-            self._settles_at = 0.0
+            self.selection.stop_following_top()
 
     on_mouse_down = on_mouse_scroll_down = on_key
 
     @on(Lines.Moved, "#fleet")
     def _selection_moved(self) -> None:
-        line = self.desk.line(self.lines.selected)
-        if line is not None and glance.identity(self.desk.fleet, line.one) != self._identity:
-            self._chosen_by_hand, self._settles_at = True, 0.0
-            if self.lines.is_held:
-                self._show_lines()
-            self._show_pane()
+        self.selection.cursor_moved()
 
     def select(self, key: str) -> None:
         """Select a line by its key or its identity, whatever the filter says."""
-        if line := self.desk.line(key):
-            self._settles_at = 0.0
-            self._show_lines()
-            if line.one.handle not in self.lines.keys:
-                self._filter.clear()
-                self._show_lines()
-            self.lines.select(line.one.handle)
-            self._selection_moved()
-
-    def next_need(self, *, shown_only: bool, after_this: bool = True) -> str:
-        """Return the key of the need behind the selected line, else of the first; empty when there is none."""
-        lines = self.desk.glance.lines
-        keys = [key for key in (self.lines.keys if shown_only else lines) if key in lines]
-        at = keys.index(self.lines.selected) + 1 if after_this and self.lines.selected in keys else 0
-        return next((key for key in keys[at:] + keys[:at] if lines[key].why), "")
+        self.selection.select(key)
 
     def has_done(self, line: Line) -> bool:
         """Tell whether there is finished work to be marked as seen."""

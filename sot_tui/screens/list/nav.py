@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from textual import on, work
 
 from sot_tui.comm.names import is_handle
-from sot_tui.engine.client import EndRow, Leave, OpenShell, ResumeLine, ResumeRow, SetAside, SetAway
+from sot_tui.engine.client import EndRow, Leave, OpenShell, Outcome, ResumeLine, ResumeRow, SetAside, SetAway
 from sot_tui.fleet import glance, state as rules
 from sot_tui.fleet.prompts import queue_of, takes_prompts, target_of
 from sot_tui.fleet.state import Why
@@ -21,12 +21,16 @@ from sot_tui.screens.actions import Where
 from sot_tui.screens.conversation.values import transcript_of
 from sot_tui.screens.list import jumping, wording
 from sot_tui.screens.list.agent_list import AgentList
+from sot_tui.screens.list.answering import Answerer
 from sot_tui.screens.list.entering import OPENING
 from sot_tui.screens.list.limits import Limits
 from sot_tui.screens.prompts.recipients import find_line, gets_mail, recipient_of
+from sot_tui.screens.terminal.pane import Pane
 from sot_tui.screens.widgets.lines import Lines
 
 if TYPE_CHECKING:
+    from textual.content import Content
+
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.glance import Line
     from sot_tui.fleet.values import RowSeen
@@ -49,6 +53,35 @@ class NavScreen(Limits):
     def __init__(self, desk: Desk) -> None:
         super().__init__(desk)
         desk.on_open_prompt = self._go_to_prompt
+        self.answerer = Answerer(self, self.selection, self.pane, self._is_typing)
+        desk.on_answered = self.answerer.advance
+
+    def _is_typing(self) -> bool:
+        return self.takes_keys or self.prompt_bar.draft is not None
+
+    def _show_pane(self) -> None:
+        super()._show_pane()
+        self.answerer.pane_updated()
+
+    @on(Pane.Changed)
+    def _keep_question_in_sight(self) -> None:
+        if self.pane.asked.in_sight:
+            self.app.clear_notifications()
+
+    def tells_push(self, words: str, *, good: bool) -> bool:
+        """Use the message line while a toast would hide a question, or what is typed."""
+        hides = self.pane.asked.in_sight or self._is_typing()
+        if hides:
+            self.desk.say(Outcome(good, words))
+        return hides
+
+    def leading_keys(self) -> list[tuple[Content, str]]:
+        """Return the keys that answer."""
+        return self.answerer.key_hints()
+
+    def action_answer(self, key: str) -> None:
+        """Answer the selected agent's question."""
+        self.answerer.answer(key)
 
     # -- what can be done --------------------------------------------------------------------------------------------
 
@@ -56,8 +89,8 @@ class NavScreen(Limits):
         """Return why an action can do nothing now."""
         if why := super().why_not(name):
             return why
-        if name == "next_need" and not self.next_need(shown_only=True):
-            hidden = self.next_need(shown_only=False)
+        if name == "next_need" and not self.selection.next_need(shown_only=True):
+            hidden = self.selection.next_need(shown_only=False)
             return "The filter hides those who need you; esc shows all" if hidden else glance.needs_words(0)
         if name == "tool_calls" and not self.pane.shows_conversation:
             return "No conversation is shown. Press t to see it"
@@ -77,7 +110,7 @@ class NavScreen(Limits):
     def _why_not_this(self, name: str, line: Line) -> str:
         fleet, one = self.desk.fleet, line.one
         if name == "answer":
-            return self._why_no_answer(line)
+            return self.answerer.why_not(line)
         if name == "queue":
             return "" if queue_of(fleet, one).prompts else f"No prompts are queued for {line.name}"
         if (one.label and name in _ABOUT_MAIL) or (name == "reply" and not recipient_of(fleet, line)):
@@ -163,7 +196,7 @@ class NavScreen(Limits):
 
     def action_open(self, *, types: bool = True) -> None:
         """Go to the selected agent's terminal, here or in tmux. For a line without any, open its mail."""
-        fleet, line = self.desk.fleet, self._chosen()
+        fleet, line = self.desk.fleet, self.selection.require()
         if rules.is_row_elsewhere(fleet, line.one):
             self.visit("remote row", line.one.handle)
         elif rules.row_of(fleet, line.one) or not types:
@@ -217,18 +250,18 @@ class NavScreen(Limits):
 
     def action_open_mail(self) -> None:
         """Open the mail of the selected handle."""
-        self.viewed(self._chosen(), asked=False)
-        self.visit("mail", self._chosen().one.handle)
+        self.viewed(self.selection.require(), asked=False)
+        self.visit("mail", self.selection.require().one.handle)
 
     def action_changes(self) -> None:
         """Show what the selected agent has changed."""
-        line = self._chosen()
+        line = self.selection.require()
         self.viewed(line, asked=False)
-        self.visit("changes", self._identity, line.name, line.one.root)
+        self.visit("changes", self.selection.identity, line.name, line.one.root)
 
     def action_next_need(self) -> None:
         """Select the next line that needs the person."""
-        self.go_to(self.next_need(shown_only=True))
+        self.go_to(self.selection.next_need(shown_only=True))
 
     def action_filter(self) -> None:
         """Take the words of a filter."""
@@ -249,7 +282,7 @@ class NavScreen(Limits):
 
     def action_details(self) -> None:
         """Show why the selected line says what it says."""
-        self.visit("details", self._identity)
+        self.visit("details", self.selection.identity)
 
     def action_locks(self) -> None:
         """Look at every lock."""
@@ -257,7 +290,7 @@ class NavScreen(Limits):
 
     def action_merge(self) -> None:
         """Show what merging the selected agent's branch would do."""
-        self.visit("merge", self._identity)
+        self.visit("merge", self.selection.identity)
 
     def action_events(self) -> None:
         """Read what the engine did."""
@@ -274,7 +307,7 @@ class NavScreen(Limits):
     async def action_reply(self) -> None:
         """Write to the marked agents, else to the selected one: a prompt, an answer or a message."""
         if recipients := self._prompt_recipients():
-            self._settles_at = 0.0
+            self.selection.stop_following_top()
             self.prompt_bar.act("back")
             self.action_to_list()
             await self.prompt_bar.open(self.desk.drafts.open_prompt(recipients))
@@ -282,11 +315,11 @@ class NavScreen(Limits):
             handles = tuple(sorted(line.one.handle for line in marked))
             self.visit("write to several", handles, "They take no prompts, so this is a message")
         elif self.pane.asked.request:
-            self.answer_in_words()
-        elif question := self._question_by_mail(self._chosen()):
-            self.visit("answer", self._chosen().one.handle, question)
+            self.answerer.answer_in_words()
+        elif question := self._question_by_mail(self.selection.require()):
+            self.visit("answer", self.selection.require().one.handle, question)
         else:
-            self.visit("write to", self._chosen().one.handle, "It takes no prompts, so this is a message")
+            self.visit("write to", self.selection.require().one.handle, "It takes no prompts, so this is a message")
 
     def _prompt_recipients(self) -> tuple[str, ...]:
         """Return whom `r` opens the prompt box for; nobody where it writes a message or an answer."""
@@ -313,12 +346,12 @@ class NavScreen(Limits):
 
     def action_queue(self) -> None:
         """Show the prompts that wait for the selected agent."""
-        line = self._chosen()
+        line = self.selection.require()
         self.visit("queue", target_of(self.desk.fleet, line.one), line.name)
 
     def action_copy(self) -> None:
         """Copy the selected handle."""
-        handle = self._chosen().one.handle
+        handle = self.selection.require().one.handle
         self.app.copy_to_clipboard(handle)
         self.desk.tell(show.copied(handle))
 
@@ -326,7 +359,7 @@ class NavScreen(Limits):
 
     def action_clear_done(self) -> None:
         """Clear the `done` of the selected line."""
-        self.viewed(self._chosen())
+        self.viewed(self.selection.require())
 
     def action_unclear(self) -> None:
         """Take the last clearing back, by a mark of the person's own: the registry's `done` is never set again."""
@@ -334,11 +367,11 @@ class NavScreen(Limits):
         self.desk.mark(identity, unseen=True)
         self.lines.let_go()
         self.go_to(identity)
-        self.desk.tell(f"Marked {self._chosen().name} as not seen")
+        self.desk.tell(f"Marked {self.selection.require().name} as not seen")
 
     def action_mark(self) -> None:
         """Mark the selected line, or no longer."""
-        self.desk.marked ^= {self._identity}
+        self.desk.marked ^= {self.selection.identity}
         self.lines.repaint()
         count = len(self.desk.marked)
         self.desk.tell(f"{count} marked: r writes to them, w shows them, esc unmarks" if count else "Nothing is marked")
@@ -348,19 +381,19 @@ class NavScreen(Limits):
 
     def action_pin(self) -> None:
         """Pin the selected line, or no longer."""
-        line = self._chosen()
+        line = self.selection.require()
         self.lines.let_go()
-        self.desk.mark(self._identity, pinned=not line.mark.pinned)
+        self.desk.mark(self.selection.identity, pinned=not line.mark.pinned)
         self.desk.tell(f"{'Unpinned' if line.mark.pinned else 'Pinned'} {line.name}")
 
     def action_rename(self) -> None:
         """Edit the person's own name and note of the selected line."""
-        self.visit("name and note", self._identity, self._chosen().name)
+        self.visit("name and note", self.selection.identity, self.selection.require().name)
 
     @work(group="aside", exit_on_error=False)
     async def action_aside(self) -> None:
         """Set the need of the selected line aside until it changes, or take that back."""
-        line = self._chosen()
+        line = self.selection.require()
         aside = not rules.is_set_aside(self.desk.fleet, line.one)
         done = await self.desk.client.do(SetAside(line.one.handle, aside))
         self.desk.report(
@@ -403,7 +436,7 @@ class NavScreen(Limits):
     @work(group=OPENING, exit_on_error=False)
     async def action_shell(self) -> None:
         """Type in a shell beside the selected agent."""
-        line, came_from = self._chosen(), self._identity
+        line, came_from = self.selection.require(), self.selection.identity
         row = rules.row_of(self.desk.fleet, line.one)
         done = await self.desk.client.do(
             OpenShell((row.beside or row.id) if row else line.one.root, self.terminal_size())
@@ -419,7 +452,7 @@ class NavScreen(Limits):
     @work(group="leave", exit_on_error=False)
     async def action_end(self) -> None:
         """End the selected row, or remove one that has ended, or a stale handle's entry, after a question."""
-        desk, line = self.desk, self._chosen()
+        desk, line = self.desk, self.selection.require()
         row = rules.row_of(desk.fleet, line.one)
         runs = row is not None and not rules.end_of(row)
         verbs = ("End", "End and remove") if runs else ("Remove",)
@@ -434,7 +467,7 @@ class NavScreen(Limits):
     @work(group=OPENING, exit_on_error=False)
     async def action_run_again(self) -> None:
         """Run the selected row again, after a look at the command."""
-        line = self._chosen()
+        line = self.selection.require()
         if row := rules.row_of(self.desk.fleet, line.one):
             command = await self.desk.client.do(ResumeLine(row.id))
             if command.fault:

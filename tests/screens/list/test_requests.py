@@ -78,7 +78,7 @@ async def test_request_when_long_then_a_number_pages_until_all_was_in_sight():
 async def test_request_when_just_replaced_then_the_key_answers_nothing(monkeypatch):
     async with opened((80, 24), asking()) as pilot:
         monkeypatch.setattr(question, "READ_SECS", 3600.0)
-        pilot.app.screen._chosen_by_hand = True  # the first one could be answered at once
+        pilot.app.screen.selection.by_user = True  # the first one could be answered at once
         pilot.app.desk.client.show(asking(id="77777777", lines=("command: git push",)))
         await pilot.pause()
         assert "git push" in text(pilot)
