@@ -1,0 +1,101 @@
+"""The dashboard's logs of crashes and of Python warnings: private files of bounded size in the state root.
+
+Users attach these files to bug reports. An entry therefore holds exception types and source lines only. Local variables
+are never written, and exception messages only with `SOT_TRACEBACK=1`, because both may contain prompts and secrets.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+from contextlib import suppress
+
+from sot_tui.base import about, paths
+from sot_tui.base.clock import stamp
+from sot_tui.base.disk import Disk
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import visible
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+FILE_BYTES = 256 << 10
+"""A log that would grow past this is renamed to `NAME.1`, which replaces the previous one."""
+_ENTRY_CHARS = 32 << 10
+
+
+def path(environ: Mapping[str, str]) -> str:
+    """Return the path of the crash log, which exists only after a crash."""
+    return f"{paths.state_root(environ)}/crash.log"
+
+
+def warnings_path(environ: Mapping[str, str]) -> str:
+    """Return the path of the log of errors and warnings that the dashboard survived."""
+    return f"{paths.state_root(environ)}/warnings.log"
+
+
+def last_crash(disk: Disk, environ: Mapping[str, str]) -> float | None:
+    """Return the time of the last crash, or None if there was none. Raises OSError if that cannot be determined."""
+    try:
+        return disk.stat(path(environ)).st_mtime
+    except FileNotFoundError:
+        return None
+
+
+def report(environ: Mapping[str, str], error: BaseException) -> str:
+    """Log a crash and return the sentence for the user. If the log cannot be written, it includes the traceback."""
+    trace = format_error(environ, error)
+    while isinstance(error, BaseExceptionGroup):
+        error = error.exceptions[0]
+    summary = f"a fault in this program: {_summary(environ, error)}"
+    try:
+        _append(path(environ), "crash", trace)
+    except OSError as failure:
+        return f"{summary}. {visible(path(environ))} could not be written: {failure.strerror}\n{trace}"
+    return f"{summary}. The traceback is in {visible(path(environ))}"
+
+
+def warn(environ: Mapping[str, str], source: str, error: BaseException | None = None) -> None:
+    """Log a problem that is not fatal. `source` must not contain user data."""
+    with suppress(OSError):
+        _append(warnings_path(environ), visible(source), format_error(environ, error) if error else "")
+
+
+def format_error(environ: Mapping[str, str], error: BaseException) -> str:
+    """Return the traceback of an exception, followed by those of its causes and group members."""
+    import traceback  # noqa: PLC0415  (slow to import, and `doctor` does not need it)
+
+    parts = (
+        f"{_summary(environ, related)}\n{''.join(traceback.format_tb(related.__traceback__, limit=-60))}"
+        for related in _related_errors(error, set())
+    )
+    return "from ".join(parts)[:_ENTRY_CHARS]
+
+
+def _related_errors(error: BaseException | None, seen: set[int]) -> Iterator[BaseException]:
+    if error is not None and id(error) not in seen:
+        seen.add(id(error))
+        yield error
+        members = error.exceptions if isinstance(error, BaseExceptionGroup) else ()
+        for related in (*members, error.__cause__ or error.__context__):
+            yield from _related_errors(related, seen)
+
+
+def _summary(environ: Mapping[str, str], error: BaseException) -> str:
+    return type(error).__name__ + (f": {visible(str(error))}" if environ.get("SOT_TRACEBACK") else "")
+
+
+def _append(log: str, title: str, trace: str) -> None:
+    versions = f"sot-tui {about.version()}, Python {sys.version.split()[0]}, {sys.platform}"
+    data = f"{stamp(time.time())} {title} ({versions}, pid {os.getpid()})\n{trace}\n".encode(errors="replace")
+    disk = Disk()
+    paths.make_folder(disk, os.path.dirname(log))
+    with suppress(FileNotFoundError):
+        if disk.stat(log).st_size + len(data) > FILE_BYTES:
+            disk.rename(log, f"{log}.1")
+    descriptor = disk.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_NOFOLLOW)
+    try:
+        disk.write(descriptor, data)
+    finally:
+        disk.close(descriptor)

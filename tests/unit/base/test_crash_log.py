@@ -1,0 +1,68 @@
+"""The crash log says where a crash happened, and nothing about what the user wrote."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from sot_tui.base import crash_log
+from sot_tui.base.disk import Disk
+
+SECRET = "hunter" + "2"
+
+
+@pytest.fixture
+def environ(tmp_path):
+    return {"XDG_STATE_HOME": str(tmp_path / "state")}
+
+
+def fail_with(prompt):
+    raise KeyError(prompt)
+
+
+def crash():
+    try:
+        fail_with(SECRET)
+    except KeyError as cause:
+        error = ValueError(SECRET)
+        error.__cause__ = cause
+        return ExceptionGroup(SECRET, [error])
+
+
+def test_report_when_errors_hold_a_secret_then_a_private_log_has_only_types_and_lines(environ):
+    assert crash_log.last_crash(Disk(), environ) is None
+    sentence = crash_log.report(environ, crash())
+    log = Path(crash_log.path(environ))
+    assert sentence == f"a fault in this program: ValueError. The traceback is in {log}"
+    assert "KeyError" in log.read_text()
+    assert "in fail_with" in log.read_text()
+    assert SECRET not in log.read_text()
+    assert log.stat().st_mode & 0o777 == 0o600
+    assert crash_log.last_crash(Disk(), environ) == log.stat().st_mtime
+
+
+def test_report_when_messages_are_asked_for_then_they_are_logged(environ):
+    crash_log.report({**environ, "SOT_TRACEBACK": "1"}, crash())
+    assert SECRET in Path(crash_log.path(environ)).read_text()
+
+
+def test_report_when_it_crashes_again_and_again_then_the_log_is_bounded(environ, monkeypatch):
+    monkeypatch.setattr(crash_log, "FILE_BYTES", 4000)
+    for _ in range(50):
+        crash_log.report(environ, crash())
+    logs = list(Path(crash_log.path(environ)).parent.iterdir())
+    assert len(logs) == 2
+    assert all(0 < log.stat().st_size <= 4000 for log in logs)
+
+
+def test_report_when_the_log_cannot_be_written_then_the_user_gets_the_traceback(environ):
+    os.makedirs(crash_log.path(environ))
+    sentence = crash_log.report(environ, crash())
+    assert "could not be written: Is a directory" in sentence
+    assert "in fail_with" in sentence
+
+
+def test_warning_when_logged_then_it_is_no_crash(environ):
+    crash_log.warn(environ, "asyncio", crash())
+    assert "KeyError" in Path(crash_log.warnings_path(environ)).read_text()
+    assert crash_log.last_crash(Disk(), environ) is None
