@@ -15,6 +15,7 @@ from enum import Enum
 from functools import lru_cache
 from itertools import count
 
+from sot_tui.base import runner
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple, Protocol
 
 if TYPE_CHECKING:
@@ -363,11 +364,4 @@ def _first_line(path: str) -> str:
 
 
 def _printed_by_ps() -> str:
-    import subprocess  # noqa: PLC0415  (macOS has no /proc; no other system needs it)
-
-    command = ["/bin/ps", "-axww", "-o", "pid=", "-o", "ppid=", "-o", "args="]
-    try:
-        ran = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False, timeout=5)
-    except (OSError, subprocess.TimeoutExpired):
-        return ""
-    return ran.stdout.decode("utf-8", "surrogateescape") if ran.returncode == 0 else ""
+    return runner.output_of(["/bin/ps", "-axww", "-o", "pid=", "-o", "ppid=", "-o", "args="], 5)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import paths, saved_text, typed_values
+from sot_tui.base import paths, runner, saved_text, typed_values
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -102,18 +102,8 @@ def host(home: Home) -> str:
 def workspace(environ: Mapping[str, str]) -> str:
     """Return the session and window of the terminal multiplexer this process is in; empty when that is not known."""
     pane = environ.get("TMUX_PANE", "")
-    if not pane:
-        return ""
-    import subprocess  # noqa: PLC0415  (only within a multiplexer)
-
     command = ["tmux", "display-message", "-pt", pane, "#{session_name}:#{window_index}"]
-    try:
-        ran = subprocess.run(
-            command, capture_output=True, check=True, timeout=TMUX_SECS, stdin=subprocess.DEVNULL, env=dict(environ)
-        )
-        return ran.stdout.decode().strip()
-    except (OSError, ValueError, subprocess.SubprocessError):
-        return ""
+    return runner.output_of(command, TMUX_SECS, env=environ) if pane else ""
 
 
 def _secret(home: Home, environ: Mapping[str, str], name: str) -> str:

@@ -11,7 +11,7 @@ import re
 import stat
 
 from sot_tui.agents.sessions.tmux_panes import TIMEOUT_SECS, socket_in
-from sot_tui.base import processes
+from sot_tui.base import processes, runner
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -69,15 +69,12 @@ def _verify(session: Session) -> None:
 
 
 def _tmux(session: Session, *words: str) -> str:
-    import subprocess  # noqa: PLC0415  (too slow for the hooks, which load this package)
-
-    command = ["tmux", "-S", session.tmux_socket, *words]
     try:
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT_SECS, check=False)
-    except subprocess.TimeoutExpired as error:
+        done = runner.run(["tmux", "-S", session.tmux_socket, *words], TIMEOUT_SECS)
+    except TimeoutError as error:
         raise TmuxError("tmux does not answer") from error
     except OSError as error:
         raise TmuxError(f"tmux could not be started: {error.strerror}") from error
-    if done.returncode:
+    if done.code:
         raise TmuxError(f"tmux says: {done.stderr.decode(errors='replace').strip()[:200]}")
     return done.stdout.decode(errors="replace")

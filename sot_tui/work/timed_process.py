@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import os
 import time
-from contextlib import suppress
 
+from sot_tui.base import runner
 from sot_tui.base.errors import Unreadable
 from sot_tui.work.git import READ_S, REPOSITORY_VARIABLES
 
@@ -20,24 +20,9 @@ _SETTINGS = (
 
 def run(command: list[str], folder: str, more: dict[str, str], bound: float, feed: bytes) -> tuple[int, bytes, str]:
     """Return a program's exit code, output and complaints; raises TimeoutError and other OSErrors."""
-    import signal  # noqa: PLC0415  (as below)
-    import subprocess  # noqa: PLC0415  (slow to import, and few verbs start a process)
-
-    if bound <= 0:
-        raise TimeoutError
-    environ, pipe = {name: value for name, value in os.environ.items() if name not in _UNSET} | more, subprocess.PIPE
-    with subprocess.Popen(
-        command, cwd=folder, env=environ, stdin=pipe, stdout=pipe, stderr=pipe, start_new_session=True
-    ) as process:
-        try:
-            out, err = process.communicate(feed, timeout=bound)
-        except subprocess.TimeoutExpired:
-            raise TimeoutError from None
-        finally:
-            if process.returncode is None:
-                with suppress(OSError):
-                    os.killpg(process.pid, signal.SIGKILL)
-    return process.returncode, out, err.decode("utf-8", "replace").strip()
+    environ = {name: value for name, value in os.environ.items() if name not in _UNSET} | more
+    code, out, err = runner.run(command, bound, env=environ, cwd=folder, stdin=feed)
+    return code, out, err.decode("utf-8", "replace").strip()
 
 
 class Look:

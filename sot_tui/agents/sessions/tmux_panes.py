@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from sot_tui.base import runner
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -40,17 +41,4 @@ def focused(socket: str, environ: Mapping[str, str]) -> set[str]:
 
 
 def _ask(socket: str, environ: Mapping[str, str], *command: str) -> list[str]:
-    import subprocess  # noqa: PLC0415  (only where a session runs in tmux)
-
-    try:
-        result = subprocess.run(
-            ["tmux", "-u", "-S", socket, *command],
-            env=dict(environ),
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            timeout=TIMEOUT_SECS,
-            check=False,
-        )
-    except (OSError, ValueError, subprocess.TimeoutExpired):
-        return []
-    return result.stdout.decode("utf-8", "replace").split("\n")
+    return runner.output_of(["tmux", "-u", "-S", socket, *command], TIMEOUT_SECS, env=environ).split("\n")

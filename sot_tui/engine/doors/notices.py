@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import subprocess
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
@@ -18,7 +17,7 @@ from sot_tui.agents.doors import bell_files
 from sot_tui.agents.sessions.claude_files import usage_folder
 from sot_tui.agents.sessions.session import BY_BELL, BY_SERVER
 from sot_tui.agents.table import DAY_S
-from sot_tui.base import processes
+from sot_tui.base import processes, runner
 from sot_tui.comm import inbox
 from sot_tui.engine.client import What
 from sot_tui.engine.duties import give_up, until
@@ -144,7 +143,7 @@ class Notices:
             try:
                 if not (self._by_server(session) if by_server else by_command(session, announced_mail.NOTICE)):
                     raise ConnectionError("Codex did not take the notice")
-            except (TimeoutError, subprocess.TimeoutExpired):
+            except TimeoutError:
                 return "queued a notice that Codex has not confirmed yet"
             except OSError:
                 announced_mail.take_back(self._home, session.id)
@@ -165,5 +164,4 @@ def by_command(session: Session, message: str) -> bool:
         return False
     environ = processes.variables_of(session.pid, ("HOME", codex.TABLE.folder_variable))
     words = [program, "queue", "--thread", session.id, "--message", message]
-    ran = subprocess.run(words, env=environ, cwd="/", input=b"", capture_output=True, timeout=QUEUE_SECS, check=False)
-    return ran.returncode == 0
+    return runner.run(words, QUEUE_SECS, env=environ, cwd="/").code == 0

@@ -10,11 +10,10 @@ import os
 import select
 import signal
 import subprocess
-from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, custom_agents
-from sot_tui.base import paths, processes
+from sot_tui.base import paths, processes, runner
 from sot_tui.session import person
 from sot_tui.setup.services import LAUNCHD_LABEL
 
@@ -124,13 +123,8 @@ def _ask_shell(home: Home, environ: Mapping[str, str], deadline: float) -> bytes
 
 def _ssh_agent_of_tmux(environ: Mapping[str, str]) -> dict[str, str]:
     """Return the ssh agent of the latest login: a dashboard inside tmux outlives the login that it was started in."""
-    with suppress(OSError, subprocess.SubprocessError):
-        words = ["tmux", "show-environment", "SSH_AUTH_SOCK"]
-        ran = subprocess.run(
-            words, env=environ, stdin=subprocess.DEVNULL, capture_output=True, timeout=ASK_SECS, check=True
-        )
-        return {name: path for name, path in _parsed(ran.stdout.strip()).items() if os.path.exists(path)}
-    return {}
+    line = runner.output_of(["tmux", "show-environment", "SSH_AUTH_SOCK"], ASK_SECS, env=environ)
+    return {name: path for name, path in _parsed(os.fsencode(line)).items() if os.path.exists(path)}
 
 
 def _parsed(data: bytes) -> dict[str, str]:

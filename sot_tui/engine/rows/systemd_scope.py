@@ -12,6 +12,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sot_tui.base import runner
 from sot_tui.base.lean_imports import asked_apart
 
 if TYPE_CHECKING:
@@ -42,15 +43,13 @@ def enter(disk: Disk, clock: Clock, environ: Mapping[str, str], row_id: str) -> 
 
 
 def _requested(name: str, pid: int, environ: Mapping[str, str]) -> bool:
-    import subprocess  # noqa: PLC0415  (only under systemd)
-
     basic = [f"PIDs au 1 {pid}", "CollectMode s inactive-or-failed"]
     # Newer systemd stops a scope when the kernel kills one process in it; older versions reject the setting.
-    with suppress(subprocess.TimeoutExpired):
+    with suppress(TimeoutError):
         for properties in ([*basic, "OOMPolicy s continue"], basic):
             call = f"StartTransientUnit ssa(sv)a(sa(sv)) {name} fail {len(properties)} {' '.join(properties)} 0"
             words = ["busctl", *_CALL, *call.split()]
-            if subprocess.run(words, env=environ, timeout=CALL_SECS, check=False).returncode == 0:
+            if runner.run(words, CALL_SECS, env=environ).code == 0:
                 return True
     return False
 

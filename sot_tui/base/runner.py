@@ -1,0 +1,64 @@
+"""Runs a program to its end, with a time limit, and captures its output."""
+
+from __future__ import annotations
+
+import errno
+import os
+from contextlib import suppress
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+
+class Completed(NamedTuple):
+    """The exit code and output of a program."""
+
+    code: int
+    stdout: bytes
+    stderr: bytes
+
+
+def run(
+    command: Sequence[str],
+    timeout: float,
+    *,
+    env: Mapping[str, str] | None = None,
+    cwd: str | None = None,
+    stdin: bytes = b"",
+) -> Completed:
+    """Raises TimeoutError and other OSErrors. On a timeout or an interrupt, the program's children are killed too."""
+    import signal  # noqa: PLC0415  (as below)
+    import subprocess  # noqa: PLC0415  (slow to import, and most commands start no process)
+
+    if timeout <= 0:
+        raise TimeoutError(errno.ETIMEDOUT, "no time was left")
+    pipe = subprocess.PIPE
+    try:
+        process = subprocess.Popen(
+            command, cwd=cwd, env=env, stdin=pipe, stdout=pipe, stderr=pipe, start_new_session=True
+        )
+    except ValueError as error:  # a NUL in an argument or a variable
+        raise OSError(errno.EINVAL, str(error)) from error
+    with process:
+        try:
+            stdout, stderr = process.communicate(stdin, timeout=timeout)
+        except BaseException as error:
+            with suppress(OSError):
+                os.killpg(process.pid, signal.SIGKILL)
+            if isinstance(error, subprocess.TimeoutExpired):
+                raise TimeoutError(errno.ETIMEDOUT, f"no answer within {timeout:g} s") from None
+            raise
+    return Completed(process.returncode, stdout, stderr)
+
+
+def output_of(
+    command: Sequence[str], timeout: float, *, env: Mapping[str, str] | None = None, cwd: str | None = None
+) -> str:
+    """Return what a program prints if it succeeds, without surrounding whitespace; else an empty string."""
+    try:
+        result = run(command, timeout, env=env, cwd=cwd)
+    except OSError:
+        return ""
+    return "" if result.code else os.fsdecode(result.stdout).strip()
