@@ -9,8 +9,9 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base import jsonline, paths
 from sot_tui.base.disk import Disk
+from sot_tui.base.json_file import Damaged, JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_proof import UNREAD
 
@@ -33,20 +34,16 @@ def system_name(procs: Procs) -> str:
 def name(environ: Mapping[str, str], procs: Procs) -> str:
     """Return the name that was kept for this machine, else its current one."""
     now = system_name(procs)
-    with suppress(OSError, jsonline.NotStrict):
-        kept = stored_format.read(Disk(), file(environ), 4096)
-        was = jsonline.text_at(kept, "name")
-        usable = was not in {"", now} and was.isprintable() and "/" not in was
-        if usable and kept.get("id") == procs.machine_id() != UNREAD:
-            return was
-    return now
+    kept = JsonFile(Disk(), file(environ), 4096).fields_or_empty()
+    was = jsonline.text_at(kept, "name")
+    usable = was not in {"", now} and was.isprintable() and "/" not in was
+    return was if usable and kept.get("id") == procs.machine_id() != UNREAD else now
 
 
 def keep(disk: Disk, environ: Mapping[str, str], procs: Procs) -> None:
     """Keep the name in use; raises OSError."""
-    path, fields = file(environ), {"id": procs.machine_id(), "name": name(environ, procs)}
-    with suppress(FileNotFoundError, jsonline.NotStrict):
-        if stored_format.read(disk, path) == fields:
+    stored, fields = JsonFile(disk, file(environ)), {"id": procs.machine_id(), "name": name(environ, procs)}
+    with suppress(FileNotFoundError, Damaged):
+        if stored.read(dict) == fields:
             return
-    paths.make_own_state(disk, environ)
-    stored_format.write(disk, f"{path}.tmp", path, fields)
+    stored.write(fields)

@@ -7,10 +7,9 @@ That is raised as an OSError, so callers treat it like any other file that they 
 from __future__ import annotations
 
 import errno
-import os
 from contextlib import suppress
 
-from sot_tui.base import jsonline, paths
+from sot_tui.base import jsonline
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -18,7 +17,6 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.base.disk import Disk
-    from sot_tui.base.process_proof import Procs
 
 KEY = "format"
 FORMAT = 1
@@ -62,13 +60,3 @@ def write(disk: Disk, draft: str, path: str, fields: Mapping[str, object]) -> No
     """Replace a JSON file in one step, by way of `draft`; raises OSError."""
     protect(disk, path)
     disk.replace(draft, path, jsonline.encode(numbered(fields)).encode())
-
-
-def keep(disk: Disk, procs: Procs, path: str, fields: Mapping[str, object]) -> str:
-    """Write a JSON file, and make its folder where there is none; return what went wrong, or nothing."""
-    try:
-        paths.make_folder(disk, os.path.dirname(path))
-        write(disk, f"{path}.tmp.{procs.pid()}.{procs.serial()}", path, fields)
-    except OSError as error:
-        return f"{path} could not be written: {error.strerror}"
-    return ""

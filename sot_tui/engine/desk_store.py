@@ -14,11 +14,12 @@ import os
 import threading
 from contextlib import suppress
 from dataclasses import asdict, replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from sot_tui.base import jsonline, stored_format
+from sot_tui.base import stored_format
 from sot_tui.base.clock import stamp
-from sot_tui.base.jsonline import NotStrict
+from sot_tui.base.errors import Unreadable
+from sot_tui.base.json_file import JsonFile, expect
 from sot_tui.engine.client import Body, Drafts, KeptDraft, Kind, Sheet
 from sot_tui.fleet import former_names, unopened_mail
 from sot_tui.fleet.unopened_mail import Waits
@@ -140,9 +141,13 @@ class DeskStore:
         if rows.keys() == was.keys():
             return ""
         whole[handle] = dict(sorted(rows.items()))
-        fault = unopened_mail.write(self._home, self._base, {name: list(each.values()) for name, each in whole.items()})
-        self._waiting_stamp = self._stamp_of(f"{self._base}/{unopened_mail.FILE}")
-        return f"which messages you have not opened could not be kept: {fault}" if fault else ""
+        try:
+            unopened_mail.write(self._home, self._base, {name: list(each.values()) for name, each in whole.items()})
+        except Unreadable as error:
+            return f"which messages you have not opened could not be kept: {error.sentence}"
+        finally:
+            self._waiting_stamp = self._stamp_of(f"{self._base}/{unopened_mail.FILE}")
+        return ""
 
     def _loaded_waiting(self) -> dict[str, dict[tuple[int, str], Waits]]:
         """Return what waits; when another dashboard has written it since, as it stands now."""
@@ -213,7 +218,7 @@ class DeskStore:
     def drop(self, slot: str) -> str:
         """Remove the draft of a slot; return what went wrong, or nothing."""
         try:
-            stored_format.protect(self._disk, self._draft_path(slot))
+            JsonFile(self._disk, self._draft_path(slot)).refuse_if_newer()
             self._disk.unlink(self._draft_path(slot))
         except FileNotFoundError:
             return ""
@@ -224,14 +229,15 @@ class DeskStore:
     def _draft_at(self, path: str) -> KeptDraft | str:
         """Return the draft in a file, or why there is none."""
         try:
-            draft = _draft_of(self._read(path))
+            return JsonFile(self._disk, path, _FILE_BYTES).read(_parse_draft)
         except stored_format.Newer as error:
             return f"{path} is left alone: {error.strerror}"
-        return draft or f"{path} holds no draft that could be read; it is left alone"
+        except OSError:
+            return f"{path} holds no draft that could be read; it is left alone"
 
     def _write_draft(self, draft: KeptDraft) -> None:
         path = self._draft_path(draft.slot)
-        stored_format.protect(self._disk, path)
+        JsonFile(self._disk, path).refuse_if_newer()
         self._replace(path, json.dumps(stored_format.numbered(asdict(draft))).encode("ascii"))
 
     def _draft_path(self, slot: str) -> str:
@@ -346,15 +352,9 @@ def _mark_of(line: str) -> tuple[str, int, str] | None:
     return (inbox, int(number), mark) if inbox and mark and number.isdecimal() and len(number) < 19 else None
 
 
-def _draft_of(data: bytes) -> KeptDraft | None:
-    try:
-        said = jsonline.decode_object(data)
-    except NotStrict:
-        return None
-    stored_format.check(said)
-    left = said.get("left")
-    texts = [said.get(name) for name in ("slot", "to", "text", "about", "refused", "at")]
-    if not all(isinstance(text, str) for text in texts) or not isinstance(left, list):
-        return None
-    slot, to, text, about, refused, at = (str(text) for text in texts)
-    return KeptDraft(slot, to, text, about, refused, said.get("to_all") is True, tuple(map(str, left)), at)
+def _parse_draft(fields: dict[str, Any]) -> KeptDraft:
+    slot, to, text, about, refused, at = (
+        expect(str, fields[key]) for key in ("slot", "to", "text", "about", "refused", "at")
+    )
+    left = tuple(map(str, expect(list, fields["left"])))
+    return KeptDraft(slot, to, text, about, refused, fields.get("to_all") is True, left, at)

@@ -5,10 +5,11 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents.report import DONE, ERROR, IDLE, WORKING
-from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base import paths
+from sot_tui.base.json_file import JsonFile
 from sot_tui.engine.rows.row import LATCHED, Phase
 
 if TYPE_CHECKING:
@@ -24,15 +25,13 @@ class UnfinishedTurns:
 
     def __init__(self, home: Home, environ: Mapping[str, str], blocking: InThread) -> None:
         self._home, self._blocking = home, blocking
-        self._path = f"{paths.own_state(environ)}/turns.json"
+        self._file = JsonFile(home.disk, f"{paths.own_state(environ)}/turns.json")
         self._turns: dict[str, tuple[str, float]] = {}
         self._saving: asyncio.Task[None] | None = None
 
     async def load(self) -> None:
         """Read what the last engine knew."""
-        with suppress(OSError, jsonline.NotStrict, LookupError, TypeError, ValueError, AttributeError):
-            fields = await self._blocking(partial(stored_format.read, self._home.disk, self._path))
-            self._turns = {row: (str(run), float(since)) for row, (run, since) in fields["turns"].items()}
+        self._turns = await self._blocking(lambda: self._file.read_or(_parse_turns, self._turns))
 
     async def close(self) -> None:
         """Let a write under way finish."""
@@ -74,4 +73,9 @@ class UnfinishedTurns:
         while saved is not self._turns:
             saved = self._turns
             fields = {"turns": {row: list(turn) for row, turn in saved.items()}}
-            await self._blocking(partial(stored_format.keep, self._home.disk, self._home.procs, self._path, fields))
+            with suppress(OSError):  # the next change tries again
+                await self._blocking(partial(self._file.write, fields))
+
+
+def _parse_turns(fields: dict[str, Any]) -> dict[str, tuple[str, float]]:
+    return {row: (str(run), float(since)) for row, (run, since) in fields["turns"].items()}

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.agents import catalog, conversations, terminal_signs
 from sot_tui.base import paths
 from sot_tui.base.clock import seconds_of
+from sot_tui.base.errors import Unreadable
 from sot_tui.comm import inbox, registry
 from sot_tui.comm.registry_text import Registry
 from sot_tui.engine.client import Kind, Known
@@ -384,9 +385,10 @@ class Wakes:
         if self._why == self._kept[0] and now - self._kept[1] < wake_reasons.KEEP_SECS:
             return
         self._kept = (dict(self._why), now)
-        fault = await self._blocking(partial(wake_reasons.write, self._home, self._environ, self._kept[0]))
-        if fault:
-            self._told(fault, False)
+        try:
+            await self._blocking(partial(wake_reasons.write, self._home, self._environ, self._kept[0]))
+        except Unreadable as error:
+            self._told(error.sentence, False)
 
     def _mono(self) -> float:
         return self._home.clock.monotonic()

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from sot_tui.base import config, jsonline, paths, stored_format
+from sot_tui.base import config, jsonline, paths
+from sot_tui.base.json_file import JsonFile, expect
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import shell_word
 from sot_tui.comm import registry
@@ -82,8 +83,7 @@ def carry_marks(home: Home, environ: Mapping[str, str]) -> bool:
                 if isinstance(was, list) and isinstance(now, list):
                     now[:0] = [one for one in was if one not in now]
         if earlier:
-            draft = f"{path}.tmp.{home.procs.pid()}.{home.procs.serial()}"
-            stored_format.write(home.disk, draft, path, whole)
+            JsonFile(home.disk, path).write(whole)
             carried = True
     return carried
 
@@ -129,11 +129,8 @@ def _mark_files(home: Home, environ: Mapping[str, str]) -> dict[str, str]:
 
 def _marks(home: Home, path: str) -> dict[str, dict[str, Any]]:
     """Return a file's marks by comm home; a damaged one has none, so it is never written here."""
-    with suppress(OSError, jsonline.NotStrict):
-        whole = stored_format.read(home.disk, path, set_aside.FILE_LIMIT)
-        if all(isinstance(marks, dict) for marks in whole.values()):
-            return whole
-    return {}
+    file = JsonFile(home.disk, path, set_aside.FILE_LIMIT)
+    return file.read_or(lambda fields: {key: expect(dict, marks) for key, marks in fields.items()}, {})
 
 
 def _place_of(home: Home, state: str, old: str) -> str:

@@ -6,16 +6,14 @@ written over, and what is not known here is kept.
 
 from __future__ import annotations
 
-import fcntl
-import os
 from types import MappingProxyType
 
-from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base import paths
+from sot_tui.base.json_file import Damaged, JsonFile, expect
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
-    from typing import Any
 
     from sot_tui.comm.home import Home
 
@@ -67,36 +65,29 @@ class MarksFile:
     """The file."""
 
     def __init__(self, home: Home, environ: Mapping[str, str]) -> None:
-        self._disk, self._environ = home.disk, environ
         self.path = f"{paths.own_state(environ)}/marks.json"
+        self._file = JsonFile(home.disk, self.path)
 
     def read(self) -> Marks:
         """Return what it holds."""
         try:
-            said: Any = stored_format.read(self._disk, self.path).get("marks")
+            return self._file.read(
+                lambda fields: Marks({key: expect(dict, one) for key, one in fields["marks"].items()})
+            )
         except FileNotFoundError:
             return Marks()
+        except Damaged:
+            return Marks(fault=f"{self.path} is damaged; move it away to save names and notes again")
         except OSError as error:
             return Marks(fault=f"{self.path} could not be read: {error.strerror}")
-        except jsonline.NotStrict:
-            said = None
-        if not isinstance(said, dict) or not all(isinstance(one, dict) for one in said.values()):
-            return Marks(fault=f"{self.path} is damaged; move it away to save names and notes again")
-        return Marks(said)
 
     def change(self, key: str, values: Mapping[str, object]) -> str:
         """Save other values for a key; return why they were not."""
         try:
-            paths.make_own_state(self._disk, self._environ)
-            lock = self._disk.open(f"{self.path}.lock", os.O_RDWR | os.O_CREAT)
-            try:
-                self._disk.lock(lock, fcntl.LOCK_EX)
+            with self._file.locked():
                 marks = self.read()
                 if not marks.fault:
-                    whole = {"marks": marks.changed(key, values).said}
-                    stored_format.write(self._disk, f"{self.path}.tmp.{os.getpid()}", self.path, whole)
-            finally:
-                self._disk.close(lock)
+                    self._file.write({"marks": marks.changed(key, values).said})
         except OSError as error:
             return f"{self.path} could not be written: {error.strerror}"
         return marks.fault

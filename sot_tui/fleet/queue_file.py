@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import errno
-
-from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base import paths
+from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.values import PromptQueue, QueuedPrompt
 
@@ -68,15 +67,11 @@ def path(environ: Mapping[str, str]) -> str:
 
 
 def read(home: Home, environ: Mapping[str, str]) -> Stored:
-    """Return the queues. Raises OSError; its errno is EBADMSG if the file is damaged."""
+    """Return the queues. Raises OSError, which includes `json_file.Damaged`."""
     try:
-        fields = stored_format.read(home.disk, path(environ), _FILE_BYTES)
-        queues = {key: _queue(queue) for key, queue in fields["queues"].items()}
-        return Stored({key: one for key, one in queues.items() if one.prompts}, tuple(map(str, fields["delivered"])))
+        return JsonFile(home.disk, path(environ), _FILE_BYTES).read(_parse)
     except FileNotFoundError:
         return Stored({})
-    except (jsonline.NotStrict, LookupError, TypeError, AttributeError) as error:
-        raise OSError(errno.EBADMSG, "it is damaged") from error
 
 
 def write(home: Home, environ: Mapping[str, str], stored: Stored) -> None:
@@ -85,9 +80,12 @@ def write(home: Home, environ: Mapping[str, str], stored: Stored) -> None:
         key: {**queue._asdict(), "prompts": [prompt._asdict() for prompt in queue.prompts]}
         for key, queue in stored.queues.items()
     }
-    paths.make_folder(home.disk, paths.own_state(environ))
-    fields = {"queues": queues, "delivered": list(stored.delivered)}
-    stored_format.write(home.disk, f"{path(environ)}.{home.procs.pid()}.{home.procs.serial()}", path(environ), fields)
+    JsonFile(home.disk, path(environ)).write({"queues": queues, "delivered": list(stored.delivered)})
+
+
+def _parse(fields: dict[str, Any]) -> Stored:
+    queues = {key: _queue(queue) for key, queue in fields["queues"].items()}
+    return Stored({key: one for key, one in queues.items() if one.prompts}, tuple(map(str, fields["delivered"])))
 
 
 def _queue(fields: dict[str, Any]) -> Queue:

@@ -9,13 +9,14 @@ from __future__ import annotations
 
 from types import MappingProxyType
 
-from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base import paths
+from sot_tui.base.errors import Unreadable
+from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.values import Aside
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
-    from typing import Any
 
     from sot_tui.comm.home import Home
 
@@ -33,32 +34,28 @@ class Marks(NamedTuple):
 
 def read(home: Home, environ: Mapping[str, str]) -> Marks:
     """Return what the person set aside in this comm home."""
-    whole, fault = _read(home, paths.set_aside_file(environ))
-    said = whole.get(home.path)
+    try:
+        said = _file(home, environ).load(lambda fields: fields.get(home.path), None)
+    except Unreadable as error:
+        return Marks(MappingProxyType({}), error.sentence)
     found = {handle: _mark(mark) for handle, mark in said.items()} if isinstance(said, dict) else {}
-    return Marks(MappingProxyType({handle: mark for handle, mark in found.items() if mark is not None}), fault)
+    return Marks(MappingProxyType({handle: mark for handle, mark in found.items() if mark is not None}))
 
 
 def write(home: Home, environ: Mapping[str, str], by_handle: Mapping[str, Aside]) -> str:
     """Keep what is set aside in this comm home, whatever the file holds for another; return what went wrong, or ""."""
-    path = paths.set_aside_file(environ)
-    whole, fault = _read(home, path)
-    if fault:
-        return fault
-    whole[home.path] = {handle: mark._asdict() for handle, mark in by_handle.items()}
-    whole = {of: marks for of, marks in whole.items() if marks}
-    return stored_format.keep(home.disk, home.procs, path, whole)
-
-
-def _read(home: Home, path: str) -> tuple[dict[str, Any], str]:
+    file = _file(home, environ)
     try:
-        return stored_format.read(home.disk, path, FILE_LIMIT), ""
-    except FileNotFoundError:
-        return {}, ""
-    except OSError as error:
-        return {}, f"{path} could not be read: {error.strerror}"
-    except jsonline.NotStrict as error:
-        return {}, f"{path} could not be read: {error.sentence}"
+        whole: dict[str, object] = file.load(dict, {})
+        whole[home.path] = {handle: mark._asdict() for handle, mark in by_handle.items()}
+        file.save({of: marks for of, marks in whole.items() if marks})
+    except Unreadable as error:
+        return error.sentence
+    return ""
+
+
+def _file(home: Home, environ: Mapping[str, str]) -> JsonFile:
+    return JsonFile(home.disk, paths.set_aside_file(environ), FILE_LIMIT)
 
 
 def _mark(said: object) -> Aside | None:

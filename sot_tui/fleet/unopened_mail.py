@@ -7,7 +7,7 @@ It is the dashboard's own and no part of the comm home; a file that cannot be re
 
 from __future__ import annotations
 
-from sot_tui.base import jsonline, stored_format
+from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import cursor, frames
 from sot_tui.fleet.values import MailCount
@@ -40,7 +40,7 @@ class Waits(NamedTuple):
 
 def read(home: Home, own_state: str) -> dict[str, tuple[Waits, ...]]:
     """Return what waits for the person in this comm home, by handle, each list in the order of its lines."""
-    said = _whole(home, own_state).get(home.disk.real_path(home.path))
+    said = _file(home, own_state).fields_or_empty().get(home.disk.real_path(home.path))
     if not isinstance(said, dict):
         return {}
     return {
@@ -50,24 +50,24 @@ def read(home: Home, own_state: str) -> dict[str, tuple[Waits, ...]]:
     }
 
 
-def write(home: Home, own_state: str, by_handle: Mapping[str, Sequence[Waits]]) -> str:
-    """Keep what waits in this comm home, whatever the file holds for another; return what went wrong, or ""."""
-    path, whole = f"{own_state}/{FILE}", _whole(home, own_state)
+def write(home: Home, own_state: str, by_handle: Mapping[str, Sequence[Waits]]) -> None:
+    """Store the list of this comm home, and keep those of others; raises Unreadable."""
+    file = _file(home, own_state)
     kept = {handle: [list(one) for one in rows[-MOST:]] for handle, rows in by_handle.items() if rows}
-    whole[home.disk.real_path(home.path)] = kept
-    whole = {of: rows for of, rows in whole.items() if rows}
-    return stored_format.keep(home.disk, home.procs, path, whole)
+    whole = file.fields_or_empty() | {home.disk.real_path(home.path): kept}
+    file.save({of: rows for of, rows in whole.items() if rows})
 
 
-def keep(home: Home, own_state: str, handle: str, batch: Batch) -> str:
-    """Let what the poll verb has listed for the person wait to be opened; return what went wrong, or ""."""
+def keep(home: Home, own_state: str, handle: str, batch: Batch) -> None:
+    """Add the messages that `poll` has listed for the user; raises Unreadable."""
     kept = read(home, own_state)
     fresh = {
         Waits(number, cursor.line_hash(line), frame.ts)
         for number, line in enumerate(batch.lines, batch.start + 1)
         if frames.counts(line, handle) and (frame := frames.parse_line(line))
     }
-    return write(home, own_state, {**kept, handle: sorted(fresh.union(kept.get(handle, ())))}) if fresh else ""
+    if fresh:
+        write(home, own_state, {**kept, handle: sorted(fresh.union(kept.get(handle, ())))})
 
 
 def counted(mail: Mail, rows: Sequence[Waits]) -> Mail:
@@ -76,11 +76,8 @@ def counted(mail: Mail, rows: Sequence[Waits]) -> Mail:
     return mail._replace(waiting=len(there), waiting_since=there[0].at if there else "")
 
 
-def _whole(home: Home, own_state: str) -> dict[str, Any]:
-    try:
-        return stored_format.read(home.disk, f"{own_state}/{FILE}", FILE_LIMIT)
-    except (OSError, jsonline.NotStrict):
-        return {}
+def _file(home: Home, own_state: str) -> JsonFile:
+    return JsonFile(home.disk, f"{own_state}/{FILE}", FILE_LIMIT)
 
 
 def _waits(said: Any) -> Waits | None:

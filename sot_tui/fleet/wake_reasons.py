@@ -7,7 +7,8 @@ It is this program's own, no part of the comm home, and nothing that is done dep
 
 from __future__ import annotations
 
-from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base import paths
+from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.values import Unwoken
 
@@ -27,21 +28,17 @@ KEEP_SECS = 10.0
 
 def read(home: Home, environ: Mapping[str, str]) -> dict[str, Unwoken]:
     """Return what the daemon of this box says of the rows of this comm home, nothing where none speaks."""
-    try:
-        whole = stored_format.read(home.disk, paths.wakes_file(environ), FILE_LIMIT)
-    except (OSError, jsonline.NotStrict):
-        return {}
+    whole = JsonFile(home.disk, paths.wakes_file(environ), FILE_LIMIT).fields_or_empty()
     said, at = whole.get(home.path), whole.get("at")
     if not isinstance(said, dict) or not isinstance(at, (int, float)) or home.clock.now() - at > FRESH_SECS:
         return {}
     return {handle: found for handle, one in said.items() if (found := _unwoken(one)) is not None}
 
 
-def write(home: Home, environ: Mapping[str, str], by_handle: Mapping[str, Unwoken]) -> str:
-    """Keep the reasons; return what went wrong, or ""."""
-    path = paths.wakes_file(environ)
+def write(home: Home, environ: Mapping[str, str], by_handle: Mapping[str, Unwoken]) -> None:
+    """Store the reasons; raises Unreadable."""
     whole = {"at": home.clock.now(), home.path: {handle: one._asdict() for handle, one in by_handle.items()}}
-    return stored_format.keep(home.disk, home.procs, path, whole)
+    JsonFile(home.disk, paths.wakes_file(environ)).save(whole)
 
 
 def _unwoken(said: Any) -> Unwoken | None:

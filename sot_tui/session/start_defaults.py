@@ -11,8 +11,9 @@ from _thread import allocate_lock
 from contextlib import suppress
 
 from sot_tui.agents import arguments, catalog
-from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base import jsonline, paths
 from sot_tui.base.errors import SotError
+from sot_tui.base.json_file import Damaged, JsonFile, expect
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -48,24 +49,19 @@ def remember(home: Home, environ: Mapping[str, str], root: str, agent: str, word
         if words is not None:
             by_agent[agent] = arguments.repeatable(catalog.table_of(agent), words)
         projects[key] = {"agent": agent, "arguments": {name: list(kept) for name, kept in by_agent.items()}}
-        newest = dict(list(projects.items())[-MAX_PROJECTS:])
-        if error := stored_format.keep(home.disk, home.procs, _path(environ), {"projects": newest}):
-            raise SotError(error)
+        JsonFile(home.disk, _path(environ)).save({"projects": dict(list(projects.items())[-MAX_PROJECTS:])})
 
 
 def _projects(home: Home, environ: Mapping[str, str]) -> dict[str, Any]:
     path = _path(environ)
     try:
-        projects = stored_format.read(home.disk, path).get("projects")
+        return JsonFile(home.disk, path).read(lambda fields: expect(dict, fields["projects"]))
     except FileNotFoundError:
         return {}
+    except Damaged as error:
+        raise SotError(f"{path} is damaged; delete it to remember arguments again") from error
     except OSError as error:
         raise SotError(f"{path} could not be read: {error.strerror}") from error
-    except jsonline.NotStrict:
-        projects = None
-    if not isinstance(projects, dict):
-        raise SotError(f"{path} is damaged; delete it to remember arguments again")
-    return projects
 
 
 def _parsed(entry: object) -> StartDefaults:

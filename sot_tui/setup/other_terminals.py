@@ -11,8 +11,9 @@ from contextlib import suppress
 from enum import Enum
 
 from sot_tui.agents.sessions.claude_files import usage_folder
-from sot_tui.base import about, jsonline, paths, program, stored_format
-from sot_tui.base.errors import Refused, SotError, Unreadable, told_by
+from sot_tui.base import about, paths, program
+from sot_tui.base.errors import Refused, SotError, told_by
+from sot_tui.base.json_file import JsonFile, expect
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, plugin, settings, skills, status_line
 from sot_tui.hooks.skills import Skill
@@ -271,17 +272,12 @@ def _record_file(environ: Mapping[str, str]) -> str:
 
 def _created(home: Home, environ: Mapping[str, str]) -> set[str]:
     """Return the paths that `setup` created; without a readable record, none is removed."""
-    try:
-        created = stored_format.read(home.disk, _record_file(environ)).get("created")
-    except (OSError, jsonline.NotStrict):
-        return set()
-    return {path for path in created if isinstance(path, str)} if isinstance(created, list) else set()
+    file = JsonFile(home.disk, _record_file(environ))
+    return file.read_or(lambda fields: {expect(str, path) for path in expect(list, fields["created"])}, set())
 
 
 def _record(home: Home, environ: Mapping[str, str], path: str, *, created: bool) -> None:
     before = _created(home, environ)
     after = before | {path} if created else before - {path}
-    if after != before and (
-        why := stored_format.keep(home.disk, home.procs, _record_file(environ), {"created": sorted(after)})
-    ):
-        raise Unreadable(why)
+    if after != before:
+        JsonFile(home.disk, _record_file(environ)).save({"created": sorted(after)})

@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import options, paths
-from sot_tui.base.errors import Exit
+from sot_tui.base.errors import Exit, Unreadable
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import printable_entry
 from sot_tui.comm import frames, inbox, poll_pages, registry
@@ -80,8 +80,10 @@ def _show(home: Home, handle: str, batch: inbox.Batch, *, pages: bool) -> Exit:
     if operators.has(home, handle):
         from sot_tui.fleet import unopened_mail  # noqa: PLC0415  (no session needs it)
 
-        if fault := unopened_mail.keep(home, paths.own_state(os.environ), handle, batch):
-            return failed(f"comm-poll: {fault}; these messages stay unread")
+        try:
+            unopened_mail.keep(home, paths.own_state(os.environ), handle, batch)
+        except Unreadable as error:
+            return failed(f"comm-poll: {error.sentence}; these messages stay unread")
     return _move_cursor(home, handle, batch)
 
 

@@ -6,12 +6,11 @@ written before GitHub is asked, under a lock: whatever happens, the next questio
 
 from __future__ import annotations
 
-import fcntl
-import os
 import re
 from contextlib import suppress
 
-from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base import jsonline, paths
+from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import gh, git
 
@@ -68,29 +67,17 @@ class Pulls:
     """The file of answers."""
 
     def __init__(self, home: Home, environ: Mapping[str, str]) -> None:
-        self._disk, self._clock, self._path = home.disk, home.clock, f"{paths.own_state(environ)}/pulls.json"
+        self._clock, self._file = home.clock, JsonFile(home.disk, f"{paths.own_state(environ)}/pulls.json")
 
     def known(self) -> dict[str, Answer]:
         """Return the answers by the repository's git folder; a damaged file holds none."""
-        try:
-            return {
-                key: Answer(float(asked), float(at), str(fault), tuple(_kept(*one) for one in pulls), *map(float, more))
-                for key, (asked, at, fault, pulls, *more) in stored_format.read(self._disk, self._path).items()
-            }
-        except (OSError, jsonline.NotStrict, TypeError, ValueError):
-            return {}
+        return self._file.read_or(_parse_answers, {})
 
     def ask(self, where: Checkout, bound: float = ASK_S) -> dict[str, Answer]:
         """Ask about a repository unless it is too soon, and return all that is known."""
         if gh.installed():
-            with suppress(OSError):  # somebody else is asking, or the moment cannot be noted
-                paths.make_folder(self._disk, os.path.dirname(self._path))
-                lock = self._disk.open(f"{self._path}.lock", os.O_RDWR | os.O_CREAT)
-                try:
-                    self._disk.lock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                    self._ask(where, bound)
-                finally:
-                    self._disk.close(lock)
+            with suppress(OSError), self._file.locked(wait=False):  # somebody else is asking, or the disk is full
+                self._ask(where, bound)
         return self.known()
 
     def _ask(self, where: Checkout, bound: float) -> None:
@@ -119,7 +106,14 @@ class Pulls:
         plain = {
             key: [*one[:3], [[*pr[:-1], [*pr.failed]] for pr in one.pulls], one.crowded] for key, one in known.items()
         }
-        stored_format.write(self._disk, f"{self._path}.tmp", self._path, plain)
+        self._file.write(plain)
+
+
+def _parse_answers(fields: dict[str, Any]) -> dict[str, Answer]:
+    return {
+        key: Answer(float(asked), float(at), str(fault), tuple(_kept(*one) for one in pulls), *map(float, more))
+        for key, (asked, at, fault, pulls, *more) in fields.items()
+    }
 
 
 def too_soon(known: Mapping[str, Answer], now: float) -> bool:

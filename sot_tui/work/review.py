@@ -11,9 +11,10 @@ import os
 import time
 from contextlib import suppress
 
-from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import Unreadable
+from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import visible, visible_lines
 from sot_tui.work import changes, diff
@@ -203,12 +204,10 @@ class Review:
         return look
 
     def _read(self, name: str, empty: Any) -> Any:
-        with suppress(OSError, jsonline.NotStrict):
-            said = stored_format.read(self._disk, f"{self._own}/{name}")
-            if all(type(said.get(key)) is type(value) for key, value in empty._asdict().items()):
-                return type(empty)(*(said[key] for key in empty._fields))
+        fields = JsonFile(self._disk, f"{self._own}/{name}").fields_or_empty()
+        if all(type(fields.get(key)) is type(value) for key, value in empty._asdict().items()):
+            return type(empty)(*(fields[key] for key in empty._fields))
         return None
 
     def _write(self, name: str, fields: Mapping[str, object]) -> None:
-        paths.make_folder(self._disk, self._own)
-        stored_format.write(self._disk, f"{self._own}/{name}.tmp.{os.getpid()}", f"{self._own}/{name}.json", fields)
+        JsonFile(self._disk, f"{self._own}/{name}.json").write(fields)

@@ -79,7 +79,7 @@ def test_file_when_its_format_is_newer_then_it_is_neither_read_nor_replaced(comm
         path.write_text(changed)
         with suppress(Unreadable):
             assert not read()
-        with suppress(OSError):
+        with suppress(OSError, Unreadable):
             write()
         assert path.read_text() == changed
     path.write_text(re.sub(number, "", text))

@@ -11,7 +11,8 @@ import os
 from contextlib import suppress
 
 from sot_tui.agents import catalog, codex, conversations
-from sot_tui.base import jsonline, paths, processes, stored_format
+from sot_tui.base import paths, processes
+from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import UNREAD
 from sot_tui.comm import names
@@ -70,8 +71,7 @@ def note(
     }
     if now != was and (was or pid or now["session"] or asked):
         with suppress(OSError, UnicodeError):
-            paths.make_folder(home.disk, folder(environ))
-            stored_format.write(home.disk, f"{path}.{home.procs.pid()}", path, now)
+            JsonFile(home.disk, path).write(now)
 
 
 def is_anothers(home: Home, environ: Mapping[str, str], handle: str) -> bool:
@@ -140,10 +140,7 @@ def _row_conversation(home: Home, environ: Mapping[str, str], row: object) -> st
 
 
 def _read(home: Home, path: str) -> dict[str, object]:
-    try:
-        return stored_format.read(home.disk, path, _LIMIT)
-    except (OSError, jsonline.NotStrict):
-        return {}
+    return JsonFile(home.disk, path, _LIMIT).fields_or_empty()
 
 
 def agent_above(pid: int) -> tuple[int, str]:

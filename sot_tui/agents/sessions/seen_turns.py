@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base import paths
+from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -33,26 +34,23 @@ class Seen(NamedTuple):
 
 def read(home: Home, environ: Mapping[str, str]) -> Seen:
     """Return the marks. A missing or damaged file is like a first start."""
-    try:
-        fields = stored_format.read(home.disk, _path(environ))
-        return Seen(float(fields["before"]), {key: float(time) for key, time in fields["sessions"].items()})
-    except (OSError, jsonline.NotStrict, LookupError, TypeError, ValueError, AttributeError, OverflowError):
-        return Seen(home.clock.now() - FIRST_START_SECS, {}, is_stored=False)
+    return _file(home, environ).read_or(
+        lambda fields: Seen(float(fields["before"]), {key: float(time) for key, time in fields["sessions"].items()}),
+        Seen(home.clock.now() - FIRST_START_SECS, {}, is_stored=False),
+    )
 
 
 def mark(home: Home, environ: Mapping[str, str], sessions: list[Session]) -> None:
     """Store that the user has seen the last turn of these sessions; raises OSError."""
-    seen, path = read(home, environ), _path(environ)
+    seen = read(home, environ)
     marks = {**seen.sessions, **{_key(session): session.finished or home.clock.now() for session in sessions}}
     newest = dict(sorted(marks.items(), key=lambda pair: pair[1])[-_MOST_MARKS:])
-    paths.make_own_state(home.disk, environ)
-    draft = f"{path}.tmp.{home.procs.pid()}.{home.procs.serial()}"
-    stored_format.write(home.disk, draft, path, {"before": seen.before, "sessions": newest})
+    _file(home, environ).write({"before": seen.before, "sessions": newest})
 
 
 def _key(session: Session) -> str:
     return f"{session.agent}:{session.id}"
 
 
-def _path(environ: Mapping[str, str]) -> str:
-    return f"{paths.own_state(environ)}/seen.json"
+def _file(home: Home, environ: Mapping[str, str]) -> JsonFile:
+    return JsonFile(home.disk, f"{paths.own_state(environ)}/seen.json")

@@ -17,13 +17,16 @@ import stat
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.base import jsonline, stored_format
+from sot_tui.base import stored_format
 from sot_tui.base.errors import Unreadable
+from sot_tui.base.json_file import JsonFile, expect
 from sot_tui.base.paths import make_folder
 from sot_tui.base.process_proof import UNREAD
 from sot_tui.engine.rows import last_screen
 
 if TYPE_CHECKING:
+    from typing import Any
+
     from sot_tui.base.clock import Clock
     from sot_tui.base.disk import Disk
     from sot_tui.wake.terminal import Screen
@@ -123,22 +126,14 @@ def pointer(disk: Disk, row: str) -> str:
 
 def record(disk: Disk, row: str, run: str) -> Record | None:
     """Return what is known of a run, or None when nothing was written; raise Unreadable for anything else."""
-    path = f"{folder(row, run)}/{_RECORD}"
-    try:
-        said = stored_format.read(disk, path, _RECORD_LIMIT)
-    except FileNotFoundError:
-        return None
-    except OSError as error:
-        raise Unreadable(f"{path} could not be read: {error.strerror}") from error
-    except jsonline.NotStrict as error:
-        raise Unreadable(f"{path} is damaged: {error.sentence}") from error
-    argv = said.get("argv")
-    if not (isinstance(argv, list) and all(isinstance(word, str) for word in argv)):
-        raise Unreadable(f"{path} is damaged: it names no program")
-    known = {name: said[name] for name in Record._fields if name in said}
-    if any(not _fits(name, value) for name, value in known.items()) or not {"run", "root", "began"} <= known.keys():
-        raise Unreadable(f"{path} is damaged: it is not what a capsule writes")
-    return Record(**{**known, "argv": tuple(argv)})
+    return JsonFile(disk, f"{folder(row, run)}/{_RECORD}", _RECORD_LIMIT).load(_parse_record, None)
+
+
+def _parse_record(fields: dict[str, Any]) -> Record:
+    known = {name: fields[name] for name in Record._fields if name in fields}
+    if not all(_fits(name, value) for name, value in known.items()) or not {"run", "root", "began"} <= known.keys():
+        raise ValueError
+    return Record(**{**known, "argv": tuple(expect(str, word) for word in expect(list, fields["argv"]))})
 
 
 def is_news(disk: Disk, row: str, ended: Record) -> bool:
@@ -207,7 +202,7 @@ class Voyage:
     def write(self, said: Record) -> None:
         """Write `run.json` so that it stands; raises the OSError of the step that failed."""
         path = folder(self.row, self._run)
-        stored_format.protect(self.disk, f"{path}/{_RECORD}")
+        JsonFile(self.disk, f"{path}/{_RECORD}").refuse_if_newer()
         _replace(self.disk, f"{path}/{_RECORD}", json.dumps(stored_format.numbered(said._asdict())) + "\n")
         self.disk.flush_folder(path)
 
@@ -248,7 +243,7 @@ class Voyage:
         names = set(disk.listdir(path)) if stat.S_ISDIR(found.st_mode) and found.st_uid == os.geteuid() else {""}
         if not names <= _MADE_HERE or any(not stat.S_ISREG(disk.stat(f"{path}/{name}").st_mode) for name in names):
             return
-        stored_format.protect(disk, f"{path}/{_RECORD}")
+        JsonFile(disk, f"{path}/{_RECORD}").refuse_if_newer()
         # Without its lock it is no run that was begun here, or one that a removal was cut short in.
         lock = disk.open(f"{path}/{_LOCK}", os.O_RDWR) if _LOCK in names else -1
         try:

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base.disk import Disk
+from sot_tui.base.errors import Unreadable
 from sot_tui.comm.home import Home
 from sot_tui.fleet import unopened_mail
 from sot_tui.fleet.unopened_mail import Waits
@@ -37,7 +38,7 @@ def whole(state: str) -> dict[str, object]:
 
 def test_waits_when_written_then_they_are_read_back_and_who_has_none_is_not_named(home: Home, state: str) -> None:
     assert unopened_mail.read(home, state) == {}
-    assert unopened_mail.write(home, state, {"a": [ONE, TWO], "b": []}) == ""
+    unopened_mail.write(home, state, {"a": [ONE, TWO], "b": []})
     assert unopened_mail.read(home, state) == {"a": (ONE, TWO)}
     assert list(whole(state).values()) == [{"a": [list(ONE), list(TWO)]}]
     assert os.stat(state).st_mode & 0o777 == 0o700
@@ -67,9 +68,10 @@ def test_write_when_the_disk_fails_then_it_is_said_and_what_stood_stands(home: H
         def write(self, descriptor: int, data: bytes) -> None:
             raise OSError(28, "No space left on device", f"{descriptor} {len(data)}")
 
-    assert unopened_mail.write(home, state, {"a": [ONE]}) == ""
-    said = unopened_mail.write(home._replace(disk=Full()), state, {"a": [TWO]})
-    assert said == f"{state}/{unopened_mail.FILE} could not be written: No space left on device"
+    unopened_mail.write(home, state, {"a": [ONE]})
+    with pytest.raises(Unreadable) as raised:
+        unopened_mail.write(home._replace(disk=Full()), state, {"a": [TWO]})
+    assert raised.value.sentence == f"{state}/{unopened_mail.FILE} could not be written: No space left on device"
     assert unopened_mail.read(home, state) == {"a": (ONE,)}
 
 

@@ -10,6 +10,7 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
+from sot_tui.base.errors import Unreadable
 from sot_tui.comm.home import Home
 from sot_tui.fleet import wake_reasons
 from sot_tui.fleet.values import Unwoken
@@ -34,10 +35,10 @@ def put(text: str) -> None:
 
 def test_reasons_when_written_then_whoever_asks_soon_reads_them_of_its_own_comm_home(home: Home) -> None:
     assert wake_reasons.read(home, os.environ) == {}
-    assert wake_reasons.write(home, os.environ, {"h": WHY}) == ""
+    wake_reasons.write(home, os.environ, {"h": WHY})
     assert wake_reasons.read(home, os.environ) == {"h": WHY}
     assert wake_reasons.read(home._replace(path="/elsewhere"), os.environ) == {}
-    assert wake_reasons.write(home, os.environ, {}) == ""
+    wake_reasons.write(home, os.environ, {})
     assert wake_reasons.read(home, os.environ) == {}
 
 
@@ -67,6 +68,7 @@ def test_write_when_the_disk_fails_then_it_is_said_and_what_stood_stands(home: H
             raise OSError(28, "No space left on device", f"{descriptor} {len(data)}")
 
     wake_reasons.write(home, os.environ, {"h": WHY})
-    said = wake_reasons.write(home._replace(disk=Full()), os.environ, {})
-    assert said == f"{paths.wakes_file(os.environ)} could not be written: No space left on device"
+    with pytest.raises(Unreadable) as raised:
+        wake_reasons.write(home._replace(disk=Full()), os.environ, {})
+    assert raised.value.sentence == f"{paths.wakes_file(os.environ)} could not be written: No space left on device"
     assert wake_reasons.read(home, os.environ) == {"h": WHY}

@@ -1,0 +1,104 @@
+"""Reads and writes one of our own JSON files: an object with a format number, replaced atomically."""
+
+from __future__ import annotations
+
+import errno
+import fcntl
+import os
+from _thread import get_ident
+from contextlib import contextmanager
+
+from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base.errors import Unreadable
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Mapping
+    from typing import Any, TypeVar
+
+    from sot_tui.base.disk import Disk
+
+    T = TypeVar("T")
+
+
+class Damaged(OSError):
+    """A file is not valid JSON, or does not have the expected shape."""
+
+
+class JsonFile(NamedTuple):
+    """A `parse` function gets the file's fields and may index and convert freely: its errors mean a damaged file."""
+
+    disk: Disk
+    path: str
+    max_bytes: int = 1 << 23
+
+    def read(self, parse: Callable[[dict[str, Any]], T]) -> T:
+        """Raises OSError, which includes Damaged and `stored_format.Newer`."""
+        try:
+            fields = jsonline.decode_object(self.disk.read_up_to(self.path, self.max_bytes))
+            stored_format.check(fields)
+            fields.pop(stored_format.KEY, None)
+            return parse(fields)
+        except (jsonline.NotStrict, LookupError, TypeError, ValueError, AttributeError, OverflowError) as error:
+            raise Damaged(errno.EBADMSG, "it is damaged") from error
+
+    def read_or(self, parse: Callable[[dict[str, Any]], T], fallback: T) -> T:
+        """For caches, and for data whose loss is harmless: any failure gives the fallback."""
+        try:
+            return self.read(parse)
+        except OSError:
+            return fallback
+
+    def fields_or_empty(self) -> dict[str, Any]:
+        """Like `read_or`, without parsing."""
+        return self.read_or(lambda fields: fields, {})
+
+    def load(self, parse: Callable[[dict[str, Any]], T], missing: T) -> T:
+        """For the user's data: only an absent file gives `missing`. Raises Unreadable, which names the file."""
+        try:
+            return self.read(parse)
+        except FileNotFoundError:
+            return missing
+        except OSError as error:
+            raise Unreadable(f"{self.path} could not be read: {error.strerror}") from error
+
+    def write(self, fields: Mapping[str, object]) -> None:
+        """Replace the file, creating its folder if needed; raises OSError."""
+        self.refuse_if_newer()
+        paths.make_folder(self.disk, os.path.dirname(self.path))
+        data = jsonline.encode(stored_format.numbered(fields)).encode()
+        self.disk.replace(f"{self.path}.tmp.{os.getpid()}.{get_ident()}", self.path, data)
+
+    def save(self, fields: Mapping[str, object]) -> None:
+        """Like `write`, but raises Unreadable, which names the file."""
+        try:
+            self.write(fields)
+        except OSError as error:
+            raise Unreadable(f"{self.path} could not be written: {error.strerror}") from error
+
+    def refuse_if_newer(self) -> None:
+        """Raise `stored_format.Newer` if the file must not be replaced or removed."""
+        try:
+            self.read(dict)
+        except stored_format.Newer:
+            raise
+        except OSError:
+            return  # the caller decides what becomes of a damaged file
+
+    @contextmanager
+    def locked(self, *, wait: bool = True) -> Iterator[None]:
+        """Keep other processes out between a read and a write; raises OSError."""
+        paths.make_folder(self.disk, os.path.dirname(self.path))
+        lock = self.disk.open(f"{self.path}.lock", os.O_RDWR | os.O_CREAT)
+        try:
+            self.disk.lock(lock, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
+            yield
+        finally:
+            self.disk.close(lock)
+
+
+def expect(kind: type[T], value: object) -> T:
+    """Check a value's type inside a `parse` function."""
+    if not isinstance(value, kind):
+        raise TypeError(kind)
+    return value

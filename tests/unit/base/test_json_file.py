@@ -1,0 +1,41 @@
+"""Our JSON files: absent, damaged and newer files are told apart."""
+
+import pytest
+
+from sot_tui.base.disk import Disk
+from sot_tui.base.errors import Unreadable
+from sot_tui.base.json_file import JsonFile, expect
+
+
+def names(fields):
+    return expect(list, fields["names"])
+
+
+def test_file_when_written_into_a_new_folder_then_it_reads_back_and_leaves_nothing_else(tmp_path):
+    file = JsonFile(Disk(), f"{tmp_path}/a/b/names.json")
+    assert file.load(names, "absent") == "absent"
+    file.write({"names": ["x"]})
+    assert file.fields_or_empty() == {"names": ["x"]}
+    assert [path.name for path in (tmp_path / "a/b").iterdir()] == ["names.json"]
+
+
+@pytest.mark.parametrize("text", ["", "{", "[]", "{}", '{"names": 1}'])
+def test_file_when_damaged_then_it_does_not_count_as_absent(tmp_path, text):
+    (tmp_path / "names.json").write_text(text)
+    file = JsonFile(Disk(), f"{tmp_path}/names.json")
+    with pytest.raises(Unreadable, match=r"names\.json could not be read: it is damaged"):
+        file.load(names, "absent")
+    assert file.read_or(names, "fallback") == "fallback"
+
+
+def test_file_when_of_a_newer_format_then_it_is_not_replaced(tmp_path):
+    (tmp_path / "names.json").write_text('{"format": 2}')
+    with pytest.raises(Unreadable, match="a newer sot-tui wrote it"):
+        JsonFile(Disk(), f"{tmp_path}/names.json").save({})
+    assert (tmp_path / "names.json").read_text() == '{"format": 2}'
+
+
+def test_file_when_locked_then_a_second_writer_is_kept_out(tmp_path):
+    file = JsonFile(Disk(), f"{tmp_path}/names.json")
+    with file.locked(), pytest.raises(BlockingIOError), file.locked(wait=False):
+        pass
