@@ -1,82 +1,226 @@
-"""The requests of Codex' server, and the result for each answer. Pure."""
+"""Turns the requests of Codex's server into forms. Pure.
+
+Options are in the order of Codex's own dialog, so that a digit does the same here and there. An option that its dialog
+lacks is always a refusal, and comes last.
+"""
 
 from __future__ import annotations
 
+import difflib
+import json
 import shlex
 
 from sot_tui.agents.doors import request_form
-from sot_tui.agents.doors.request_form import NO, STOP, YES, Form, Reply, as_text, listed
+from sot_tui.agents.doors.effects import ALLOW_LASTING, ALLOW_ONCE, DENY
+from sot_tui.agents.doors.request_form import NO, PERMISSION, STOP, YES, Form, Reply, as_text, listed
 from sot_tui.agents.sessions.session import at
 from sot_tui.agents.transcripts.summaries import wording
-from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
     from typing import Any
 
 COMMAND, EDIT = "item/commandExecution/requestApproval", "item/fileChange/requestApproval"
 RIGHTS, QUESTION = "item/permissions/requestApproval", "item/tool/requestUserInput"
 TOOL = "mcpServer/elicitation/request"
 
+NONE_OF_THE_ABOVE = "None of the above"
+
 _PLUMBING = frozenset({"threadId", "turnId", "itemId", "approvalId", "startedAtMs", "commandActions"})
 _PROPOSALS = frozenset({"availableDecisions", "proposedExecpolicyAmendment", "proposedNetworkPolicyAmendments"})
-_USUAL = (("kind", "command"), ("environmentId", "local"))
+_DEFAULTS = (("kind", "command"), ("environmentId", "local"), ("mode", "form"))
+_ORDINARY_FIELDS = frozenset({"command", "cwd", "reason"})
+"""Any other field of a command or an edit, known or not, counts as a request for further rights."""
 
 
-def form_of(method: str, params: Mapping[str, Any], changes: Sequence[Any] = ()) -> Form | None:
-    """Return the form of a request; None for one that only its terminal can answer. An edit needs its `changes`."""
-    hidden = _PLUMBING | _PROPOSALS
-    fields = {name: value for name, value in params.items() if name not in hidden and (name, value) not in _USUAL}
+class _Option(NamedTuple):
+    label: str
+    effect: str
+    result: Mapping[str, object]
+
+
+_ACCEPT = _Option(YES, ALLOW_ONCE, {"decision": "accept"})
+_DECLINE = _Option(NO, DENY, {"decision": "decline"})
+_CANCEL = _Option(STOP, DENY, {"decision": "cancel"})
+
+
+def form_of(method: str, params: Mapping[str, Any], changes: Sequence[Any] = (), folder: str = "") -> Form | None:
+    """Return the form of a request, or None if the request is not meant for the user.
+
+    An edit needs the `changes` of its item and its thread's `folder`. A change may have the text that it would
+    overwrite under `replaces`.
+    """
+    fields = {
+        name: value
+        for name, value in params.items()
+        if name not in _PLUMBING | _PROPOSALS and (name, value) not in _DEFAULTS and value is not None
+    }
     if method == COMMAND:
-        offered = listed(params.get("availableDecisions")) or ["accept"]
-        form = _decided("this command", {"command": None, **fields}, offered)
-        command = wording.without_shell(as_text(fields.get("command")))  # its lines keep the whole command
-        return form._replace(title=f"approve: {command}") if command else form
-    if method == EDIT and changes:
-        names = [as_text(at(one, "path")) for one in changes]
-        diffs = {f"{name} ({_how(at(one, 'kind'))})": at(one, "diff") for name, one in zip(names, changes, strict=True)}
-        return _decided("these edits", {"files": ", ".join(names), **fields, **diffs}, ["accept", "acceptForSession"])
+        return _command_form(fields, listed(params.get("availableDecisions")))
+    if method == EDIT:
+        return _edit_form(fields, changes, folder)
     if method == RIGHTS:
-        none: dict[str, object] = {"permissions": {}}
-        wanted = {"permissions": params.get("permissions")}
-        options = {f"Yes, for this {scope}": {**wanted, "scope": scope} for scope in ("turn", "session")}
-        return request_form.permission("more rights", fields, {**options, NO: none}, lambda words: Reply(none, words))
-    if method == TOOL and at(params, "requestedSchema", "properties") == {}:  # a form without fields is a yes or no
-        options = {YES: {"action": "accept", "content": {}}, NO: {"action": "decline"}}
-        fields = {"message": None, **fields, "requestedSchema": None}
-        return request_form.permission("this tool", fields, options, lambda words: Reply(options[NO], words))
-    asked = listed(params.get("questions"))
-    if method != QUESTION or not asked or any(at(one, "isSecret") for one in asked):
-        return None
-
-    def answered(answers: Sequence[list[str]]) -> Reply:
-        pairs = zip(asked, answers, strict=True)
-        return Reply({"answers": {as_text(at(one, "id")): {"answers": labels} for one, labels in pairs}})
-
-    return request_form.questions(asked, answered)
+        return _rights_form(fields)
+    if method == TOOL:
+        return _mcp_form(fields)
+    return _question_form(listed(params.get("questions"))) if method == QUESTION else None
 
 
-def _how(kind: object) -> str:
-    return " to ".join(filter(None, (as_text(at(kind, "type")), as_text(at(kind, "move_path")))))
+def _permission(what: str, fields: Mapping[str, Any], options: Sequence[_Option], refusal: _Option) -> Form:
+    unique = {option.label: option for option in (*options, refusal)}
+    results = {label: option.result for label, option in unique.items()}
+    form = request_form.permission(what, fields, results, lambda words: Reply(refusal.result, words))
+    return form._replace(effects=tuple(option.effect for option in unique.values()))
 
 
-def _decided(what: str, fields: Mapping[str, Any], offered: Sequence[object]) -> Form:
-    noes = {NO: "decline", STOP: "cancel"}
-    decisions = {**{_named(one): one for one in offered if one not in noes.values()}, **noes}
-    options = {label: {"decision": one} for label, one in decisions.items()}
-    return request_form.permission(what, fields, options, lambda words: Reply(options[NO], words))
+def _terminal_only(kind: str, title: str, details: Sequence[str], refusal: Reply) -> Form:
+    """Return a form without answers: it can only be refused from here."""
+    return Form(kind, title, (*title.split("\n"), *details), (), "", lambda *_: refusal, refusal=refusal)
 
 
-def _named(decision: object) -> str:
+def _command_form(fields: Mapping[str, Any], decisions: Sequence[object]) -> Form:
+    command, folder = wording.without_shell(as_text(fields.get("command"))), as_text(fields.get("cwd"))
+    options = [_command_option(decision) for decision in decisions or ["accept"] if not _is_hidden(decision)]
+    known = [option for option in options if option]
+    if len(known) < len(options):  # Codex's dialog may or may not number a decision that we do not know
+        details = request_form.spelled(fields)
+        return _terminal_only(PERMISSION, f"approve: {command}", details, Reply(_DECLINE.result))
+    form = _permission("this command", {"command": None, **fields}, [*known, _CANCEL], _DECLINE)
+    is_command = bool(command) and "kind" not in fields  # another kind is, for example, input for a running command
+    return form._replace(
+        title=f"approve: {command}" if command else form.title,
+        action="command" if is_command else "",
+        command=command if is_command else "",
+        folder=folder,
+        escalates=not _ORDINARY_FIELDS.issuperset(fields),
+    )
+
+
+def _is_hidden(decision: object) -> bool:
+    """Tell whether Codex's dialog omits a decision that its server offers: a rule with a line break."""
+    words = listed(at(decision, "acceptWithExecpolicyAmendment", "execpolicy_amendment"))
+    return any(sign in as_text(word) for word in words for sign in "\r\n")
+
+
+def _command_option(decision: object) -> _Option | None:
+    result = {"decision": decision}
     match decision:
-        case "accept":
-            return YES
         case "acceptForSession":
-            return "Yes, and don't ask again for the same in this session"
+            return _Option("Yes, and don't ask again for the same in this session", ALLOW_LASTING, result)
         case {"acceptWithExecpolicyAmendment": {"execpolicy_amendment": list(words)}}:
             start = shlex.join(map(as_text, words))
-            return f"Yes, and don't ask again, in any project, for commands that start with {start}"
-        case {"applyNetworkPolicyAmendment": {"network_policy_amendment": {"action": str(action), "host": str(host)}}}:
-            return f"Always {action} connections to {host}"
+            label = f"Yes, and don't ask again, in any project, for commands that start with {start}"
+            return _Option(label, ALLOW_LASTING, result)
+        case {"applyNetworkPolicyAmendment": {"network_policy_amendment": {"action": "allow", "host": str(host)}}}:
+            return _Option(f"Yes, and always allow connections to {host}", ALLOW_LASTING, result)
+        case {"applyNetworkPolicyAmendment": {"network_policy_amendment": {"action": "deny", "host": str(host)}}}:
+            return _Option(f"No, and always block connections to {host}", DENY, result)
         case _:
-            return as_text(decision)
+            return next((option for option in (_ACCEPT, _DECLINE, _CANCEL) if option.result == result), None)
+
+
+def _edit_form(fields: Mapping[str, Any], changes: Sequence[Any], folder: str) -> Form:
+    if not changes or any(at(change, "kind", "type") not in ("add", "delete", "update") for change in changes):
+        title = "approve edits that only its terminal shows"
+        return _terminal_only(PERMISSION, title, request_form.spelled(fields), Reply(_DECLINE.result))
+    names = (name for change in changes for name in (at(change, "path"), at(change, "kind", "move_path")))
+    paths = tuple(as_text(name) for name in names if name)
+    label = "Yes, and don't ask again for these files in this session"
+    options = [_ACCEPT, _Option(label, ALLOW_LASTING, {"decision": "acceptForSession"}), _CANCEL]
+    form = _permission("these edits", {"files": ", ".join(paths), **fields}, options, _DECLINE)
+    return form._replace(
+        lines=(*form.lines, *(line for change in changes for line in _unified_diff(change))),
+        body_format="diff",
+        body_start=len(form.lines),
+        action="edit",
+        paths=paths,
+        folder=folder,
+        escalates=not _ORDINARY_FIELDS.issuperset(fields),
+    )
+
+
+def written_path(change: object) -> str:
+    """Return the file that a change creates, or overwrites if it exists; empty for a change in place."""
+    return as_text(at(change, "path") if at(change, "kind", "type") == "add" else at(change, "kind", "move_path"))
+
+
+def _unified_diff(change: object) -> Iterator[str]:
+    """Yield one change. Codex sends hunks for an update, and the whole text of an added or deleted file."""
+    path, text, replaces = as_text(at(change, "path")), as_text(at(change, "diff")), at(change, "replaces")
+    kind, target = at(change, "kind", "type"), written_path(change)
+    if kind == "add":
+        yield from _file_diff("/dev/null" if replaces is None else path, as_text(replaces), path, text)
+    elif kind == "delete":
+        yield from _file_diff(path, text, "/dev/null", "")
+    else:
+        if replaces is not None:
+            yield from _file_diff(target, as_text(replaces), "/dev/null", "")
+        yield from _header(path, target or path)
+        yield from _lines(text.removesuffix(f"\n\nMoved to: {target}") if target else text)
+
+
+def _file_diff(old_path: str, old: str, new_path: str, new: str) -> list[str]:
+    hunks = list(difflib.unified_diff(_lines(old), _lines(new), lineterm=""))[2:]
+    return [*_header(old_path, new_path), *hunks]
+
+
+def _header(*paths: str) -> tuple[str, str]:
+    old, new = (path if path.isprintable() else json.dumps(path) for path in paths)
+    return f"--- {old}", f"+++ {new}"
+
+
+def _lines(text: str) -> list[str]:
+    return text.removesuffix("\n").split("\n") if text else []
+
+
+def _rights_form(fields: Mapping[str, Any]) -> Form:
+    turn = {"permissions": fields.get("permissions"), "scope": "turn"}
+    options = [
+        _Option("Yes, for this turn", ALLOW_LASTING, turn),
+        _Option("Yes, for this turn, with strict auto review", ALLOW_LASTING, {**turn, "strictAutoReview": True}),
+        _Option("Yes, for this session", ALLOW_LASTING, {**turn, "scope": "session"}),
+    ]
+    form = _permission("more rights", fields, options, _Option(NO, DENY, {"permissions": {}}))
+    return form._replace(folder=as_text(fields.get("cwd")), escalates=True)
+
+
+def _mcp_form(fields: Mapping[str, Any]) -> Form:
+    """Return the form of an MCP server's request, or of Codex's question whether a tool of one may run."""
+    decline, cancel = _Option(NO, DENY, {"action": "decline"}), _Option("Cancel", DENY, {"action": "cancel"})
+    meta, shown = fields.get("_meta"), {"message": None, **fields, "requestedSchema": None}
+    approval_kind, inputs = at(meta, "codex_approval_kind"), at(fields, "requestedSchema", "properties")
+    if inputs != {} or "mode" in fields or approval_kind not in (None, "mcp_tool_call"):
+        title = as_text(fields.get("message") or fields.get("title")) or "an MCP server asks for input"
+        names = ", ".join(inputs) if isinstance(inputs, dict) and inputs else None
+        details = request_form.spelled({**shown, "message": None, "fields": names})
+        return _terminal_only(request_form.QUESTION, title, details, Reply(decline.result))
+    accept = {"action": "accept", "content": {}}
+    persist = at(meta, "persist")
+    lasting = [
+        _Option(label, ALLOW_LASTING, {**accept, "_meta": {"persist": scope}})
+        for scope, label in (("session", "Yes, for this session"), ("always", "Yes, always"))
+        if scope == persist or scope in listed(persist)
+    ]
+    refusals = [cancel] if approval_kind else [decline, cancel]
+    return _permission("this tool", shown, [_Option(YES, ALLOW_ONCE, accept), *lasting, *refusals], decline)
+
+
+def _question_form(questions: Sequence[Any]) -> Form | None:
+    if not questions:
+        return None
+    if any(at(question, "isSecret") for question in questions):
+        title = "\n".join(as_text(at(question, "question")) for question in questions)
+        return _terminal_only(request_form.QUESTION, title, ["The answer is a secret."], Reply({"answers": {}}))
+
+    def finish(answers: Sequence[list[str]]) -> Reply:
+        pairs = zip(questions, answers, strict=True)
+        return Reply({"answers": {as_text(at(question, "id")): {"answers": labels} for question, labels in pairs}})
+
+    return request_form.questions(list(map(_with_other_option, questions)), finish)
+
+
+def _with_other_option(question: Any) -> Any:
+    options = listed(at(question, "options"))
+    has_other = options and at(question, "isOther")
+    return {**question, "options": [*options, {"label": NONE_OF_THE_ABOVE}]} if has_other else question

@@ -128,7 +128,8 @@ class Server:
             turns = listed(at(again, "initialTurnsPage", "data"))
             items = (one for turn in turns for one in listed(at(turn, "items")) if at(one, "id") == item)
             changes = listed(at(next(items, None), "changes"))
-        form, thread = server_forms.form_of(method, params, changes), self._followed.get(name)
+        thread = self._followed.get(name)
+        form = server_forms.form_of(method, params, changes, text(thread, "cwd"))
         if self._new.pop(number, None) and form and thread:
             parent = text(thread, "parentThreadId")
             main = next(filter(self.has, (name, parent, text(thread, "sessionId"))), name)

@@ -3,13 +3,12 @@
 import pytest
 
 from sot_tui.agents.doors import hook_forms, request_form, server_forms
-from sot_tui.agents.doors.request_form import NO, STOP, YES, Reply
-from sot_tui.agents.doors.server_forms import COMMAND, EDIT, QUESTION, RIGHTS, TOOL
+from sot_tui.agents.doors.request_form import NO, STOP, YES
+from sot_tui.agents.doors.server_forms import QUESTION
 
 BASH = {"tool_name": "Bash", "tool_input": {"description": "tidy", "command": "ls\nreason: none", "new": [1]}}
 DENY = {"behavior": "deny", "message": "The user refused this."}
 RULE = {"type": "addRules", "behavior": "allow", "destination": "session"}
-PREFIX = {"acceptWithExecpolicyAmendment": {"execpolicy_amendment": ["make", "a b"]}}
 QUESTIONS = [
     {"id": "a", "question": "Which?", "multiSelect": True, "options": [{"label": "x"}, {"label": "y"}]},
     {"id": "b", "question": "Why?"},
@@ -59,35 +58,12 @@ def test_questions_when_there_are_two_then_the_agent_hears_both_answers_at_once(
 
 
 @pytest.mark.parametrize(
-    ("method", "params", "shown", "yes", "no"),
-    [
-        (COMMAND, {"command": "ls"}, "command: ls", {"decision": "accept"}, {"decision": "decline"}),
-        (COMMAND, {"availableDecisions": ["cancel", PREFIX]}, "make 'a b'", {"decision": PREFIX},
-         {"decision": "decline"}),
-        (EDIT, {}, "a (update to b): +x", {"decision": "accept"}, {"decision": "decline"}),
-        (RIGHTS, {"permissions": {"net": 1}}, '{"net": 1}', {"permissions": {"net": 1}, "scope": "turn"},
-         {"permissions": {}}),
-        (TOOL, {"message": "Go?", "requestedSchema": {"properties": {}}}, "Go?", {"action": "accept", "content": {}},
-         {"action": "decline"}),
-    ],
-)  # fmt: skip
-def test_permission_when_a_server_asks_then_the_first_answer_allows_and_words_refuse(method, params, shown, yes, no):
-    changes = [{"path": "a", "kind": {"type": "update", "move_path": "b"}, "diff": "+x"}]
-    asked = server_forms.form_of(method, params, changes)
-    assert shown in "\n".join(asked.lines + asked.options)
-    assert (asked.after([0], ""), asked.after([], "later"), offered(asked)[NO]) == (Reply(yes), Reply(no, "later"), no)
-
-
-@pytest.mark.parametrize(
     ("door", "kind", "fields"),
     [
         (hook_forms, "claude", {"tool_name": "Bash", "tool_input": "ls"}),
         (hook_forms, "claude", {"tool_name": "AskUserQuestion", "tool_input": {"questions": 7}}),
         (hook_forms, "claude", {"tool_name": "Bash", "tool_input": {"command": "x" * request_form.MOST_CHARS}}),
-        (server_forms, EDIT, {}),
-        (server_forms, QUESTION, {"questions": [{"isSecret": True}]}),
         (server_forms, QUESTION, {"questions": [{"options": [{"label": "x"}] * 9}]}),
-        (server_forms, TOOL, {"requestedSchema": {"properties": {"name": {}}}}),
         (server_forms, "item/new", {"questions": QUESTIONS}),
     ],
 )

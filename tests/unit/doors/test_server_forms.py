@@ -1,0 +1,114 @@
+"""Codex's requests as forms. The orders of options are those of the dialogs of Codex 0.177."""
+
+import pytest
+
+from sot_tui.agents.doors.request_form import Reply
+from sot_tui.agents.doors.server_forms import COMMAND, EDIT, QUESTION, RIGHTS, TOOL, form_of
+
+NO_FIELDS = {"message": "Go?", "mode": "form", "requestedSchema": {"properties": {}}}
+ADD = {"path": "/p/new", "kind": {"type": "add"}, "diff": "one\n--- two\n"}
+
+
+def rule(*words):
+    return {"acceptWithExecpolicyAmendment": {"execpolicy_amendment": list(words)}}
+
+
+def results(form):
+    return [form.after([number], "").data for number in range(len(form.options))]
+
+
+@pytest.mark.parametrize(
+    ("available", "decisions", "effects"),
+    [
+        (["accept", rule("make"), "cancel"], ["accept", rule("make"), "cancel", "decline"], "allow lasting deny deny"),
+        (["accept", "cancel"], ["accept", "cancel", "decline"], "allow deny deny"),
+        (["accept", "decline", "cancel"], ["accept", "decline", "cancel"], "allow deny deny"),
+        (["accept", rule("bash", "-lc", "a\nb"), "cancel"], ["accept", "cancel", "decline"], "allow deny deny"),
+        (None, ["accept", "cancel", "decline"], "allow deny deny"),
+    ],
+)
+def test_command_has_the_digits_of_its_dialog(available, decisions, effects):
+    form = form_of(COMMAND, {"command": "make", "availableDecisions": available})
+    assert results(form) == [{"decision": decision} for decision in decisions]
+    assert form.effects == tuple(effects.split())
+    assert (form.refusal, form.after([], "later")) == tuple(Reply({"decision": "decline"}, it) for it in ("", "later"))
+
+
+@pytest.mark.parametrize(
+    ("more", "action", "escalates"),
+    [
+        ({"kind": "command", "environmentId": "local", "reason": "r", "additionalPermissions": None}, "command", False),
+        ({"additionalPermissions": {"network": {"enabled": True}}}, "command", True),
+        ({"networkApprovalContext": {"host": "example.org"}}, "command", True),
+        ({"environmentId": "staging"}, "command", True),
+        ({"kind": "writeStdin"}, "", True),
+    ],
+)
+def test_command_escalates_only_if_it_asks_for_more_than_itself(more, action, escalates):
+    form = form_of(COMMAND, {"command": "/bin/bash -lc 'make test'", "cwd": "/p", **more})
+    assert (form.action, form.command, form.folder) == (action, action and "make test", "/p")
+    assert form.escalates == escalates
+
+
+def test_edit_is_a_unified_diff_of_every_file():
+    move = {"path": "/p/a", "kind": {"type": "update", "move_path": "/p/b"}, "replaces": "lost\n"}
+    changes = [
+        ADD,
+        {"path": "/p/old", "kind": {"type": "add"}, "diff": "after\n", "replaces": "before\n"},
+        {"path": "/p/x\n+y", "kind": {"type": "delete"}, "diff": "gone\n"},
+        {**move, "diff": "@@ -1 +1 @@\n-b\n+B\n\n\nMoved to: /p/b"},
+    ]
+    form = form_of(EDIT, {"reason": None, "grantRoot": None}, changes, "/p")
+    assert form.lines[form.body_start :] == (
+        *("--- /dev/null", "+++ /p/new", "@@ -0,0 +1,2 @@", "+one", "+--- two"),
+        *("--- /p/old", "+++ /p/old", "@@ -1 +1 @@", "-before", "+after"),
+        *('--- "/p/x\\n+y"', "+++ /dev/null", "@@ -1 +0,0 @@", "-gone"),
+        *("--- /p/b", "+++ /dev/null", "@@ -1 +0,0 @@", "-lost"),
+        *("--- /p/a", "+++ /p/b", "@@ -1 +1 @@", "-b", "+B"),
+    )
+    assert (form.body_format, form.action, form.folder, form.escalates) == ("diff", "edit", "/p", False)
+    assert form.paths == ("/p/new", "/p/old", "/p/x\n+y", "/p/a", "/p/b")
+    assert [result["decision"] for result in results(form)] == ["accept", "acceptForSession", "cancel", "decline"]
+    assert form_of(EDIT, {"grantRoot": "/"}, [ADD]).escalates
+
+
+def test_rights_have_the_digits_of_their_dialog():
+    form, turn = form_of(RIGHTS, {"permissions": {"net": 1}}), {"permissions": {"net": 1}, "scope": "turn"}
+    assert results(form) == [turn, turn | {"strictAutoReview": True}, turn | {"scope": "session"}, {"permissions": {}}]
+    assert (form.escalates, form.effects) == (True, ("lasting", "lasting", "lasting", "deny"))
+
+
+@pytest.mark.parametrize(
+    ("meta", "answers"),
+    [
+        (None, "accept decline cancel"),
+        ({"codex_approval_kind": "mcp_tool_call"}, "accept cancel decline"),
+        ({"codex_approval_kind": "mcp_tool_call", "persist": "session"}, "accept session cancel decline"),
+        ({"persist": ["always", "session"]}, "accept session always decline cancel"),
+    ],
+)
+def test_mcp_approval_has_the_digits_of_its_dialog(meta, answers):
+    form = form_of(TOOL, {**NO_FIELDS, "_meta": meta})
+    assert [result.get("_meta", {}).get("persist", result["action"]) for result in results(form)] == answers.split()
+
+
+def test_question_offers_none_of_the_above_as_its_dialog_does():
+    form = form_of(QUESTION, {"questions": [{"id": "a", "isOther": True, "options": [{"label": "x"}]}]})
+    assert [result["answers"]["a"]["answers"] for result in results(form)] == [["x"], ["None of the above"]]
+
+
+@pytest.mark.parametrize(
+    ("method", "params", "shown"),
+    [
+        (EDIT, {}, "edits"),
+        (COMMAND, {"command": "ls", "availableDecisions": ["accept", "new", "cancel"]}, "ls"),
+        (QUESTION, {"questions": [{"question": "Password?", "isSecret": True}]}, "Password?"),
+        (TOOL, {**NO_FIELDS, "requestedSchema": {"properties": {"name": {}}}}, "fields: name"),
+        (TOOL, {"mode": "url", "message": "Log in", "url": "https://example.org"}, "https://example.org"),
+        (TOOL, {**NO_FIELDS, "_meta": {"codex_approval_kind": "tool_suggestion"}}, "Go?"),
+    ],
+)
+def test_request_that_cannot_be_represented_is_shown_without_answers(method, params, shown):
+    form = form_of(method, params)
+    assert (form.options, form.words) == ((), "")
+    assert shown in "\n".join(form.lines)
