@@ -18,9 +18,8 @@ from sot_tui.base.text import visible
 from sot_tui.comm import mounts
 from sot_tui.comm.home import PROTOCOL_VERSION, home_here
 from sot_tui.fleet import from_registry
-from sot_tui.setup import scripts
+from sot_tui.setup import probes, scripts
 from sot_tui.setup.checks import daemon_checks
-from sot_tui.verbs.shared import setup_look
 from sot_tui.verbs.shared.console import misused, say, say_json, tell
 from sot_tui.wire import endpoints, topology
 
@@ -58,7 +57,7 @@ def main(argv: list[str]) -> int:
 
 
 def _facts(home: Home, settings: Config) -> dict[str, Any]:
-    host, fault = setup_look.host_of(home)
+    host, fault = probes.host_of(home)
     return {
         "versions": _versions(),
         "host": host or None,
@@ -69,7 +68,7 @@ def _facts(home: Home, settings: Config) -> dict[str, Any]:
             {"key": key.name, "value": settings.values[key.name], "source": settings.sources[key.name].value}
             for key in config.KEYS
         ],
-        "variables": [_variable(variable) for variable in setup_look.VARIABLES],
+        "variables": [_variable(variable) for variable in probes.VARIABLES],
         "topology": _topology(home, host),
         "endpoints": _endpoints(home, host),
         "links": _links(home, host),
@@ -106,14 +105,14 @@ def _paths(home: Home, settings: Config) -> list[dict[str, Any]]:
     }
     found = []
     for name, path in named.items():
-        entry = setup_look.entry_at(home, path)
+        entry = probes.entry_at(home, path)
         there = None if entry.fault else entry.mode is not None
         found.append({"name": name, "path": path, "there": there})
     return found
 
 
-def _variable(variable: setup_look.Variable) -> dict[str, Any]:
-    fault = setup_look.fault_of(variable)
+def _variable(variable: probes.Variable) -> dict[str, Any]:
+    fault = probes.fault_of(variable)
     source = Source.ENVIRONMENT if os.environ.get(variable.name) else Source.DEFAULT
     return {
         "name": variable.name,
@@ -147,7 +146,7 @@ def _endpoints(home: Home, host: str) -> dict[str, Any]:
 
 
 def _links(home: Home, host: str) -> dict[str, Any] | None:
-    found = setup_look.links_of(home, host)
+    found = probes.links_of(home, host)
     if found is None:
         return None
     stands = found.standing._asdict() if found.standing is not None else None
@@ -160,7 +159,7 @@ def _links(home: Home, host: str) -> dict[str, Any] | None:
 
 
 def _scripts(home: Home) -> dict[str, Any]:
-    found = scripts.standing(home, setup_look.release())
+    found = scripts.standing(home, probes.release())
     return {
         "folder": found.folder,
         "state": found.stand.value,

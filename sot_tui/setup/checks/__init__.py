@@ -1,4 +1,4 @@
-"""The checks of `sot-tui doctor`. Each is pure: what was found goes in, and a finding comes out with its next step.
+"""The checks of `sot-tui doctor`. A `check…` function gathers its own facts, and its `of_…` functions judge them.
 
-Looking is done by `verbs/doctor.py`. What could not be read is a finding of its own, and never "ok".
+Checks change nothing. What could not be read is a finding of its own, and never "ok".
 """

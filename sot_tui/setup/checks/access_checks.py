@@ -9,20 +9,27 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
+from sot_tui.agents.catalog import SHIPPED
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.notify import settings as notifier
 from sot_tui.setup.checks.finding import Finding, Level, word
+from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
+    from sot_tui.comm.home import Home
+
 _DEPTH = 3
 
 
-def corrected(findings: list[Finding], comm: str, environ: Mapping[str, str], others: Sequence[str]) -> list[Finding]:
-    """Return the findings, led by any problem of access; `others` are further paths that sudo may have written."""
+def corrected(findings: list[Finding], home: Home, environ: Mapping[str, str]) -> list[Finding]:
+    """Return the findings, led by any problem of access."""
+    others = [notifier.state_base(environ), notifier.socket_path(environ), endpoints.own_socket(home, environ)]
+    others += [f"{one.folder_in(environ)}/{one.hooks_file}" for one in SHIPPED.values() if one.hooks_file]
     folders = {
-        "SOT_COMM_HOME": comm,
+        "SOT_COMM_HOME": home.path,
         "XDG_STATE_HOME": paths.state_root(environ),
         "XDG_CONFIG_HOME": paths.config_folder(environ),
     }

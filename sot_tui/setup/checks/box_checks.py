@@ -4,18 +4,25 @@ from __future__ import annotations
 
 import os
 import stat
+from contextlib import suppress
 
-from sot_tui.base.clock import CLOCK_SLACK_SECS, age_text
+from sot_tui.base import paths, program
+from sot_tui.base.clock import CLOCK_SLACK_SECS, age_text, seconds_of
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import NAME, NAMED_BY
-from sot_tui.comm import names
+from sot_tui.comm import names, registry
 from sot_tui.comm.mounts import NETWORK_KINDS, Mount
-from sot_tui.comm.registry import LIVE_SECS
+from sot_tui.comm.registry import LIVE_SECS, Registry
+from sot_tui.fleet import former_names, from_registry, set_aside
+from sot_tui.setup import libraries, probes, scripts
 from sot_tui.setup.checks.finding import Entry, Finding, Level, leads_nowhere, word
 from sot_tui.setup.scripts import SCRIPTS, Stand, Standing
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+
+    from sot_tui.comm.home import Home
+    from sot_tui.setup.checks.finding import Subject
 
 
 class Seen(NamedTuple):
@@ -24,6 +31,68 @@ class Seen(NamedTuple):
     of: str
     """Whose it is: `@handle on host`, or a file."""
     at: float
+
+
+def check_names(subject: Subject) -> list[Finding]:
+    """Check the machine's name and the user's address."""
+    host, settings = subject.host, subject.settings
+    if not host:
+        return [of_host(host, subject.host_error)]
+    return [
+        of_host(host, ""),
+        of_operator(from_registry.operator(host, settings), settings.of("operator"), settings.path),
+    ]
+
+
+def check_stored_marks(subject: Subject) -> list[Finding]:
+    """Check the file of snoozed needs, and look for data under the machine's or the home's former names."""
+    unreadable = of_set_aside(paths.set_aside_file(os.environ), set_aside.read(subject.home, os.environ).fault)
+    former = former_names.found(subject.home, os.environ, subject.host)
+    return [*unreadable, *(Finding(Level.WARN, former_names.WHAT, *one) for one in former)]
+
+
+def check_scripts(home: Home) -> Finding:
+    """Check the scripts in `bin/`."""
+    return of_scripts(scripts.standing(home, probes.release()))
+
+
+def check_clock(home: Home, book: Registry | registry.Unread) -> Finding:
+    """Compare the clock with each handle's last stamp and with the registry's modification time."""
+    found: list[Seen] = []
+    if isinstance(book, Registry):
+        for handle in book.agents:
+            entry = book.entry(handle) or {}
+            at = seconds_of(entry.get("last_seen"))
+            if at is not None:
+                host = entry.get("host")
+                found.append(Seen(f"@{handle} on {host if isinstance(host, str) and host else 'an unknown box'}", at))
+    with suppress(OSError):  # the registry's own finding says so
+        found.append(Seen("the file server on registry.json", home.disk.stat(home.registry).st_mtime))
+    return of_clock(home.clock.now(), found)
+
+
+def check_settings(subject: Subject) -> list[Finding]:
+    """Check the settings file and the environment variables."""
+    home, settings = subject.home, subject.settings
+    there = probes.entry_at(home, settings.path).mode is not None
+    findings = list(of_settings(settings.path, settings.warnings, there=there))
+    for variable in probes.VARIABLES:
+        fault = probes.fault_of(variable)
+        if fault:
+            findings.append(of_variable(fault, variable.name))
+    return findings
+
+
+def check_installation(_subject: Subject) -> list[Finding]:
+    """Check where this program is installed, and with which libraries."""
+    if why := program.in_cache(os.environ):
+        command = Finding(Level.WARN, "command", why, program.OWN_ENVIRONMENT)
+    else:
+        run, link = program.of_the_scripts(os.environ), program.to_link(os.environ)
+        command = of_command(*run, program.own_path(), link)
+    level = Level.FAULT if libraries.conflict(pinned_only=True) else Level.WARN
+    fact, _, step = libraries.conflict().partition("; ")
+    return [command, Finding(level, "libraries", fact, step)] if fact else [command]
 
 
 def of_clock(now: float, newest: Sequence[Seen]) -> Finding:

@@ -2,19 +2,26 @@
 
 from __future__ import annotations
 
-from sot_tui.base import peers
+import os
+
+from sot_tui.base import about, machine_name, paths, peers
 from sot_tui.base.clock import age_text
+from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.comm import mounts
+from sot_tui.setup import probes, services
 from sot_tui.setup.checks.finding import Finding, Level, word
 from sot_tui.setup.services import Stand as Stands
-from sot_tui.wire import client as wire, versions
+from sot_tui.wire import client as wire, daemon_lock, endpoints, topology, versions
 from sot_tui.wire.endpoints import Remote
 from sot_tui.wire.topology import Topology, Unlisted
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sot_tui.comm.home import Home
     from sot_tui.comm.mounts import Mount
+    from sot_tui.setup.checks.finding import Subject
     from sot_tui.wire.links import Concern, LinkStanding
 
 
@@ -24,6 +31,44 @@ _WITHOUT = {
     "OOMPolicy=continue": (Level.WARN, "an agent that runs out of memory ends the daemon too"),
 }
 """What follows when a service file does not say this."""
+
+
+def check(subject: Subject) -> list[Finding]:
+    """Check the list of machines, the daemon and its links."""
+    home, host = subject.home, subject.host
+    if not host:
+        return []
+    boxes = topology.read(os.environ, home.disk)
+    findings = list(of_topology(paths.topology_file(os.environ), host, boxes))
+    own = endpoints.of_this_box(home, os.environ)
+    socket, silence = endpoints.own_socket(home, os.environ), probes.silence_of(home, host, own.endpoint)
+    pid = daemon_lock.holder(home, os.environ).pid if silence and own.endpoint == f"unix:{socket}" else ""
+    findings.append(of_daemon(socket, own.endpoint, own.notes, silence, pid))
+    if not silence:
+        findings += of_version(versions.running(home, os.environ, host, own.endpoint), about.version())
+    if not os.environ.get("SOT_SELF_HOST"):
+        findings += of_kept_name(host, machine_name.system_name(home.procs).lower(), machine_name.file(os.environ))
+    if all(one.level is not Level.FAULT for one in findings):  # else its fault is told already
+        way = endpoints.of_the_hub(home, os.environ, host)
+        gone, hub = "", boxes.hub if isinstance(boxes, topology.Topology) else ""
+        if hub and hub != host and way.endpoint.startswith("unix:"):
+            path = way.endpoint.removeprefix("unix:")
+            gone = "" if os.path.exists(path) else path
+        findings.append(of_relay(way.endpoint, way.notes, gone, hub))
+        found = probes.links_of(home, host)
+        if found is not None:
+            log = paths.events_log(os.environ)
+            holder = daemon_lock.holder(home, os.environ)
+            serves = (holder.what, int(holder.pid) if holder.pid.isdecimal() else 0)
+            findings += of_links(found.concern, found.standing, found.fault, log, serves)
+            if found.concern.hub and not mounts.is_on_own_disk(home) and mounts.appends_here(home, daemon=True) is None:
+                findings.append(of_behind_link(home.path, mounts.home_mount(home)))
+    return findings
+
+
+def check_service(subject: Subject) -> list[Finding]:
+    """Check the daemon's service file; the service manager is not asked."""
+    return list(of_service(_service(subject.home)))
 
 
 def role(host: str, found: Topology | Unlisted | None) -> str:
@@ -198,3 +243,20 @@ def of_service(found: Service) -> tuple[Finding, ...]:
     elif found.lingers:
         findings.append(Finding(Level.OK, "linger", "on: the daemon outlives a logout"))
     return tuple(findings)
+
+
+def _service(home: Home) -> Service:
+    path = "the service file"
+    try:
+        one = services.service(os.environ, services.daemon_command())
+        path, found = one.path, services.look(home.disk, one)
+        systemd = one.manager is services.Manager.SYSTEMD
+        lacks = () if found.stand is services.Stand.MISSING else services.lacks(home.disk, one, found.text)
+        lingers = services.lingers(home.disk) if systemd else None
+        there = found.stand is not services.Stand.MISSING
+        sender = services.sender(home.disk, one, found.text).value if there else ""
+        left = services.left_out(os.environ) if there else ()
+        said = services.said_of(left) if left else ""
+        return Service(path, found.stand, lacks, found.enabled, lingers, sender=sender, left_out=said)
+    except SotError as error:
+        return Service(path, services.Stand.FOREIGN, fault=error.sentence)

@@ -5,8 +5,12 @@ from __future__ import annotations
 import os
 from enum import Enum
 
-from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import visible
+
+if TYPE_CHECKING:
+    from sot_tui.base.config import Config
+    from sot_tui.comm.home import Home
 
 JOIN, DASHBOARD, CLEAR = "sot-tui join", "sot-tui", "sot-tui lock-clear"
 SETUP = "sot-tui setup"
@@ -32,6 +36,16 @@ class Finding(NamedTuple):
     """What was found. It may hold foreign text."""
     step: str = ""
     """The next step, a command; empty when there is nothing to be done."""
+
+
+class Subject(NamedTuple):
+    """What every check starts from."""
+
+    home: Home
+    settings: Config
+    host: str
+    host_error: str
+    """Why the machine has no name, if so."""
 
 
 class Entry(NamedTuple):

@@ -3,19 +3,25 @@
 from __future__ import annotations
 
 import errno
+import os
 import stat
+import sys
 
-from sot_tui.base.clock import age_text
+from sot_tui.base import paths
+from sot_tui.base.clock import age_text, is_stamp_shape
 from sot_tui.base.disk import FOLDER_MODE
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.process_proof import UNREAD
-from sot_tui.comm import mounts
-from sot_tui.comm.home import ANOTHERS, PROTOCOL_VERSION
+from sot_tui.base.process_proof import UNREAD, own_record
+from sot_tui.comm import cursor, lock_look, mounts, names, registry
+from sot_tui.comm.home import ANOTHERS, PROTOCOL_VERSION, is_anothers, open_entries
 from sot_tui.comm.lock_files import LockIs
 from sot_tui.comm.mounts import NFS_KINDS, NO_MANAGER, Mount
 from sot_tui.comm.registry import Registry, Unread
 from sot_tui.fleet.values import WEDGED_SECS
+from sot_tui.setup import probes
+from sot_tui.setup.checks import box_checks
 from sot_tui.setup.checks.finding import CLEAR, DASHBOARD, JOIN, Entry, Fault, Finding, Level, Room, leads_nowhere, word
+from sot_tui.wire import topology
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -24,6 +30,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
     from sot_tui.comm.lock_look import LockLook
     from sot_tui.comm.mounts import LockRecord
+    from sot_tui.setup.checks.finding import Subject
 
 ROOM_BYTES = 1 << 20
 """Free bytes below which a file system is nearly full: the registry of a big fleet, twice, and a day's mail."""
@@ -34,6 +41,27 @@ _BY_HAND = {LockIs.OLDER_VERSION: "rmdir", LockIs.UNPARSABLE: "rm"}
 _NOT_ITS_KIND = frozenset({0, errno.ENXIO, errno.EISDIR, errno.EFBIG})
 """What says that a thing was seen and is not what it should be; any other error says nothing about it."""
 _MACHINE_ID = "sudo systemd-machine-id-setup"
+
+
+def check(subject: Subject) -> list[Finding]:
+    """Check the folder and, if it can be used, its contents."""
+    home = subject.home
+    found = probes.entry_at(home, home.path)
+    is_folder = found.mode is not None and stat.S_ISDIR(found.mode)
+    findings = [of_home(home.path, found, os.geteuid(), anothers=is_folder and _is_anothers(home))]
+    if found.mode is not None and is_folder and found.mode & FOLDER_MODE == FOLDER_MODE:
+        if stat.S_IMODE(found.mode) == FOLDER_MODE:  # the fix for an open folder closes its contents too
+            findings.append(_modes(home))
+        findings += _in_home(home, subject.host)
+    return findings
+
+
+def check_state_root(subject: Subject) -> list[Finding]:
+    """Check the folder of this machine's own data, and the space left there."""
+    home, root = subject.home, paths.state_root(os.environ)
+    folder = box_checks.of_state_root(root, mounts.mount_under(home, root), probes.entry_at(home, root))
+    room = of_room(root, probes.room_at(home, root), "state root")
+    return [folder, room] if os.path.isdir(root) and room.level is not Level.OK else [folder]
 
 
 def of_home(path: str, found: Entry, uid: int, *, anothers: bool = False) -> Finding:
@@ -232,3 +260,76 @@ def of_inboxes(home: Home, unread: Sequence[tuple[str, Fault]]) -> Finding:
     more = f", and {len(unread) - 1} more" if len(unread) > 1 else ""
     fact = f"the inbox of @{handle} could not be read: {fault.why}{more}"
     return Finding(Level.FAULT, what, fact, _way_to_read(home.inbox(handle), fault))
+
+
+def _in_home(home: Home, host: str) -> list[Finding]:
+    """Judge what lies in a comm home that can be used."""
+    linux = sys.platform == "linux"
+    mount, fresh = mounts.home_mount(home), mounts.proves_fresh_reads(home)
+    me = own_record(home.procs, fresh_reads=fresh)
+    book, lock = registry.read(home), lock_look.look(home)
+    findings = [
+        of_mount(home.path, mount, linux=linux),
+        of_proof(me, mount, fresh=fresh),
+        of_room(home.path, probes.room_at(home, home.path)),
+        of_registry(home, book, dangling=probes.entry_at(home, home.registry).dangling),
+    ]
+    if isinstance(book, Registry):
+        findings.append(of_version(book.version))
+    findings.append(of_lock(home.lock, lock, here=is_of_here(lock, me)))
+    hub = topology.names_hub(os.environ, host, home.disk) or mounts.is_on_own_disk(home)
+    own, record = mounts.lock_identity(home), _lock_record(home)
+    findings.append(of_filing(home, own, record, hub=hub, linux=linux))
+    if isinstance(book, Registry):
+        findings.append(of_inboxes(home, _unread(home, book)))
+        findings += of_cursors(home, _odd_cursors(home, book))
+    return [*findings, box_checks.check_scripts(home), box_checks.check_clock(home, book)]
+
+
+def _modes(home: Home) -> Finding:
+    try:
+        return of_modes(home, open_entries(home))
+    except OSError as error:
+        fact = f"the entries of the comm home cannot be looked at: {error.strerror}"
+        return Finding(Level.FAULT, "modes", fact, f"ls -la {word(home.path)}")
+
+
+def _lock_record(home: Home) -> LockRecord | str | None:
+    try:
+        return mounts.lock_record(home)
+    except OSError as error:
+        return error.strerror or str(error)
+
+
+def _unread(home: Home, book: Registry) -> list[tuple[str, Fault]]:
+    """Return the joined handles whose inboxes cannot be opened, and why; a handle without any mail has none."""
+    found = []
+    for handle in filter(names.is_file_safe, book.agents):  # nobody files for another
+        try:
+            home.disk.close(home.disk.open(home.inbox(handle), os.O_RDONLY))
+        except FileNotFoundError:
+            continue
+        except OSError as error:
+            found.append((handle, Fault(error.strerror or str(error), error.errno or 0)))
+    return found
+
+
+def _is_anothers(home: Home) -> bool:
+    try:
+        return is_anothers(home)
+    except OSError:
+        return False
+
+
+def _odd_cursors(home: Home, book: Registry) -> list[str]:
+    """Return the joined handles whose read cursors say neither a count nor a moment."""
+    found = []
+    for handle in filter(names.is_file_safe, book.agents):
+        try:
+            said = home.disk.read_up_to(home.cursor(handle), 1 << 16)
+        except OSError:
+            continue  # its mail shows again, and none is lost
+        word = said.replace(b"\0", b"").strip().partition(b" ")[0].decode("latin-1")
+        if cursor.is_moment(said) and not is_stamp_shape(word):
+            found.append(handle)
+    return found

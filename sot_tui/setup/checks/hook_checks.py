@@ -4,12 +4,23 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.agents.catalog import IN_CONTRACT, SHIPPED
 from sot_tui.agents.codex import SANDBOX_STEP
+from sot_tui.base import program
+from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, plugin, settings as hook_settings, skills
+from sot_tui.notify import settings as notifier
+from sot_tui.setup import probes
+from sot_tui.setup.checks import start_checks
 from sot_tui.setup.checks.finding import SETUP, Finding, Level, word
+from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
     from sot_tui.agents.table import Table
+    from sot_tui.comm.home import Home
+    from sot_tui.hooks.install_targets import Target
+    from sot_tui.setup.checks.finding import Subject
 
 
 class Hooks(NamedTuple):
@@ -25,6 +36,23 @@ class Hooks(NamedTuple):
     total: int = 0
     fault: str = ""
     """Why the settings say nothing."""
+
+
+def check(subject: Subject) -> list[Finding]:
+    """Check each agent's hooks, and how the installed agents can be answered and prompted."""
+    home = subject.home
+    findings, engine = [], bool(endpoints.of_this_box(home, os.environ).endpoint)
+    for table in SHIPPED.values():
+        each = [(target, _hooks(home, target)) for target in install_targets.of(table, os.environ) if table.hooks]
+        judged = [_of_hooks(home, target, hooks) for target, hooks in each if hooks.here or table in IN_CONTRACT]
+        findings += [one for some in judged for one in some]
+        if each[0][1].here if each else program.on_path(table.program, os.environ):
+            rules = os.path.isfile(f"{table.folder_in(os.environ)}/{table.sandbox_rules}")
+            run = not each or judged[0][0].level is Level.OK
+            findings.append(of_doors(table, hooks=run, engine=engine, rules=rules))
+            findings += start_checks.check_start(home, table, os.environ)
+            findings += [one for target, hooks in each if hooks.here for one in start_checks.check_plugin(home, target)]
+    return findings + start_checks.check_sessions(home, os.environ)
 
 
 def of_hooks(found: Hooks) -> Finding:
@@ -49,3 +77,39 @@ def of_doors(table: Table, *, hooks: bool, engine: bool, rules: bool) -> Finding
     return Finding(
         Level.OK, f"doors of {table.key}", fact if engine else f"once a dashboard or sotd runs: {fact}", step
     )
+
+
+def _of_hooks(home: Home, target: Target, hooks: Hooks) -> list[Finding]:
+    """Judge whether the hooks of one account run, and then the files that go with them."""
+    found = of_hooks(hooks)._replace(what=f"hooks of {target.name}")
+    if not hooks.here:
+        return [found]
+    off = [Finding(Level.WARN, found.what, *one) for one in disabled_hooks.off(home, target.environ, target.table)]
+    if found.level is not Level.OK:
+        return [found, *off]
+    findings, what = off or [found], f"files of {target.name}"
+    for name, path in target.files().items():
+        try:
+            is_stale = skills.standing(home, path, name) in {skills.Skill.MISSING, skills.Skill.OTHER}
+            if is_stale and name not in plugin.INSTALLED_FILES:  # the plugin has its own check
+                step = f"sot-tui hooks install --agent {hooks.agent}"
+                findings.append(Finding(Level.WARN, what, f"{path} is missing or out of date", step))
+        except SotError as error:
+            findings.append(Finding(Level.WARN, what, error.sentence, f"ls -l {word(path)}"))
+    return findings
+
+
+def _hooks(home: Home, target: Target) -> Hooks:
+    """Return how an agent's settings stand to our hooks, by the table and the reader that an install goes by."""
+    agent, path = target.table.key, target.path
+    found = Hooks(agent, path, probes.entry_at(home, target.folder).mode is not None, total=len(target.table.hooks))
+    if not found.here:
+        return found
+    notify = notifier.target(home, os.environ) is not None
+    try:
+        there = hook_settings.read(home, path).settings
+        missing = hook_entries.missing(there, agent, hook_settings.program(os.environ), notify=notify)
+        found = found._replace(total=len(hook_entries.wanted(there, agent, notify=notify)))
+    except SotError as error:
+        return found._replace(fault=error.sentence)
+    return found._replace(missing=len(missing))

@@ -2,8 +2,17 @@
 
 from __future__ import annotations
 
-from sot_tui.base.light_typing import NamedTuple
+import os
+from contextlib import suppress
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.notify import settings as notifier
 from sot_tui.setup.checks.finding import Finding, Level, word
+
+if TYPE_CHECKING:
+    from sot_tui.base.config import Config
+    from sot_tui.comm.home import Home
+    from sot_tui.setup.checks.finding import Subject
 
 PUSH, PUSHES = "sot-tui notify test", "sot-tui info"
 
@@ -22,6 +31,14 @@ class Unlike(NamedTuple):
     """Whether it is the one of this environment."""
     settings: str
     """The settings file that it reads, where it is another one than is read here. Foreign text."""
+
+
+def check(subject: Subject) -> list[Finding]:
+    """Check the pushes, without sending any."""
+    return [
+        *of_notifier(_notifier(subject.home, subject.settings)),
+        *_taken(subject.home, notifier.socket_path(os.environ)),
+    ]
 
 
 def of_unlike(found: Unlike, *, here: bool) -> Finding:
@@ -106,3 +123,45 @@ def of_taken(path: str) -> Finding:
         "set XDG_RUNTIME_DIR to a folder of your own"
     )
     return Finding(Level.WARN, "pushes", fact, f"ls -ld {word(path)}")
+
+
+def _notifier(home: Home, settings: Config) -> Notifier:
+    """Return how the pushes stand; nobody is dialled and nothing is sent."""
+    from sot_tui.notify import notifier_status  # noqa: PLC0415  (what serves is heavy, and a usage error needs none)
+    from sot_tui.notify.decision_outcome import Came  # noqa: PLC0415
+    from sot_tui.notify.running_senders import Sends  # noqa: PLC0415
+
+    found = notifier_status.standing(home, os.environ, settings)
+    serves, last = found.server, found.last
+    return Notifier(
+        found.sender,
+        found.disabled,
+        f"{serves.what}, pid {serves.pid}" if serves else "",
+        found.quiet_hours,
+        found.quiet_now,
+        found.held,
+        f"{last.result} at {last.at}" if last else "",
+        last is not None and last.result == Came.FAILED.value,
+        tuple(
+            Unlike(
+                one.pid,
+                one.what,
+                one.managed,
+                sends=one.sends is not Sends.NOWHERE,
+                same=one.sends is Sends.AS_HERE,
+                settings=one.settings,
+            )
+            for one in found.serving
+            if one.sends is not Sends.AS_HERE or one.settings
+        ),
+        found.doubts,
+    )
+
+
+def _taken(home: Home, socket: str) -> list[Finding]:
+    """Judge whose the notifier's socket and its folder are."""
+    for path in (os.path.dirname(socket), socket):
+        with suppress(OSError):
+            if home.disk.stat(path).st_uid != os.geteuid():
+                return [of_taken(path)]
+    return []

@@ -2,9 +2,18 @@
 
 from __future__ import annotations
 
-from sot_tui.base.light_typing import NamedTuple
+import os
+from contextlib import suppress
+
+from sot_tui.base import runner
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import speaks_utf8
 from sot_tui.setup.checks.finding import Finding, Level
 
+if TYPE_CHECKING:
+    from sot_tui.setup.checks.finding import Subject
+
+_ASK_TMUX = ("tmux", "show-options", "-sv", "set-clipboard")
 SMALLEST, SMALL = (50, 16), (80, 24)
 """Columns and lines below which the dashboard has no room, and from which it has all of it."""
 
@@ -22,6 +31,11 @@ class Terminal(NamedTuple):
     """Columns and lines; None when it could not be asked."""
     clipboard: str = ""
     """What the tmux around it says of `set-clipboard`; empty without one, or where it says nothing."""
+
+
+def check(subject: Subject) -> list[Finding]:
+    """Check the terminal that this command runs in."""
+    return list(of_terminal(_terminal(), ascii_signs=subject.settings.switch("ascii")))
 
 
 def of_terminal(seen: Terminal, *, ascii_signs: bool) -> tuple[Finding, ...]:
@@ -76,3 +90,22 @@ def _size(seen: Terminal) -> Finding:
     if seen.size[0] < SMALL[0] or seen.size[1] < SMALL[1]:
         return Finding(Level.OK, "size", f"{told}: the narrow layout; from {SMALL[0]}x{SMALL[1]} on there is more")
     return Finding(Level.OK, "size", told)
+
+
+def _terminal() -> Terminal:
+    """Return what the environment and the kernel say of the terminal."""
+    open_on = [descriptor for descriptor in (1, 2, 0) if os.isatty(descriptor)]
+    term = os.environ.get("TERM", "")
+    size: tuple[int, int] | None = None
+    if open_on:
+        with suppress(OSError):
+            size = (*os.get_terminal_size(open_on[0]),)
+    return Terminal(
+        bool(open_on),
+        term,
+        true_colour=os.environ.get("COLORTERM", "") in {"truecolor", "24bit"} or term.endswith("-direct"),
+        no_colour=bool(os.environ.get("NO_COLOR")),
+        utf8=speaks_utf8(os.environ),
+        size=size,
+        clipboard=runner.output_of(_ASK_TMUX, 2.0) if open_on and os.environ.get("TMUX") else "",
+    )

@@ -10,8 +10,7 @@ import os
 from sot_tui.base import options, program
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.comm.home import home_here
-from sot_tui.setup import scripts
-from sot_tui.verbs.shared import setup_look
+from sot_tui.setup import probes, scripts
 from sot_tui.verbs.shared.console import answer, failed, misused, tell
 
 USAGE = """\
@@ -41,7 +40,7 @@ def main(argv: list[str]) -> int:
         tell(f"sot-tui install: {other} is another program of that name, and nothing was written; it stays the one")
         return Exit.FAILED
     try:
-        done = scripts.install(home, setup_look.release(), force=given.has("--force"), steward=steward)
+        done = scripts.install(home, probes.release(), force=given.has("--force"), steward=steward)
     except SotError as error:
         return failed(f"sot-tui install: {error.sentence}")
     if done.written:

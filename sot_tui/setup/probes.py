@@ -16,7 +16,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
 from sot_tui.comm.inbox_lock import DEFAULT_WAITS, READ_WAIT, WRITE_WAIT
 from sot_tui.comm.registry_lock import Wait
-from sot_tui.setup.checks.finding import Entry
+from sot_tui.setup.checks.finding import Entry, Fault, Room
 from sot_tui.wire import endpoints, links, topology
 from sot_tui.wire.endpoints import Local
 
@@ -132,3 +132,12 @@ def _dangling(home: Home, path: str) -> str:
         else:
             return path if is_link and not home.disk.exists(path) else ""
     return ""
+
+
+def room_at(home: Home, path: str) -> Room | Fault:
+    """Return the space that is left on the file system of a path."""
+    try:
+        found = home.disk.space(path)
+    except OSError as error:
+        return Fault(error.strerror or str(error), error.errno or 0)
+    return Room(found.f_bavail * found.f_frsize, found.f_favail if found.f_files else None)
