@@ -17,6 +17,7 @@ from sot_tui.setup import probes
 from sot_tui.setup.checks import (
     access_checks,
     box_checks,
+    crash_checks,
     daemon_checks,
     home_checks,
     hook_checks,
@@ -50,6 +51,7 @@ CHECKS = (
     home_checks.check_state_root,
     daemon_checks.check_service,
     box_checks.check_stored_marks,
+    crash_checks.check,
     hook_checks.check,
     notifier_checks.check,
     terminal_checks.check,

@@ -1,0 +1,22 @@
+"""`doctor` points to the crash log."""
+
+import json
+import os
+
+from sot_tui.base import crash_log
+from sot_tui.verbs import doctor
+
+
+def crash_findings(capfd):
+    doctor.main(["--json"])
+    return [finding for finding in json.loads(capfd.readouterr().out)["findings"] if finding["what"] == "crash"]
+
+
+def test_doctor_when_the_dashboard_crashed_then_it_names_the_log_and_warns_for_a_week(comm_home, capfd):
+    assert crash_findings(capfd) == []
+    crash_log.report(os.environ, ZeroDivisionError())
+    (recent,) = crash_findings(capfd)
+    assert recent["level"] == "warn"
+    assert crash_log.path(os.environ) in recent["fact"]
+    os.utime(crash_log.path(os.environ), (1, 1))
+    assert [finding["level"] for finding in crash_findings(capfd)] == ["ok"]
