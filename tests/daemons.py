@@ -46,9 +46,12 @@ class Desk:
         self.listeners.append(changed)
         return lambda: self.listeners.remove(changed)
 
-    async def do(self, command: Command[Any]) -> Any:
+    async def do(self, command: Command[Any], _origin: object = None) -> Any:
         self.done.append(command)
         return self.outcome
+
+    def log_refusal(self, *_: object) -> None:
+        pass
 
     async def viewer(self, row: str) -> NotLive:
         return NotLive(f"no capsule answers for {row}")

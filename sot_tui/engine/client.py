@@ -7,88 +7,18 @@ A notice carries no payload: whoever cares reads `fleet`, the newest there is. A
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
-from sot_tui.engine.asks.command import Command as Command, Outcome as Outcome
-from sot_tui.engine.asks.events import Events as Events, Happening as Happening, ReadEvents as ReadEvents, What as What
+from sot_tui.engine.asks.command import *  # noqa: F403
+from sot_tui.engine.asks.command import IN_PROCESS as IN_PROCESS, Command as Command, Origin as Origin
+from sot_tui.engine.asks.events import *  # noqa: F403
 from sot_tui.engine.asks.frozen_dataclass import frozen
-from sot_tui.engine.asks.limits import ChangeAccount as ChangeAccount, ContinueLimited as ContinueLimited
-from sot_tui.engine.asks.locks import (
-    ANOTHER_WRITER as ANOTHER_WRITER,
-    Locks as Locks,
-    LookAtLock as LookAtLock,
-    LookAtLocks as LookAtLocks,
-    Recover as Recover,
-    Recovered as Recovered,
-    Recovery as Recovery,
-    RestWrites as RestWrites,
-)
-from sot_tui.engine.asks.mail import (
-    BODY_CHARS as BODY_CHARS,
-    HEAD_CHARS as HEAD_CHARS,
-    Body as Body,
-    Broadcast as Broadcast,
-    BroadcastDone as BroadcastDone,
-    Drafts as Drafts,
-    DropDraft as DropDraft,
-    Found as Found,
-    KeepDraft as KeepDraft,
-    KeptDraft as KeptDraft,
-    Kind as Kind,
-    Known as Known,
-    LayOut as LayOut,
-    Letter as Letter,
-    Listed as Listed,
-    LoadDrafts as LoadDrafts,
-    MarkOpened as MarkOpened,
-    OpenMail as OpenMail,
-    Page as Page,
-    ReadLetter as ReadLetter,
-    Search as Search,
-    Send as Send,
-    Sheet as Sheet,
-    Spot as Spot,
-    TakeUp as TakeUp,
-)
-from sot_tui.engine.asks.needs import (
-    AnswerDialog as AnswerDialog,
-    AnswerNeed as AnswerNeed,
-    ClearDone as ClearDone,
-    Leave as Leave,
-    OnScreens as OnScreens,
-    ReadDialog as ReadDialog,
-    ReadScreens as ReadScreens,
-    ReadWholeDialog as ReadWholeDialog,
-    RowDialog as RowDialog,
-    SetAside as SetAside,
-    SetAway as SetAway,
-    is_answer as is_answer,
-)
-from sot_tui.engine.asks.prompts import (
-    PROMPT_CHARS as PROMPT_CHARS,
-    UNSENT_PROMPT as UNSENT_PROMPT,
-    EditPrompt as EditPrompt,
-    MovePrompt as MovePrompt,
-    PauseQueue as PauseQueue,
-    PromptOutcome as PromptOutcome,
-    RemovePrompt as RemovePrompt,
-    SendPrompt as SendPrompt,
-)
-from sot_tui.engine.asks.rows import (
-    FOLDERS_LIMIT as FOLDERS_LIMIT,
-    CreateRow as CreateRow,
-    EndRow as EndRow,
-    FarScreen as FarScreen,
-    Folders as Folders,
-    FromProcess as FromProcess,
-    Line as Line,
-    ListFolders as ListFolders,
-    LookElsewhere as LookElsewhere,
-    OpenShell as OpenShell,
-    ResumeLine as ResumeLine,
-    ResumeRow as ResumeRow,
-    RowDone as RowDone,
-)
+from sot_tui.engine.asks.limits import *  # noqa: F403
+from sot_tui.engine.asks.locks import *  # noqa: F403
+from sot_tui.engine.asks.mail import *  # noqa: F403
+from sot_tui.engine.asks.needs import *  # noqa: F403
+from sot_tui.engine.asks.prompts import *  # noqa: F403
+from sot_tui.engine.asks.rows import *  # noqa: F403
 from sot_tui.engine.rows.terminal_values import History as History, Key as Key, Mouse as Mouse, Snapshot as Snapshot
 
 if TYPE_CHECKING:
@@ -99,7 +29,7 @@ if TYPE_CHECKING:
     from sot_tui.wake.cells import Cell as Cell
     from sot_tui.wake.terminal import Screen
 
-T = TypeVar("T")
+_T = TypeVar("_T")
 
 
 class Viewer(Protocol):
@@ -188,10 +118,22 @@ class Client(Protocol):
         """Have `changed` called after each visible change; return what ends that."""
         ...
 
-    async def do(self, command: Command[T]) -> T:
+    async def do(self, command: Command[_T]) -> _T:
         """Carry out a command and return its outcome."""
         ...
 
     async def viewer(self, row: str) -> Viewer | NotLive:
         """Open the live terminal of a row of this box, by the row's id."""
+        ...
+
+
+class LocalEngine(Client, Protocol):
+    """An engine as its own process sees it: only there can a command be given an origin."""
+
+    async def do(self, command: Command[_T], origin: Origin = IN_PROCESS) -> _T:
+        """Run a command for a caller whose right to send it has been checked."""
+        ...
+
+    def log_refusal(self, command: Command[Any], origin: Origin, why: str) -> None:
+        """Log a command that its caller was not allowed to send."""
         ...

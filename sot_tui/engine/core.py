@@ -114,6 +114,11 @@ class Core:
             words = f"the registry lock of {holder.name} pid {holder.pid} was cleared by {write}"
             self.tell(Happened(What.LOCK, words))
 
+    async def wait_for_join(self) -> None:
+        """Wait until a join of the user that is under way has finished."""
+        async with self.joining:
+            pass
+
     def rest(self, *, rest: bool) -> None:
         """Let our own writes of the registry rest while any dialog wants them to."""
         self._resting = max(0, self._resting + (1 if rest else -1))

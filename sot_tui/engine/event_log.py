@@ -9,35 +9,24 @@ from __future__ import annotations
 
 import os
 from collections import deque
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.clock import age_text, stamp
-from sot_tui.base.errors import Unreadable
+from sot_tui.base.errors import Refused, Unreadable
 from sot_tui.base.text import visible
 from sot_tui.engine.client import (
     AnswerDialog,
     AnswerNeed,
-    Broadcast,
     BroadcastDone,
-    ChangeAccount,
-    ClearDone,
-    ContinueLimited,
-    CreateRow,
-    EndRow,
+    Command,
     Happening,
-    Leave,
-    Listed,
-    OpenShell,
+    Origin,
     Outcome,
-    Recover,
+    PromptOutcome,
     Recovered,
     Recovery,
-    ResumeRow,
     RowDone,
-    Send,
-    SetAside,
-    SetAway,
     What,
 )
 from sot_tui.engine.next_fleet import (
@@ -112,38 +101,29 @@ def _lock_line(before: Fleet, after: Fleet) -> Said | None:
     return None
 
 
-def of_command(command: object, outcome: object) -> tuple[Said, ...]:
-    """Return the lines that a command and what came of it are worth."""
-    match command, outcome:
-        case Broadcast(), BroadcastDone(good, sentence, failed):
-            return (Said(What.MAIL, sentence, good), *(Said(What.MAIL, line, good=False) for line in failed))
-        case Recover(), Recovered(what, sentence):
-            return (Said(What.LOCK, sentence, what is not Recovery.REFUSED),)
-        case CreateRow() | OpenShell(), RowDone(good, sentence) if sentence:
-            return (Said(What.ROW, sentence, good),)
+def of_command(command: Command[Any], result: object, topic: What | None, origin: Origin) -> tuple[Said, ...]:
+    """Return the lines for a command's result, or for the Refused error with which its caller was turned away.
+
+    `topic` is the one that the command's handler registered; without one, only a caller that was turned away is logged.
+    """
+    if isinstance(result, Refused):
+        text = f"{command.spec.name} from process {origin.pid} was refused: {result.sentence}"
+        return (Said(topic or What.WIRE, text, good=False),)
+    if topic is None:
+        return ()
+    match command, result:
+        case _, BroadcastDone(good, sentence, failed):
+            return (Said(topic, sentence, good), *(Said(topic, line, good=False) for line in failed))
+        case _, Recovered(what, sentence):
+            return (Said(topic, sentence, what is not Recovery.REFUSED),)
         case AnswerNeed(way=way), Outcome(good, sentence):
-            return (Said(What.ANSWER, f"{way}: {sentence}", good),)
+            return (Said(topic, f"{way}: {sentence}", good),)
         case AnswerDialog(), Outcome(good, sentence):
-            return (Said(What.ROW, f"in the list: {sentence}", good),)
-        case _, Outcome(good, sentence) if sentence and type(command) in _ABOUT:
-            return (Said(_ABOUT[type(command)], sentence, good),)
+            return (Said(topic, f"in the list: {sentence}", good),)
+        case _, Outcome(good, sentence) | RowDone(good, sentence) | PromptOutcome(good, sentence) if sentence:
+            return (Said(topic, sentence, good),)
         case _:
             return ()
-
-
-_ABOUT: dict[type, What] = {
-    Send: What.MAIL,
-    Listed: What.MAIL,
-    ClearDone: What.DONE,
-    Leave: What.REGISTRY,
-    SetAside: What.ASIDE,
-    EndRow: What.ROW,
-    ChangeAccount: What.ROW,
-    ContinueLimited: What.ROW,
-    ResumeRow: What.ROW,
-    SetAway: What.OPERATOR,
-}
-"""The commands whose outcome is worth a line, when it says something."""
 
 
 class Journal:

@@ -10,11 +10,10 @@ from __future__ import annotations
 
 import asyncio
 from importlib import import_module
-from typing import TYPE_CHECKING, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Self, TypeVar
 
 from sot_tui.base.errors import Refused
 from sot_tui.engine import socket_client
-from sot_tui.engine.client import Outcome, is_answer
 from sot_tui.engine.duties import until, until_any
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.hand_over import Leaving
@@ -200,10 +199,10 @@ class Seat:
 
     async def do(self, command: Command[T]) -> T:
         """Carry out a command and return its outcome; while there is no engine it waits for the next one."""
-        if is_answer(command):
+        if command.is_user_only():
             why = await self._pool.run(lambda: person.why_not(self._home, self._environ, self._home.procs.pid()))
             if why:
-                return cast("T", Outcome(good=False, sentence=f"this dashboard cannot answer: {why}"))
+                return command.failed(f"this dashboard cannot answer: {why}")
         return await (await self._served_by()).do(command)
 
     async def viewer(self, row: str) -> Viewer | NotLive:

@@ -13,45 +13,6 @@ from sot_tui.base import machine_name, paths, stored_format
 from sot_tui.base.errors import Refused, SotError
 from sot_tui.base.text import visible
 from sot_tui.comm import names
-from sot_tui.engine.asks.prompts import AboutPrompts, PromptOutcome, SendPrompt
-from sot_tui.engine.client import (
-    AnswerDialog,
-    AnswerNeed,
-    Body,
-    Broadcast,
-    BroadcastDone,
-    ChangeAccount,
-    ClearDone,
-    ContinueLimited,
-    CreateRow,
-    DropDraft,
-    EndRow,
-    KeepDraft,
-    LayOut,
-    Leave,
-    Line,
-    Listed,
-    MarkOpened,
-    OnScreens,
-    OpenShell,
-    Outcome,
-    ReadDialog,
-    ReadScreens,
-    ReadWholeDialog,
-    Recover,
-    Recovered,
-    Recovery,
-    RestWrites,
-    ResumeLine,
-    ResumeRow,
-    RowDialog,
-    RowDone,
-    Send,
-    SetAside,
-    SetAway,
-    Sheet,
-    TakeUp,
-)
 from sot_tui.engine.control import listener
 from sot_tui.engine.next_fleet import StanceIs
 from sot_tui.fleet.values import Stance
@@ -194,53 +155,3 @@ def _who_serves(home: Home, environ: Mapping[str, str], path: str) -> str:
             "its own)"
         )
     return visible(words)
-
-
-def refusal(command: object, why: str) -> object | None:
-    """Return what a command that would write is answered where nothing is written; None for one that only looks."""
-    match command:
-        case Send(to):
-            return Outcome(good=False, sentence=f"FAILED -> @{to}: {why}; nothing was sent")
-        case Broadcast():
-            sentence = f"FAILED -> --broadcast: {why}; nothing was sent"
-            return BroadcastDone(good=False, sentence=sentence, left=command.only)
-        case SendPrompt():
-            return PromptOutcome(good=False, sentence=f"Not sent: {why}")
-        case AboutPrompts() | ClearDone() | Leave() | SetAside() | SetAway() | KeepDraft() | DropDraft():
-            return Outcome(good=False, sentence=f"{why}; nothing was written")
-        case (
-            CreateRow()
-            | OpenShell()
-            | EndRow()
-            | ResumeRow()
-            | AnswerDialog()
-            | AnswerNeed()
-            | ContinueLimited()
-            | ChangeAccount()
-        ):
-            return row_refusal(command, why)
-        case Recover():
-            return Recovered(Recovery.REFUSED, f"{why}; the lock was left as it is")
-        case LayOut() | TakeUp():
-            return Sheet(fault=f"{why}; no file was made") if isinstance(command, LayOut) else Body(fault=why)
-        case Listed() | MarkOpened() | RestWrites():
-            return Outcome(good=True)  # nobody asked for these: they follow what a person looks at
-        case _:
-            return None
-
-
-def row_refusal(command: object, why: str) -> Outcome | RowDone | Line | RowDialog | OnScreens:
-    """Return what a command about a row is answered where no rows are run."""
-    match command:
-        case CreateRow() | OpenShell():
-            return RowDone(good=False, sentence=f"{why}; nothing was started")
-        case ReadScreens():
-            return OnScreens()
-        case AnswerNeed():
-            return Outcome(good=False, sentence=f"{why}; nothing was answered")
-        case ResumeLine():
-            return Line("", why)
-        case ReadDialog() | ReadWholeDialog():
-            return RowDialog(fault=why)
-        case _:
-            return Outcome(good=False, sentence=f"{why}; nothing was changed")

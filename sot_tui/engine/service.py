@@ -11,28 +11,31 @@ import asyncio
 import os
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Self, TypeVar
 
 from sot_tui.base import about, config, paths
-from sot_tui.base.errors import SotError, Unreadable
+from sot_tui.base.errors import Refused, SotError, Unreadable
 from sot_tui.comm import names, registry, registry_lock
-from sot_tui.engine import event_log
-from sot_tui.engine.client import Command, What
-from sot_tui.engine.commands import Commands, Running
+from sot_tui.engine import event_log, row_commands
+from sot_tui.engine.client import IN_PROCESS, Command, Origin, Via, What
+from sot_tui.engine.commands import Context, Running
 from sot_tui.engine.core import Core
 from sot_tui.engine.desk_store import DeskStore
-from sot_tui.engine.doors import away
+from sot_tui.engine.doors import away, commands as door_commands
 from sot_tui.engine.doors.requests import Requests
 from sot_tui.engine.duties import Duties, until
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.home_watch import Mailboxes, watch
 from sot_tui.engine.hosting import HOST_TRY_SECS, Hosting
+from sot_tui.engine.limits import commands as limit_commands
+from sot_tui.engine.mail import commands as mail_commands
 from sot_tui.engine.mail.mailroom import Mailroom
 from sot_tui.engine.next_fleet import AsideIs, Faulted, Happened, MailCounted, RowsAre, WakesAre
+from sot_tui.engine.prompts import commands as prompt_commands
 from sot_tui.engine.registry_observer import Observer
 from sot_tui.engine.rows.row import BOOT_AT_ONCE
 from sot_tui.engine.session_watch import SessionWatch
-from sot_tui.engine.upkeep import free_memory
+from sot_tui.engine.upkeep import commands as upkeep_commands, free_memory
 from sot_tui.engine.upkeep.comm_home import HomeKeeper
 from sot_tui.engine.upkeep.live_stamps import Stamps
 from sot_tui.engine.upkeep.notifying import Notifying
@@ -56,6 +59,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
+HANDLER_MODULES = (door_commands, limit_commands, mail_commands, prompt_commands, row_commands, upkeep_commands)
+"""Importing them registers the handler of every command."""
 TICK_SECS = 2.0
 """Seconds between two looks when nothing hints at a change; a held lock's banner is due after two."""
 HELD_TICK_SECS = 0.5
@@ -131,10 +136,11 @@ class Engine:
         self._prompts: Dispatcher | None = None
         self._evidence: RowEvidence | None = None
         running = Running(lambda: self.rows, lambda: self._wakes, self._requests, self._dispatcher, self._forget_turn)
-        self._commands = Commands(self.core, self._observer, self._mailroom, self._store, running, self._row_work.run)
+        self._commands = Context(self.core, self._observer, self._mailroom, self._store, running, self._row_work.run)
         self._keeper = HomeKeeper(self.core, self._store, self._made, tick_s)
         self._stamps = Stamps(self.core, self.config, self._mailroom, self._made, stamp_s)
-        self._notifying = Notifying(self.core, self._looked, self.do, self._stamps.by_phone, window=window)
+        from_phone = partial(self.do, origin=Origin(Via.PHONE))
+        self._notifying = Notifying(self.core, self._looked, from_phone, self._stamps.by_phone, window=window)
         self.decisions = self._notifying.decisions
 
     # -- life --------------------------------------------------------------------------------------------------------
@@ -201,9 +207,13 @@ class Engine:
         """Have `changed` called after each visible change; return what ends that."""
         return self.core.listen(changed)
 
-    async def do(self, command: Command[T]) -> T:
-        """Carry out a command and return its outcome."""
-        return await self._commands.do(command)
+    async def do(self, command: Command[T], origin: Origin = IN_PROCESS) -> T:
+        """Run a command for a caller whose right to send it has been checked."""
+        return await self._commands.with_origin(origin).do(command)
+
+    def log_refusal(self, command: Command[Any], origin: Origin, why: str) -> None:
+        """Log a command that its caller was not allowed to send."""
+        self._commands.with_origin(origin).log(command, Refused(why))
 
     async def viewer(self, row: str) -> Viewer | NotLive:
         """Open the live terminal of a row: its capsule's own lane, so that nothing of it passes through here."""

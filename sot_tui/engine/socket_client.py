@@ -16,24 +16,10 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
 from sot_tui.base import about, peers
-from sot_tui.base.errors import Refused, SotError
+from sot_tui.base.errors import SotError
 from sot_tui.base.text import visible
 from sot_tui.comm import names
-from sot_tui.engine.client import (
-    Broadcast,
-    BroadcastDone,
-    Found,
-    OpenMail,
-    Page,
-    Recover,
-    Recovered,
-    Recovery,
-    Search,
-    Send,
-)
 from sot_tui.engine.duties import give_up, until
-from sot_tui.engine.hosting import refusal
-from sot_tui.engine.mail.mailroom import ALL
 from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.fleet.values import Fault, Fleet, Stance
 from sot_tui.wire import client as wire, versions
@@ -161,17 +147,14 @@ class SocketClient:
 
     async def do(self, command: Command[T]) -> T:
         """Have the engine carry out a command, and return its outcome."""
-        kind: Any = type(command)
-        said = {"command": json_values.name_of(kind), "json": _json(json_values.given(command))}
+        said = {"command": command.spec.name, "json": _json(json_values.given(command))}
         try:
             outcome = json.loads(await self._text(await self._ask("tui.do", said)))
-            return cast("T", json_values.decoded(json_values.outcome_of(kind), outcome, lenient=True))
+            return cast("T", json_values.decoded(command.spec.result, outcome, lenient=True))
         except _Silent as silent:
-            why = str(silent)
-            refused = refusal(command, why) if silent.unsent else None
-            return cast("T", unanswered(command, why) if refused is None else refused)
+            return command.refused(str(silent)) if silent.unsent else command.failed(str(silent))
         except (json_values.BadValue, ValueError) as error:
-            return cast("T", unanswered(command, f"the answer is not understood: {self._mismatch or error}"))
+            return command.failed(f"the answer is not understood: {self._mismatch or error}")
 
     async def viewer(self, row: str) -> Viewer | NotLive:
         """Open the live terminal of a row of this box: its capsule's own lane, as the engine itself does."""
@@ -341,29 +324,6 @@ class SocketClient:
     def _tell(self) -> None:
         for changed in tuple(self._listeners):
             changed()
-
-
-def unanswered(command: Command[Any], why: str) -> object:
-    """Return the outcome of a command that was asked for and never answered; raises Refused where none can say so."""
-    asked: Any = type(command)
-    kind = json_values.outcome_of(asked)
-    match command:
-        case Send(to):
-            return kind(good=False, sentence=f"FAILED -> @{to}: {why}")
-        case Broadcast(_, only):
-            return BroadcastDone(good=False, sentence=f"FAILED -> {ALL}: {why}", left=only)
-        case OpenMail(handle):
-            return Page(handle, fault=why)
-        case Recover():
-            return Recovered(Recovery.REFUSED, why)
-        case Search():
-            return Found(notes=(why,))
-    known = json_values.hints(kind)
-    if "good" in known:
-        return kind(good=False, sentence=why)
-    if "fault" in known or "faults" in known:
-        return kind(fault=why) if "fault" in known else kind(faults=(why,))
-    raise Refused(why)
 
 
 def _json(value: object) -> str:

@@ -17,6 +17,7 @@ from typing import NamedTuple, Union, get_args, get_origin
 
 import pytest
 
+from sot_tui.engine import client
 from sot_tui.engine.ops import json_values
 from sot_tui.fleet.values import Fleet
 
@@ -58,8 +59,8 @@ def describe(path, kind, default=MISSING):
 
 def protocol():
     entries = describe("fleet", Fleet)
-    for name, kind in sorted(json_values.commands().items()):
-        entries |= describe(f"command {name}", kind) | describe(f"result {name}", json_values.outcome_of(kind))
+    for name, kind in sorted(client.COMMANDS.items()):
+        entries |= describe(f"command {name}", kind) | describe(f"result {name}", kind.spec.result)
     return entries
 
 

@@ -1,27 +1,132 @@
-"""What every command is, and the simplest outcome."""
+"""The command table: every command's wire name, access level and result type.
+
+A command enters the table when its class is defined. Handlers are registered separately (`engine/commands.py`), so a
+window that is only a client does not load them.
+"""
 
 from __future__ import annotations
 
-from typing import Generic, TypeVar
+from enum import Enum
+from typing import Any, ClassVar, Generic, NamedTuple, Self, TypeVar, get_args, get_origin
 
+from sot_tui.base.errors import Refused
 from sot_tui.engine.asks.frozen_dataclass import frozen
 
 T = TypeVar("T")
 
 
+class Access(Enum):
+    """Who may run a command, and where."""
+
+    READS = "reads"
+    """Also runs in a read-only dashboard."""
+    WRITES = "writes"
+    """Runs only in the engine that hosts."""
+    USER_ONLY = "user only"
+    """Writes, and speaks for the user: the caller must also pass the check in `session.person`."""
+
+
+READS, WRITES, USER_ONLY = Access.READS, Access.WRITES, Access.USER_ONLY
+
+
+class CommandSpec(NamedTuple):
+    """One row of the command table."""
+
+    name: str
+    """The name on the wire. It never changes after a release."""
+    access: Access
+    result: Any
+    if_refused: str
+    """What a refusal says after its reason, such as "nothing was sent"."""
+
+
+COMMANDS: dict[str, type[Command[Any]]] = {}
+"""Every command by its wire name. Importing `engine.client` fills it."""
+
+
 class Command(Generic[T]):
-    """Something a person asked for; the parameter is the outcome it has."""
+    """A request to the engine; the type parameter is its result."""
 
     __slots__ = ()
+    spec: ClassVar[CommandSpec]
+
+    def __init_subclass__(cls, *, name: str, access: Access = USER_ONLY, if_refused: str | None = None) -> None:
+        super().__init_subclass__()
+        if not name or name in COMMANDS:
+            raise TypeError(f"{cls.__name__} needs a wire name of its own, not {name!r}")
+        (result,) = next(get_args(base) for base in vars(cls)["__orig_bases__"] if get_origin(base) is Command)
+        if if_refused is None:
+            if_refused = "" if access is READS else "nothing was written"
+        cls.spec, COMMANDS[name] = CommandSpec(name, access, result, if_refused), cls
+
+    def writes(self) -> bool:
+        """Tell whether a read-only engine must refuse it. An unknown access level counts as writing."""
+        return self.spec.access is not READS
+
+    def is_user_only(self) -> bool:
+        """Tell whether only the user may send it. An unknown access level counts as user-only."""
+        return self.spec.access not in (READS, WRITES)
+
+    def failed(self, why: str) -> T:
+        """Return the result that reports a failure, without claiming that nothing was done."""
+        result: T = self.spec.result.failure(why)
+        return result
+
+    def refused(self, why: str) -> T:
+        """Return the result that reports that the command was not run at all."""
+        return self.failed(f"{why}; {self.spec.if_refused}" if self.spec.if_refused else why)
 
 
-class AboutRows:
-    """Marks a command that concerns the rows of this box; `engine.row_commands` carries it out."""
+class Result:
+    """Base class of what commands return."""
+
+    @classmethod
+    def failure(cls, why: str) -> Self:
+        """Return the result that reports a failure. A type that has no field for one raises Refused."""
+        raise Refused(why)
 
 
 @frozen
-class Outcome:
-    """What came of a command, in one sentence; an empty one has nothing to tell."""
+class Outcome(Result):
+    """Success or failure, with a sentence for the user; an empty sentence is not shown."""
 
     good: bool
     sentence: str = ""
+
+    @classmethod
+    def failure(cls, why: str) -> Self:
+        """Return a failed outcome."""
+        return cls(good=False, sentence=why)
+
+
+class FaultResult(Result):
+    """A result that reports a failure in its field `fault`."""
+
+    @classmethod
+    def failure(cls, why: str) -> Self:
+        """Return an empty result with that fault."""
+        return cls(fault=why)  # type: ignore[call-arg]  # each subclass declares the field
+
+
+class Via(Enum):
+    """The way by which a command reached the engine."""
+
+    HOST = "host"
+    """A call inside the engine's process: the dashboard that hosts it, or one of its services."""
+    WINDOW = "window"
+    """Another dashboard, through the control socket."""
+    SOCKET = "socket"
+    """Any other client of the control socket, such as `sot-tui answer`."""
+    PHONE = "phone"
+    """A button on a push."""
+
+
+class Origin(NamedTuple):
+    """Who sent a command. The engine determines it; it is never read from the command's fields."""
+
+    via: Via = Via.HOST
+    pid: int = 0
+    """The process at the other end of the socket, as the kernel reports it; 0 if there is none or it is hidden."""
+
+
+IN_PROCESS = Origin()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum
 
-from sot_tui.engine.asks.command import Command
+from sot_tui.engine.asks.command import READS, Command, Result
 from sot_tui.engine.asks.frozen_dataclass import frozen
 
 
@@ -58,7 +58,7 @@ class Happening:
 
 
 @frozen
-class Events:
+class Events(Result):
     """A part of the event log, oldest first."""
 
     lines: tuple[Happening, ...]
@@ -67,7 +67,7 @@ class Events:
 
 
 @frozen
-class ReadEvents(Command[Events]):
+class ReadEvents(Command[Events], name="read_events", access=READS):
     """Bring the lines of the event log behind one of them, as far as they are still in memory; 0 brings all."""
 
     after: int = 0

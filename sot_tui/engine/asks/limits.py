@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from sot_tui.engine.asks.command import Command, Outcome
+from sot_tui.engine.asks.command import USER_ONLY, Command, Outcome
 from sot_tui.engine.asks.frozen_dataclass import frozen
 from sot_tui.engine.asks.rows import FromProcess
 
 
 @frozen
-class ContinueLimited(FromProcess, Command[Outcome]):
+class ContinueLimited(
+    FromProcess, Command[Outcome], name="continue_limited", access=USER_ONLY, if_refused="nothing was changed"
+):
     """Prompt every interrupted or limited agent of this machine to continue, unless its limit still holds."""
 
     early: bool = False
@@ -18,7 +20,9 @@ class ContinueLimited(FromProcess, Command[Outcome]):
 
 
 @frozen
-class ChangeAccount(FromProcess, Command[Outcome]):
+class ChangeAccount(
+    FromProcess, Command[Outcome], name="change_account", access=USER_ONLY, if_refused="nothing was changed"
+):
     """Run a row again under another account, in the conversation it had."""
 
     row: str

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from enum import Enum
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Self
 
-from sot_tui.engine.asks.command import Command, Outcome
+from sot_tui.base.errors import Refused
+from sot_tui.engine.asks.command import READS, WRITES, Command, Outcome, Result
 from sot_tui.engine.asks.frozen_dataclass import frozen
 from sot_tui.fleet.values import LockState
 
@@ -15,12 +16,16 @@ if TYPE_CHECKING:
 
 
 @frozen
-class LookAtLock(Command[LockState]):
+class LookAtLock(Command[LockState], name="look_at_lock", access=READS):
     """Look at the registry lock now; takes nothing."""
+
+    def failed(self, why: str) -> LockState:
+        """Raise Refused: a lock's state has no field for a failure."""
+        raise Refused(why)
 
 
 @frozen
-class Locks:
+class Locks(Result):
     """Every lock of the comm home, as one look found it."""
 
     registry: LockState
@@ -29,18 +34,22 @@ class Locks:
 
 
 @frozen
-class LookAtLocks(Command[Locks]):
+class LookAtLocks(Command[Locks], name="look_at_locks", access=READS):
     """Look at the registry lock, its reclaim markers and the inbox locks now; takes nothing."""
 
 
 @frozen
-class RestWrites(Command[Outcome]):
+class RestWrites(Command[Outcome], name="rest_writes", access=WRITES):
     """Let the engine's own registry writes rest, or go on: a recover dialog is open, or closed.
 
     Every writer reclaims a dead holder's lock by itself, the engine's stamp included; it should not race the person.
     """
 
     rest: bool
+
+    def refused(self, why: str) -> Outcome:  # noqa: ARG002
+        """Report no error: a screen sends this by itself, not because the user asked."""
+        return Outcome(good=True)
 
 
 ANOTHER_WRITER = "another writer cleared it"
@@ -58,15 +67,20 @@ class Recovery(Enum):
 
 
 @frozen
-class Recovered:
+class Recovered(Result):
     """The outcome of `Recover`, in one line."""
 
     what: Recovery
     sentence: str
 
+    @classmethod
+    def failure(cls, why: str) -> Self:
+        """Return a refused recovery."""
+        return cls(Recovery.REFUSED, why)
+
 
 @frozen
-class Recover(Command[Recovered]):
+class Recover(Command[Recovered], name="recover", access=WRITES, if_refused="the lock was left as it is"):
     """Prove again that the holder is dead, then reclaim the lock (FLD-12)."""
 
     record: str

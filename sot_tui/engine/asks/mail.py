@@ -2,19 +2,29 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from enum import Enum
+from typing import Self
 
-from sot_tui.engine.asks.command import Command, Outcome
+from sot_tui.engine.asks.command import READS, WRITES, Command, FaultResult, Outcome, Result
 from sot_tui.engine.asks.frozen_dataclass import frozen
 
 
 @frozen
-class Send(Command[Outcome]):
+class Send(Command[Outcome], name="send", access=WRITES, if_refused="nothing was sent"):
     """Send a message as the operator; the sentence is the one result line."""
 
     to: str
     text: str
+
+    def is_user_only(self) -> bool:
+        """Tell whether the text could count as the answer to a question."""
+        return bool(re.search(r"\[(question|answer) [0-9a-f]{8}", self.text))
+
+    def failed(self, why: str) -> Outcome:
+        """Return the protocol's FAILED line."""
+        return Outcome.failure(f"FAILED -> @{self.to}: {why}")
 
 
 class Kind(Enum):
@@ -76,7 +86,7 @@ BODY_CHARS = 100_000
 
 
 @frozen
-class Page:
+class Page(Result):
     """Some lines of one inbox, oldest first."""
 
     handle: str
@@ -96,7 +106,7 @@ class Page:
 
 
 @frozen
-class OpenMail(Command[Page]):
+class OpenMail(Command[Page], name="open_mail", access=READS):
     """Read an inbox. A peek moves no cursor; a poll, which only the operator's own inbox gets, names its batch."""
 
     handle: str
@@ -105,9 +115,13 @@ class OpenMail(Command[Page]):
     before: int = 0
     """Peek at the lines before this one, instead of the newest of all."""
 
+    def failed(self, why: str) -> Page:
+        """Return an empty page of that inbox."""
+        return Page(self.handle, fault=why)
+
 
 @frozen
-class Body:
+class Body(FaultResult):
     """The text of one message."""
 
     text: str = ""
@@ -119,17 +133,21 @@ class Body:
 
 
 @frozen
-class ReadLetter(Command[Body]):
+class ReadLetter(Command[Body], name="read_letter", access=READS):
     """Bring the text of a message of which only the beginning is known."""
 
     letter: Letter
 
 
 @frozen
-class MarkOpened(Command[Outcome]):
+class MarkOpened(Command[Outcome], name="mark_opened", access=WRITES):
     """The person has opened this message: our own mark, under the state root."""
 
     letter: Letter
+
+    def refused(self, why: str) -> Outcome:  # noqa: ARG002
+        """Report no error: a screen sends this by itself, not because the user asked."""
+        return Outcome(good=True)
 
 
 @frozen
@@ -146,7 +164,7 @@ class Spot:
 
 
 @frozen
-class Found:
+class Found(Result):
     """What a part of a search has found, newest first inside an inbox."""
 
     letters: tuple[Letter, ...] = ()
@@ -155,9 +173,14 @@ class Found:
     notes: tuple[str, ...] = ()
     """Inboxes that could not be read, or that hold more than is shown."""
 
+    @classmethod
+    def failure(cls, why: str) -> Self:
+        """Return no hits, with the reason as a note."""
+        return cls(notes=(why,))
+
 
 @frozen
-class Search(Command[Found]):
+class Search(Command[Found], name="search", access=READS):
     """Look through a part of all inboxes; the same again with `Found.next` goes on. It moves nothing."""
 
     words: tuple[str, ...] = ()
@@ -170,16 +193,7 @@ class Search(Command[Found]):
 
 
 @frozen
-class Broadcast(Command["BroadcastDone"]):
-    """Send a copy to every other handle, as the operator."""
-
-    text: str
-    only: tuple[str, ...] = ()
-    """Those that an earlier try did not reach; empty means all."""
-
-
-@frozen
-class BroadcastDone:
+class BroadcastDone(Result):
     """What came of a broadcast."""
 
     good: bool
@@ -191,6 +205,19 @@ class BroadcastDone:
     """Those handles, in the same order; sending again is for them."""
     reached: int = 0
     """How many have a copy now."""
+
+
+@frozen
+class Broadcast(Command[BroadcastDone], name="broadcast", access=WRITES, if_refused="nothing was sent"):
+    """Send a copy to every other handle, as the operator."""
+
+    text: str
+    only: tuple[str, ...] = ()
+    """Those that an earlier try did not reach; empty means all."""
+
+    def failed(self, why: str) -> BroadcastDone:
+        """Return the protocol's FAILED line, and keep the recipients for another try."""
+        return BroadcastDone(good=False, sentence=f"FAILED -> --broadcast: {why}", left=self.only)
 
 
 @frozen
@@ -214,35 +241,40 @@ class KeptDraft:
 
 
 @frozen
-class Drafts:
+class Drafts(Result):
     """Every draft that is kept, the oldest first."""
 
     drafts: tuple[KeptDraft, ...] = ()
     faults: tuple[str, ...] = ()
     """What could not be read."""
 
+    @classmethod
+    def failure(cls, why: str) -> Self:
+        """Return no drafts, with the reason."""
+        return cls(faults=(why,))
+
 
 @frozen
-class LoadDrafts(Command[Drafts]):
+class LoadDrafts(Command[Drafts], name="load_drafts", access=READS):
     """Bring the drafts that are kept."""
 
 
 @frozen
-class KeepDraft(Command[Outcome]):
+class KeepDraft(Command[Outcome], name="keep_draft", access=WRITES):
     """Keep a draft, in the place of the one of its slot."""
 
     draft: KeptDraft
 
 
 @frozen
-class DropDraft(Command[Outcome]):
+class DropDraft(Command[Outcome], name="drop_draft", access=WRITES):
     """Remove the draft of a slot."""
 
     slot: str
 
 
 @frozen
-class Sheet:
+class Sheet(FaultResult):
     """A private file that an editor is to be opened with."""
 
     path: str = ""
@@ -251,7 +283,7 @@ class Sheet:
 
 
 @frozen
-class LayOut(Command[Sheet]):
+class LayOut(Command[Sheet], name="lay_out", access=WRITES, if_refused="no file was made"):
     """Write a text, or the whole of a message, to a private file."""
 
     text: str = ""
@@ -259,14 +291,18 @@ class LayOut(Command[Sheet]):
 
 
 @frozen
-class TakeUp(Command[Body]):
+class TakeUp(Command[Body], name="take_up", access=WRITES, if_refused=""):
     """Read a sheet as the editor left it, and remove it."""
 
     sheet: Sheet
 
 
 @frozen
-class Listed(Command[Outcome]):
+class Listed(Command[Outcome], name="listed", access=WRITES):
     """The whole batch of a poll stands on the screen: write the cursor, from the batch's own bytes."""
 
     batch: int
+
+    def refused(self, why: str) -> Outcome:  # noqa: ARG002
+        """Report no error: a screen sends this by itself, not because the user asked."""
+        return Outcome(good=True)

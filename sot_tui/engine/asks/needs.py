@@ -2,26 +2,20 @@
 
 from __future__ import annotations
 
-import re
-
-from sot_tui.engine.asks.command import AboutRows, Command, Outcome
+from sot_tui.engine.asks.command import READS, USER_ONLY, WRITES, Command, FaultResult, Outcome, Result
 from sot_tui.engine.asks.frozen_dataclass import frozen
-from sot_tui.engine.asks.limits import ChangeAccount, ContinueLimited
-from sot_tui.engine.asks.mail import Send
-from sot_tui.engine.asks.prompts import AboutPrompts
-from sot_tui.engine.asks.rows import CreateRow
 from sot_tui.fleet.values import Request  # noqa: TC001  (the wire reads field types at run time)
 
 
 @frozen
-class ClearDone(Command[Outcome]):
+class ClearDone(Command[Outcome], name="clear_done", access=WRITES):
     """A person viewed this line: clear its `done`, if it is an entry of this box (WRK-18)."""
 
     handle: str
 
 
 @frozen
-class SetAside(Command[Outcome]):
+class SetAside(Command[Outcome], name="set_aside", access=WRITES):
     """Set the need of a handle aside until something about it changes, or take that back."""
 
     handle: str
@@ -29,14 +23,14 @@ class SetAside(Command[Outcome]):
 
 
 @frozen
-class Leave(Command[Outcome]):
+class Leave(Command[Outcome], name="leave", access=WRITES):
     """Remove the registry entry of a stale handle; the sentence is the leave verb's own."""
 
     handle: str
 
 
 @frozen
-class RowDialog:
+class RowDialog(FaultResult):
     """The dialog that a row's agent shows."""
 
     lines: tuple[str, ...] = ()
@@ -52,21 +46,21 @@ class RowDialog:
 
 
 @frozen
-class ReadWholeDialog(AboutRows, Command[RowDialog]):
+class ReadWholeDialog(Command[RowDialog], name="read_whole_dialog", access=READS):
     """Bring all of a dialog that is cut: the row's terminal is made taller for a moment."""
 
     row: str
 
 
 @frozen
-class ReadDialog(AboutRows, Command[RowDialog]):
+class ReadDialog(Command[RowDialog], name="read_dialog", access=READS):
     """Read a row's screen, and bring the dialog on it."""
 
     row: str
 
 
 @frozen
-class AnswerDialog(AboutRows, Command[Outcome]):
+class AnswerDialog(Command[Outcome], name="answer_dialog", access=USER_ONLY, if_refused="nothing was changed"):
     """Give an answer in a row, if its screen still shows the very dialog that a person has seen."""
 
     row: str
@@ -77,7 +71,7 @@ class AnswerDialog(AboutRows, Command[Outcome]):
 
 
 @frozen
-class AnswerNeed(Command[Outcome]):
+class AnswerNeed(Command[Outcome], name="answer_need", access=USER_ONLY, if_refused="nothing was answered"):
     """Answer what waits under an id, by the numbers of its options or in words."""
 
     id: str
@@ -88,32 +82,19 @@ class AnswerNeed(Command[Outcome]):
 
 
 @frozen
-class OnScreens:
+class OnScreens(Result):
     """The dialogs that only keys can answer, each with the key of its line."""
 
     requests: tuple[tuple[str, Request], ...] = ()
 
 
 @frozen
-class ReadScreens(AboutRows, Command[OnScreens]):
+class ReadScreens(Command[OnScreens], name="read_screens", access=READS):
     """Read the screens of the rows that are blocked and ask at no door."""
 
 
 @frozen
-class SetAway(Command[Outcome]):
+class SetAway(Command[Outcome], name="set_away", access=USER_ONLY):
     """The person leaves, or is back."""
 
     away: bool
-
-
-ANSWERS = (AnswerDialog, AnswerNeed, SetAway, ChangeAccount, ContinueLimited, AboutPrompts)
-"""The commands that are done only for a process that `session.person` lets answer."""
-
-
-def is_answer(command: object) -> bool:
-    """Tell whether a command is one of these, or a message that can count as the answer to a question."""
-    if isinstance(command, Send):
-        return bool(re.search(r"\[(question|answer) [0-9a-f]{8}", command.text))
-    if isinstance(command, CreateRow):
-        return bool(command.task.strip())  # its first task is a prompt
-    return isinstance(command, ANSWERS)

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from sot_tui.engine.asks.command import Command, Outcome
+from typing import Self
+
+from sot_tui.engine.asks.command import USER_ONLY, Command, Outcome, Result
 from sot_tui.engine.asks.frozen_dataclass import frozen
 
 PROMPT_CHARS = 100_000
@@ -12,12 +14,8 @@ UNSENT_PROMPT = "unsent-prompt:"
 """Slot prefix of the drafts that the engine makes from the queue of an agent that is gone."""
 
 
-class AboutPrompts:
-    """Marks a command that `engine.prompts` carries out. Only the user may give one."""
-
-
 @frozen
-class PromptOutcome:
+class PromptOutcome(Result):
     """The result of `SendPrompt`. If it is good, the prompt is delivered or safely queued."""
 
     good: bool
@@ -25,9 +23,14 @@ class PromptOutcome:
     id: str = ""
     delivered: bool = False
 
+    @classmethod
+    def failure(cls, why: str) -> Self:
+        """Return a failed outcome."""
+        return cls(good=False, sentence=why)
+
 
 @frozen
-class SendPrompt(AboutPrompts, Command[PromptOutcome]):
+class SendPrompt(Command[PromptOutcome], name="send_prompt", access=USER_ONLY):
     """Add a prompt to an agent's queue. An idle agent gets it at once."""
 
     to: str
@@ -38,9 +41,13 @@ class SendPrompt(AboutPrompts, Command[PromptOutcome]):
     first_task: bool = False
     """If the new agent turns out to have only an inbox, send it as mail; if that fails too, keep it as a draft."""
 
+    def refused(self, why: str) -> PromptOutcome:
+        """Say that the prompt was not queued."""
+        return self.failed(f"Not sent: {why}")
+
 
 @frozen
-class EditPrompt(AboutPrompts, Command[Outcome]):
+class EditPrompt(Command[Outcome], name="edit_prompt", access=USER_ONLY):
     """Replace the text of a queued prompt. Refused once delivery has begun."""
 
     id: str
@@ -48,7 +55,7 @@ class EditPrompt(AboutPrompts, Command[Outcome]):
 
 
 @frozen
-class MovePrompt(AboutPrompts, Command[Outcome]):
+class MovePrompt(Command[Outcome], name="move_prompt", access=USER_ONLY):
     """Move a queued prompt within its queue."""
 
     id: str
@@ -57,14 +64,14 @@ class MovePrompt(AboutPrompts, Command[Outcome]):
 
 
 @frozen
-class RemovePrompt(AboutPrompts, Command[Outcome]):
+class RemovePrompt(Command[Outcome], name="remove_prompt", access=USER_ONLY):
     """Delete a queued prompt. Refused once delivery has begun."""
 
     id: str
 
 
 @frozen
-class PauseQueue(AboutPrompts, Command[Outcome]):
+class PauseQueue(Command[Outcome], name="pause_queue", access=USER_ONLY):
     """Pause an agent's queue, or resume it whatever had paused it."""
 
     to: str

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from dataclasses import field
+from typing import Self
 
 from sot_tui.agents import catalog
 from sot_tui.agents.conversations import Past  # noqa: TC001  (the socket reads a command by its types)
-from sot_tui.engine.asks.command import AboutRows, Command, Outcome
+from sot_tui.engine.asks.command import READS, WRITES, Command, FaultResult, Outcome, Result
 from sot_tui.engine.asks.frozen_dataclass import frozen
 
 
 @frozen
-class RowDone:
+class RowDone(Result):
     """What came of a wish for a row."""
 
     good: bool
@@ -23,6 +24,11 @@ class RowDone:
     worktree: str = ""
     """The folder in the worktree that was made; it stays even if the row was refused."""
 
+    @classmethod
+    def failure(cls, why: str) -> Self:
+        """Return a failed outcome."""
+        return cls(good=False, sentence=why)
+
 
 @frozen
 class FromProcess:
@@ -33,7 +39,7 @@ class FromProcess:
 
 
 @frozen
-class CreateRow(AboutRows, FromProcess, Command[RowDone]):
+class CreateRow(FromProcess, Command[RowDone], name="create_row", access=WRITES, if_refused="nothing was started"):
     """Make a row for the project in a folder, and start its agent."""
 
     label: str
@@ -57,9 +63,13 @@ class CreateRow(AboutRows, FromProcess, Command[RowDone]):
     arguments: tuple[str, ...] = ()
     """Extra arguments for the agent. They are remembered for the project."""
 
+    def is_user_only(self) -> bool:
+        """Tell whether it has a first task, which is a prompt."""
+        return bool(self.task.strip())
+
 
 @frozen
-class OpenShell(AboutRows, FromProcess, Command[RowDone]):
+class OpenShell(FromProcess, Command[RowDone], name="open_shell", access=WRITES, if_refused="nothing was started"):
     """Start a shell in an agent's folder, or return the one that is there already."""
 
     beside: str
@@ -68,7 +78,7 @@ class OpenShell(AboutRows, FromProcess, Command[RowDone]):
 
 
 @frozen
-class EndRow(AboutRows, Command[Outcome]):
+class EndRow(Command[Outcome], name="end_row", access=WRITES, if_refused="nothing was changed"):
     """End a row's run, and keep the row or remove it."""
 
     row: str
@@ -76,7 +86,7 @@ class EndRow(AboutRows, Command[Outcome]):
 
 
 @frozen
-class ResumeRow(AboutRows, FromProcess, Command[Outcome]):
+class ResumeRow(FromProcess, Command[Outcome], name="resume_row", access=WRITES, if_refused="nothing was changed"):
     """Start the agent of a row that is over again, in the conversation it had."""
 
     row: str
@@ -84,23 +94,28 @@ class ResumeRow(AboutRows, FromProcess, Command[Outcome]):
 
 
 @frozen
-class Line:
+class Line(Result):
     """A command line, for a person to read."""
 
     text: str
     fault: str = ""
     """Why it cannot be run; empty when it can."""
 
+    @classmethod
+    def failure(cls, why: str) -> Self:
+        """Return no command line, with the reason."""
+        return cls("", why)
+
 
 @frozen
-class ResumeLine(AboutRows, FromProcess, Command[Line]):
+class ResumeLine(FromProcess, Command[Line], name="resume_line", access=READS):
     """Bring the command that `ResumeRow` would run."""
 
     row: str
 
 
 @frozen
-class Folders:
+class Folders(FaultResult):
     """Folders that a person may mean."""
 
     names: tuple[str, ...] = ()
@@ -123,7 +138,7 @@ class Folders:
 
 
 @frozen
-class ListFolders(AboutRows, FromProcess, Command[Folders]):
+class ListFolders(FromProcess, Command[Folders], name="list_folders", access=READS):
     """Bring the folders whose path begins with what was typed, and the accounts; a `~` is the person's own folder."""
 
     prefix: str
@@ -134,7 +149,7 @@ FOLDERS_LIMIT = 50
 
 
 @frozen
-class FarScreen:
+class FarScreen(FaultResult):
     """What the terminal of a row on another box shows, as that box's daemon says."""
 
     lines: tuple[str, ...] = ()
@@ -144,7 +159,7 @@ class FarScreen:
 
 
 @frozen
-class LookElsewhere(Command[FarScreen]):
+class LookElsewhere(Command[FarScreen], name="look_elsewhere", access=READS):
     """Ask another box what the terminal of a handle's row shows."""
 
     handle: str

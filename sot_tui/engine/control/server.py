@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.comm.home import Home
-    from sot_tui.engine.client import Client
+    from sot_tui.engine.client import LocalEngine
     from sot_tui.engine.control.listener import Listener
     from sot_tui.engine.mail.filer import Offers
     from sot_tui.engine.ops.request import Peer, Rows
@@ -106,7 +106,7 @@ class Server:
         self,
         site: Site,
         rows: Rows,
-        client: Client,
+        client: LocalEngine,
         told: Callable[[str, bool], None],
         *,
         offers: Offers | None = None,

@@ -32,12 +32,8 @@ class Limits:
         self._answered: dict[str, float | None] = {}
         """For each line that was told to continue, since when it had been stopped."""
 
-    async def carry_out(self, command: ContinueLimited | ChangeAccount, rows: Rows | None) -> Outcome:
-        """Return what came of a command."""
-        if rows is None:
-            return Outcome(good=False, sentence="The agents are not known yet; try again in a moment")
-        if isinstance(command, ChangeAccount):
-            return await self._move(rows, command)
+    async def continue_stopped(self, rows: Rows, command: ContinueLimited) -> Outcome:
+        """Prompt the stopped agents that the command selects to continue."""
         fleet, now = self._core.fleet, self._core.home.clock.now()
         due = {
             one: found.since
@@ -67,10 +63,11 @@ class Limits:
                 return Outcome(good=False, sentence=resumed.sentence)
         elif row:
             await keyboard.close_limit_dialog(rows, row.id)
-        outcome = await self._prompts.carry_out(SendPrompt(to, WORD), first=True)
+        outcome = await self._prompts.send(SendPrompt(to, WORD), first=True)
         return Outcome(outcome.good, outcome.sentence.removeprefix("Not sent: "))
 
-    async def _move(self, rows: Rows, asked: ChangeAccount) -> Outcome:
+    async def change_account(self, rows: Rows, asked: ChangeAccount) -> Outcome:
+        """Run a row again under another account, and continue it if a limit had stopped it."""
         core, row = self._core, rows.find(asked.row)
         if row is None:
             return Outcome(good=False, sentence="That agent is gone")
@@ -83,7 +80,7 @@ class Limits:
         if refused := await rows.change_account(row.id, account, asked.asker, carry):
             return Outcome(good=False, sentence=refused.sentence)
         if was_limited:
-            outcome = await self._prompts.carry_out(SendPrompt(rules.row_key(row.id), WORD), first=True)
+            outcome = await self._prompts.send(SendPrompt(rules.row_key(row.id), WORD), first=True)
             if not outcome.good:
                 return Outcome(good=False, sentence=f"Moved {row.label}, but did not continue it. {outcome.sentence}")
         return Outcome(good=True, sentence=f"Moved {row.label} to the account {asked.account}")

@@ -13,11 +13,9 @@ from collections.abc import Mapping
 from dataclasses import MISSING, fields, is_dataclass
 from enum import Enum
 from functools import cache
-from typing import Any, ForwardRef, Union, get_args, get_origin, get_type_hints
+from typing import Any, Union, get_args, get_origin, get_type_hints
 
 from sot_tui.comm.lock_look import Markers
-from sot_tui.engine import client
-from sot_tui.engine.client import Command
 from sot_tui.fleet.proc_locks import InboxLocks
 
 _NAMES = {"Mapping": Mapping, "InboxLocks": InboxLocks, "Markers": Markers}
@@ -29,27 +27,6 @@ _AS_IT_IS = frozenset({str, int, float, bool, type(None)})
 
 class BadValue(Exception):
     """Something is no value of its type."""
-
-
-@cache
-def commands() -> dict[str, type[Command[Any]]]:
-    """Return every command there is, by the name it has on the wire: `ClearDone` is `clear_done`."""
-    found = (one for one in vars(client).values() if isinstance(one, type) and issubclass(one, Command))
-    return {name_of(one): one for one in found if one is not Command}
-
-
-def name_of(command: type[Command[Any]]) -> str:
-    """Return a command's name on the wire."""
-    return "".join(f"_{char.lower()}" if char.isupper() else char for char in command.__name__).lstrip("_")
-
-
-@cache
-def outcome_of(command: Any) -> Any:
-    """Return the type of the outcome that a command has."""
-    bases: tuple[Any, ...] = vars(command)["__orig_bases__"]
-    (base,) = (base for base in bases if get_origin(base) is Command)
-    (found,) = get_args(base)
-    return vars(client)[found.__forward_arg__] if isinstance(found, ForwardRef) else found
 
 
 def encoded(value: Any) -> Any:
@@ -84,7 +61,7 @@ def decoded(kind: Any, said: Any, *, lenient: bool = False) -> Any:
     if isinstance(kind, type) and issubclass(kind, Enum):
         found = [one for one in kind if one.name.lower() == said]
         if not found:
-            raise BadValue(f"{said!r} is no {kind.__name__}")
+            raise BadValue(f"{said!r} is not one of {', '.join(map(encoded, kind))}")
         return found[0]
     if kind is object:
         return said
@@ -147,11 +124,11 @@ def _needed(kind: Any) -> dict[str, bool]:
 
 def _record(kind: Any, said: Any, *, lenient: bool) -> Any:
     if not isinstance(said, dict):
-        raise BadValue(f"it is no object for {kind.__name__}")
+        raise BadValue("it is not an object")
     known, of = _needed(kind), hints(kind)
     unknown = said.keys() - known
     if unknown and not lenient:
-        raise BadValue(f"{kind.__name__} has no field {min(unknown)!r}")
+        raise BadValue(f"unknown field {min(unknown)!r}")
     values = {}
     for name, needed in known.items():
         if name in said:
@@ -160,5 +137,5 @@ def _record(kind: Any, said: Any, *, lenient: bool) -> Any:
             except BadValue as error:
                 raise BadValue(f"{name}: {error}") from None
         elif needed:
-            raise BadValue(f"{kind.__name__} needs {name!r}")
+            raise BadValue(f"missing field {name!r}")
     return kind(**values)

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.comm.home import Home
-    from sot_tui.engine.client import Client
+    from sot_tui.engine.client import LocalEngine
     from sot_tui.engine.control.admission import Hello
     from sot_tui.engine.executors import InThread
     from sot_tui.engine.mail.filer import Filer
@@ -159,8 +159,7 @@ class Control:
     version: str
     rows: Rows
     filer: Filer
-    client: Client
-    """The engine, as a screen knows it."""
+    client: LocalEngine
     in_thread: InThread
     """Runs what blocks, each in a thread of its own."""
     roster: Roster

@@ -15,7 +15,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 from sot_tui.agents.doors.request_form import listed
-from sot_tui.engine.client import AnswerNeed, FromProcess, Outcome, ReadScreens, RestWrites, is_answer
+from sot_tui.engine.client import COMMANDS, AnswerNeed, FromProcess, Origin, Outcome, ReadScreens, RestWrites, Via
 from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.engine.ops.request import Asked, BadPayload, Control, Reply, refused
 from sot_tui.fleet import as_json, state as rules
@@ -109,7 +109,7 @@ async def state(control: Control, asked: Asked) -> Reply:
 async def do(control: Control, asked: Asked) -> Reply:
     """Carry out a command for a person, and return what came of it; a window says and gets it as a text."""
     name = asked.text("command")
-    kind = json_values.commands().get(name)
+    kind = COMMANDS.get(name)
     if kind is None:
         return refused("unknown_command", f"there is no command {name!r}")
     text = asked.text("json", "")
@@ -117,11 +117,13 @@ async def do(control: Control, asked: Asked) -> Reply:
         command = json_values.decoded(kind, _fields(text) if text else asked.record().get("fields") or {})
     except json_values.BadValue as error:
         return refused("bad_command", f"{name}: {error}")
-    if is_answer(command) and (denied := await unless_person(control, asked.peer)):
+    origin = Origin(Via.WINDOW if asked.peer.window else Via.SOCKET, asked.peer.pid)
+    denied = await unless_person(control, asked.peer) if command.is_user_only() else None
+    if denied is None and (why := await _not_a_person(control, asked.peer)):
+        denied = refused("not_a_person", f"{name} is not done for {why}")
+    if denied:
+        control.client.log_refusal(command, origin, str(denied.payload["error"]))
         return denied
-    why = await _not_a_person(control, asked.peer)
-    if why:
-        return refused("not_a_person", f"{name} is not done for {why}")
     if isinstance(command, FromProcess):
         command = cast("Any", replace(command, asker=asked.peer.pid))
     if isinstance(command, AnswerNeed) and not text:
@@ -130,7 +132,7 @@ async def do(control: Control, asked: Asked) -> Reply:
     if isinstance(command, RestWrites):
         outcome = await _rested(control, asked.peer, command)
     else:
-        outcome = await control.client.do(command)
+        outcome = await control.client.do(command, origin)
     if not text:
         return Reply({"ok": True, "outcome": json_values.encoded(outcome)})
     said = await control.in_thread(lambda: json.dumps(json_values.encoded(outcome), separators=(",", ":")))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import re
+from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING
@@ -14,13 +15,9 @@ from sot_tui.base.errors import Refused
 from sot_tui.engine.client import (
     PROMPT_CHARS,
     UNSENT_PROMPT,
-    EditPrompt,
     KeptDraft,
-    MovePrompt,
     Outcome,
-    PauseQueue,
     PromptOutcome,
-    RemovePrompt,
     SendPrompt,
     What,
 )
@@ -34,7 +31,7 @@ from sot_tui.fleet import labels, prompts, state as rules
 from sot_tui.fleet.queue_file import BY_USER, Prompt, Queue
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import AsyncIterator, Callable
 
     from sot_tui.engine.core import Core
     from sot_tui.engine.desk_store import DeskStore
@@ -107,24 +104,32 @@ class Dispatcher:
 
     # -- commands ----------------------------------------------------------------------------------------------------
 
-    async def carry_out(self, command: object, *, wait: bool = True, first: bool = False) -> Outcome | PromptOutcome:
-        """Return the outcome of a prompt command."""
+    async def send(self, command: SendPrompt, *, wait: bool = True, first: bool = False) -> PromptOutcome:
+        """Queue a prompt. With `first`, it also passes a paused queue."""
         try:
-            if not await until(self._running, START_SECS):
-                raise Refused("the queues are not available; sot-tui doctor says why")  # noqa: TRY301
-            if isinstance(command, SendPrompt):
-                return await self._send(command, wait=wait, first=first)
-            return await self._edit(command)
+            await self._require_running()
+            return await self._send(command, wait=wait, first=first)
         except Refused as refused:
-            if isinstance(command, SendPrompt):
-                return PromptOutcome(good=False, sentence=f"Not sent: {refused.sentence}")
-            return Outcome(good=False, sentence=f"Not changed: {refused.sentence}")
+            return command.refused(refused.sentence)
+
+    @asynccontextmanager
+    async def editing(self) -> AsyncIterator[Queues]:
+        """Provide the queues for a change; raises Refused if they are not available, or the change is refused."""
+        try:
+            await self._require_running()
+            yield self._queues
+        except Refused as refused:
+            raise Refused(f"Not changed: {refused.sentence}") from refused
+
+    async def _require_running(self) -> None:
+        if not await until(self._running, START_SECS):
+            raise Refused("the queues are not available; sot-tui doctor says why")
 
     async def _send(self, command: SendPrompt, *, wait: bool, first: bool) -> PromptOutcome:
         """Queue a prompt, and wait a moment for an idle agent to take it; raises Refused."""
         if not re.fullmatch(r"[\w-]{0,64}", command.id, re.ASCII):
             raise Refused("a prompt's id has up to 64 letters, digits, dashes and underscores")
-        text, (agent, key) = _checked(command.text), await self._target(command.to)
+        text, (agent, key) = validate_text(command.text), await self._target(command.to)
         name, owner = labels.name_of(self._core.fleet, agent), await self._owner(agent)
         if rules.end_of(rules.row_of(self._core.fleet, agent)):
             raise Refused(f"{name} has ended; run it again first")
@@ -176,23 +181,8 @@ class Dispatcher:
         why = queue.waiting or (queue.paused and f"paused: {queue.paused}")
         return f"Queued for {name} ({count} waiting{f'; {why}' if why else ''})"
 
-    async def _edit(self, command: object) -> Outcome:
-        match command:
-            case EditPrompt(prompt_id, text):
-                await self._queues.rearrange(prompt_id, text=_checked(text))
-                return Outcome(good=True, sentence="Changed the queued prompt")
-            case MovePrompt(prompt_id, position):
-                await self._queues.rearrange(prompt_id, position=position)
-                return Outcome(good=True)
-            case RemovePrompt(prompt_id):
-                await self._queues.rearrange(prompt_id)
-                return Outcome(good=True, sentence="Removed the queued prompt")
-            case PauseQueue(to, paused):
-                return await self._pause(to, paused=paused)
-            case _:
-                raise TypeError(f"no such command: {command!r}")
-
-    async def _pause(self, to: str, *, paused: bool) -> Outcome:
+    async def pause(self, to: str, *, paused: bool) -> Outcome:
+        """Pause or resume a queue, inside `editing`; raises Refused."""
         agent, key = await self._target(to)
         name = labels.name_of(self._core.fleet, agent)
         if key not in self._queues.all:
@@ -305,7 +295,7 @@ class Dispatcher:
         self._core.tell(Happened(What.NOTICE, f"{queue.name} is gone. Its {count}; u shows them"))
 
 
-def _checked(text: str) -> str:
+def validate_text(text: str) -> str:
     """Return a prompt with plain line ends; raises Refused."""
     if not text.strip():
         raise Refused("the prompt is empty")

@@ -49,7 +49,7 @@ class FirstTasks:
     async def give(self, command: SendPrompt) -> PromptOutcome:
         """Queue the task, or keep it until the agent has joined."""
         prompt = replace(command, id=command.id or os.urandom(16).hex())
-        outcome = await self._dispatcher.carry_out(prompt, wait=False)
+        outcome = await self._dispatcher.send(prompt, wait=False)
         if outcome.good:
             return PromptOutcome(good=True, sentence=outcome.sentence, id=prompt.id)
         row = self._core.fleet.rows.get(command.to.removeprefix(rules.row_key("")))

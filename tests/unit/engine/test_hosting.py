@@ -20,48 +20,24 @@ from sot_tui.comm import frames, inbox, registry
 from sot_tui.comm.home import Home, ensure_home
 from sot_tui.engine import client, hosting
 from sot_tui.engine.client import (
-    AnswerDialog,
-    AnswerNeed,
     Broadcast,
     BroadcastDone,
     ClearDone,
-    Command,
-    CreateRow,
     DropDraft,
-    EndRow,
     KeepDraft,
     KeptDraft,
-    Kind,
     LayOut,
     Leave,
-    Letter,
     Listed,
-    ListFolders,
-    LoadDrafts,
-    LookAtLock,
-    LookAtLocks,
-    LookElsewhere,
-    MarkOpened,
     OpenMail,
-    OpenShell,
     Outcome,
-    ReadDialog,
     ReadEvents,
-    ReadLetter,
-    ReadScreens,
-    ReadWholeDialog,
     Recover,
     Recovered,
     Recovery,
-    RestWrites,
-    ResumeLine,
-    ResumeRow,
-    Search,
     Send,
     SetAside,
-    SetAway,
     Sheet,
-    TakeUp,
     What,
 )
 from sot_tui.engine.service import Engine
@@ -245,31 +221,7 @@ async def test_engine_when_the_state_root_cannot_be_used_then_only_looks_and_say
     ],
 )
 def test_command_when_nothing_may_be_written_then_is_refused_with_the_reason(command: object, answer: object) -> None:
-    assert hosting.refusal(command, "why") == answer
-
-
-def test_every_command_when_it_is_new_then_is_said_to_write_or_to_look() -> None:
-    """A command that nobody thought of must not write where nothing may be written."""
-    made = {kind for kind in vars(client).values() if isinstance(kind, type) and issubclass(kind, Command)} - {Command}
-    looks = {ListFolders, LoadDrafts, LookAtLock, LookAtLocks, LookElsewhere, OpenMail, ReadDialog, ReadEvents,
-             ReadScreens, ReadWholeDialog,
-             ReadLetter, ResumeLine, Search}  # fmt: skip
-    writes = {AnswerDialog, Broadcast, ClearDone, CreateRow, DropDraft, EndRow, KeepDraft, LayOut, Leave, Listed,
-              MarkOpened, Recover, RestWrites, ResumeRow, Send, SetAside, TakeUp, AnswerNeed, SetAway,
-              OpenShell, client.ChangeAccount, client.ContinueLimited, client.SendPrompt, client.EditPrompt,
-              client.MovePrompt, client.RemovePrompt, client.PauseQueue}  # fmt: skip
-    assert made == looks | writes
-    assert not looks & writes
-    letter = Letter(1, Kind.DIRECTED, "", "", "", "", "", read=False)
-    words: dict[type, tuple[object, ...]] = {
-        AnswerDialog: ("r", "1", ()), Broadcast: ("x",), CreateRow: ("", "/"), EndRow: ("r", True),
-        OpenShell: ("r",), client.ChangeAccount: ("r", "work"),
-        KeepDraft: (KeptDraft("s", "a", "x"),), LayOut: (), Listed: (1,), MarkOpened: (letter,),
-        RestWrites: (True,), Send: ("a", "x"), TakeUp: (Sheet(),),
-    }  # fmt: skip
-    words |= {client.SendPrompt: ("a", "b"), client.EditPrompt: ("a", "b"), client.MovePrompt: ("a", 0)}
-    for kind in writes:
-        assert hosting.refusal(kind(*words.get(kind, ("a",))), "why") is not None, kind
+    assert (command.refused("why") if command.writes() else None) == answer
 
 
 # -- below an agent ---------------------------------------------------------------------------------------------------

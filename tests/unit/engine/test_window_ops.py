@@ -16,6 +16,7 @@ import pytest
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import Home
 from sot_tui.engine.client import (
+    COMMANDS,
     Broadcast,
     BroadcastDone,
     ClearDone,
@@ -131,16 +132,20 @@ async def test_do_when_a_person_asks_then_done_and_its_outcome_is_the_answer(one
 @pytest.mark.parametrize(
     ("command", "fields", "words"),
     [
-        ("send", {"to": "h"}, "Send needs 'text'"),
-        ("send", {"to": "h", "text": "x", "more": 1}, "Send has no field 'more'"),
+        ("send", {"to": "h"}, "missing field 'text'"),
+        ("send", {"to": "h", "text": "x", "more": 1}, "unknown field 'more'"),
         ("send", {"to": 1, "text": "x"}, "to: 1 is no str"),
-        ("send", [], "Send needs 'to'"),
-        ("send", [1], "it is no object for Send"),
+        ("send", [], "missing field 'to'"),
+        ("send", [1], "it is not an object"),
         ("set_aside", {"handle": "h", "aside": 1}, "aside: 1 is no bool"),
         ("listed", {"batch": True}, "batch: True is no int"),
         ("broadcast", {"text": "x", "only": "h"}, "only: it is no list"),
-        ("read_letter", {"letter": {"line": 1}}, "letter: Letter needs 'kind'"),
-        ("read_letter", {"letter": {"line": 1, "kind": "NONE"}}, "letter: kind: 'NONE' is no Kind"),
+        ("read_letter", {"letter": {"line": 1}}, "letter: missing field 'kind'"),
+        (
+            "read_letter",
+            {"letter": {"line": 1, "kind": "NONE"}},
+            "letter: kind: 'NONE' is not one of directed, broadcast, other, unparsed",
+        ),
     ],
 )
 async def test_do_when_the_command_makes_no_sense_then_refused_and_nothing_is_done(
@@ -159,7 +164,7 @@ async def test_do_when_there_is_no_such_command_then_refused(one: Daemon) -> Non
 
 
 def test_commands_when_listed_then_each_can_be_named_and_read_back() -> None:
-    assert {"send", "clear_done", "open_mail", "recover", "keep_draft", "read_events"} <= json_values.commands().keys()
+    assert {"send", "clear_done", "open_mail", "recover", "keep_draft", "read_events"} <= COMMANDS.keys()
     for command in (
         Send("h", "hi"),
         ClearDone("h"),
@@ -171,7 +176,7 @@ def test_commands_when_listed_then_each_can_be_named_and_read_back() -> None:
         LayOut("x", LETTER),
         LayOut("x"),
     ):
-        kind = json_values.commands()[json_values.name_of(type(command))]
+        kind = COMMANDS[command.spec.name]
         said = json.loads(json.dumps(json_values.encoded(command)))
         assert json_values.decoded(kind, said) == command
 

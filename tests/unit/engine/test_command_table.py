@@ -1,0 +1,95 @@
+"""The command table: every command has a name, an access level, a handler and a way to be refused."""
+
+import subprocess
+import sys
+from dataclasses import MISSING, fields, is_dataclass
+from enum import Enum
+from typing import get_origin
+
+import pytest
+
+from sot_tui.base.errors import Refused
+from sot_tui.engine import service
+from sot_tui.engine.asks import command as table
+from sot_tui.engine.client import COMMANDS, Command, CreateRow, Outcome, Send, SetAway
+from sot_tui.engine.commands import HANDLERS, handles
+from sot_tui.engine.ops import json_values
+
+USER_ONLY = (
+    "answer_dialog answer_need set_away change_account continue_limited "
+    "send_prompt edit_prompt move_prompt remove_prompt pause_queue"
+)
+WRITES = (
+    "broadcast clear_done create_row drop_draft end_row keep_draft lay_out leave listed mark_opened open_shell recover "
+    "rest_writes resume_row send set_aside take_up"
+)
+
+
+def example(kind):
+    """Build a value of a type, with only its required fields."""
+    if is_dataclass(kind):
+        return kind(**{f.name: example(json_values.hints(kind)[f.name]) for f in fields(kind) if f.default is MISSING})
+    if get_origin(kind) is tuple:
+        return ()
+    return next(iter(kind)) if issubclass(kind, Enum) else kind()
+
+
+def test_commands_when_the_engine_is_loaded_then_each_has_a_handler():
+    assert set(HANDLERS) == set(COMMANDS.values())
+    assert {handler.run.__module__ for handler in HANDLERS.values()} == {m.__name__ for m in service.HANDLER_MODULES}
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_command_when_refused_then_its_own_result_type_or_an_error_gives_the_reason(name):
+    command = example(COMMANDS[name])
+    for report in (command.refused, command.failed):
+        try:
+            result = report("THE REASON")
+        except Refused as error:
+            result = error
+        assert isinstance(result, command.spec.result) or (isinstance(result, Refused) and not command.writes())
+        assert "THE REASON" in repr(result) or name in {"listed", "mark_opened", "rest_writes"}
+    assert "nothing was" not in repr(result), "a command that was not answered may have run"
+
+
+@pytest.mark.parametrize("name", f"{USER_ONLY} {WRITES}".split())
+def test_access_when_a_command_was_restricted_then_it_stays_so(name):
+    command = example(COMMANDS[name])
+    assert command.writes()
+    assert command.is_user_only() == (name in USER_ONLY.split())
+
+
+def test_access_when_a_command_carries_an_answer_or_a_prompt_then_it_is_user_only():
+    assert Send("anna", "[answer 0123abcd] yes").is_user_only()
+    assert CreateRow("", "/", task="fix it").is_user_only()
+
+
+@pytest.mark.parametrize("access", [{}, {"access": "anyone"}, {"access": None}])
+def test_access_when_missing_or_unknown_then_it_is_the_strictest(monkeypatch, access):
+    monkeypatch.setattr(table, "COMMANDS", {})
+
+    class Careless(Command[Outcome], name="careless", **access):
+        pass
+
+    assert Careless().writes()
+    assert Careless().is_user_only()
+
+
+@pytest.mark.parametrize("name", [{}, {"name": ""}, {"name": "send"}])
+def test_command_when_it_has_no_name_of_its_own_then_it_cannot_be_defined(name):
+    with pytest.raises(TypeError, match="name"):
+
+        class Nameless(Command[Outcome], **name):
+            pass
+
+
+def test_handler_when_the_command_has_one_then_a_second_is_an_error():
+    with pytest.raises(TypeError, match="set_away has two handlers"):
+        handles(SetAway)(print)
+
+
+def test_client_when_imported_then_it_knows_every_command_without_the_handlers():
+    code = "import sys; from sot_tui.engine import client, socket_client; print(len(client.COMMANDS), *sys.modules)"
+    count, *modules = subprocess.check_output([sys.executable, "-c", code], text=True).split()
+    assert int(count) == len(COMMANDS)
+    assert "sot_tui.engine.commands" not in modules
