@@ -15,7 +15,7 @@ from sot_tui.engine import event_log
 from sot_tui.engine.client import What
 from sot_tui.engine.event_log import Journal
 from sot_tui.engine.executors import Executor
-from sot_tui.engine.next_fleet import Event, Happened, Logged, Mended, fold
+from sot_tui.engine.next_fleet import Event, Happened, Mended, Updated, fold
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -61,8 +61,12 @@ class Core:
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 
+    def update(self, **fields: object) -> None:
+        """Replace fields of the fleet, and call the listeners if anything changed. Mappings are copied."""
+        self.tell(Updated(fields))
+
     def tell(self, event: Event) -> None:
-        """Take note of an event."""
+        """Apply an event to the fleet, log it if it is worth a line, and call the listeners after a visible change."""
         if isinstance(event, Mended) and not self.fleet.faults:  # every duty says so after every round
             return
         before, after = self.fleet, fold(self.fleet, event)
@@ -70,7 +74,7 @@ class Core:
         if said is not None:
             at = event.at if isinstance(event, Happened) else None
             self.journal.add(said, self.home.clock.now() if at is None else at)
-            after = fold(after, Logged(self.journal.last))
+            after = fold(after, Updated({"events": self.journal.last}))
             self.log_hint.set()
         self.fleet = after
         if after.revision != before.revision:

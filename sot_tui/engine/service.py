@@ -30,7 +30,7 @@ from sot_tui.engine.hosting import HOST_TRY_SECS, Hosting
 from sot_tui.engine.limits import commands as limit_commands
 from sot_tui.engine.mail import commands as mail_commands
 from sot_tui.engine.mail.mailroom import Mailroom
-from sot_tui.engine.next_fleet import AsideIs, Faulted, Happened, MailCounted, RowsAre, WakesAre
+from sot_tui.engine.next_fleet import Faulted, Happened, MailCounted
 from sot_tui.engine.prompts import commands as prompt_commands
 from sot_tui.engine.registry_observer import Observer
 from sot_tui.engine.rows.row import BOOT_AT_ONCE
@@ -40,7 +40,7 @@ from sot_tui.engine.upkeep.comm_home import HomeKeeper
 from sot_tui.engine.upkeep.live_stamps import Stamps
 from sot_tui.engine.upkeep.notifying import Notifying
 from sot_tui.fleet import look, notice_policy, set_aside
-from sot_tui.fleet.values import Fleet, LockPhase, Stance
+from sot_tui.fleet.values import Fleet, LockPhase, RowSeen, Stance
 from sot_tui.session import ancestry
 from sot_tui.wire.links import LinkStanding
 
@@ -154,7 +154,7 @@ class Engine:
             which = "settings" if len(warnings) == 1 else f"settings, {number} of {len(warnings)}"
             self.core.tell(Faulted(which, warning, self._home.clock.now()))
         marks = await self.core.run("desk", lambda: set_aside.read(self._home, self._environ))
-        self.core.tell(AsideIs(marks.by_handle))
+        self.core.update(aside=marks.by_handle)
         if marks.fault:
             self.core.tell(Faulted("aside", marks.fault, self._home.clock.now()))
         await self._settle_stance()
@@ -270,10 +270,13 @@ class Engine:
         while not self._hosts():
             found = await self._row_work.run(lambda: look.rows(self._home, self._environ, self.fleet.host))
             if found is not None and not self._hosts() and found != tuple(self.fleet.rows.values()):
-                self.core.tell(RowsAre(found))
+                self._show_rows(found)
             well()
             await asyncio.sleep(self._tick_s)
         await asyncio.Event().wait()
+
+    def _show_rows(self, rows: tuple[RowSeen, ...]) -> None:
+        self.core.update(rows={row.id: row for row in rows})
 
     def _hosts(self) -> bool:
         return self.fleet.stance is Stance.HOST
@@ -306,8 +309,7 @@ class Engine:
     async def _look(self, well: Callable[[], None]) -> None:
         """Read the registry and look at its lock, each tick and after each hint."""
         await self._made.wait()
-        live_secs = registry.live_secs()
-        self.core.fleet = self.fleet._replace(live_secs=live_secs)
+        self.core.update(live_secs=registry.live_secs())
         while True:
             self.core.look_hint.clear()
             self.core.tell(await self.core.run("look", self._observer.registry))
@@ -375,7 +377,7 @@ class Engine:
         def changed(*_: object) -> None:
             # Until each was looked at once, "stopped" may only mean that it was not: the last engine knew better.
             if rows.began or not taken_over:
-                self.core.tell(RowsAre(evidence.seen()))
+                self._show_rows(evidence.seen())
 
         rows.listen(changed)
         evidence = self._evidence = RowEvidence(self._home, self._environ, rows, self._row_work.run, changed)
@@ -387,7 +389,7 @@ class Engine:
             if self.server is not None:
                 self.server.use(rows)
             await rows.begin()
-            self.core.tell(RowsAre(evidence.seen()))
+            self._show_rows(evidence.seen())
             await self._stamps.stamp_rows(rows, well)
         finally:
             self.rows = None
@@ -407,7 +409,7 @@ class Engine:
             self.rows,
             blocking=self._wake_work.run,
             told=lambda words, good: self.core.tell(Happened(What.WAKE, words, good)),
-            seen=lambda unwoken: self.core.tell(WakesAre(unwoken)),
+            seen=lambda unwoken: self.core.update(unwoken=unwoken),
             with_door=lambda: notice_policy.reachable(self.fleet),
         )
         try:
@@ -464,7 +466,7 @@ class Engine:
     def _forget_turn(self, row: str) -> None:
         if self._evidence is not None:
             self._evidence.turns.forget_cut_off(self.rows.find(row) if self.rows else None)
-            self.core.tell(RowsAre(self._evidence.seen()))
+            self._show_rows(self._evidence.seen())
 
     async def _tell_of_mail(self, well: Callable[[], None]) -> None:
         """Tell the sessions that nobody types into."""

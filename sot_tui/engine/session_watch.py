@@ -20,7 +20,7 @@ from sot_tui.comm import registry
 from sot_tui.engine import folder_changes
 from sot_tui.engine.doors.server_door import ServerDoor
 from sot_tui.engine.duties import until
-from sot_tui.engine.next_fleet import Faulted, Mended, SessionsAre
+from sot_tui.engine.next_fleet import Faulted, Mended
 from sot_tui.engine.upkeep.watched_turns import WatchedTurns
 from sot_tui.fleet import session_lines
 from sot_tui.fleet.untold_changes import FILES_DUTY
@@ -96,7 +96,7 @@ class SessionWatch:
                 by_line = session_lines.by_line(core.fleet, sessions, linked, core.home.clock.now())
                 has_changed = by_line != core.fleet.sessions
                 if has_changed or linked != core.fleet.links:
-                    core.tell(SessionsAre(by_line, linked))
+                    core.update(sessions=by_line, links=linked)
                 self._door.seen(asked)
                 if self._machine.fault:
                     core.tell(Faulted(FILES_DUTY, self._machine.fault, core.home.clock.now()))

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.engine.client import Outcome
-from sot_tui.engine.next_fleet import AwayIs
 
 if TYPE_CHECKING:
     from sot_tui.engine.core import Core
@@ -19,7 +18,7 @@ BACK = "you are back: every agent shows its dialogs in its terminal"
 
 async def load(core: Core) -> None:
     """Put what was said last into the fleet."""
-    core.tell(AwayIs(await core.run("desk", lambda: os.path.exists(_path(core)))))
+    core.update(away=await core.run("desk", lambda: os.path.exists(_path(core))))
 
 
 async def say(core: Core, *, away: bool) -> Outcome:
@@ -36,7 +35,7 @@ async def say(core: Core, *, away: bool) -> Outcome:
         await core.run("desk", write)
     except OSError as error:
         return Outcome(good=False, sentence=f"{_path(core)} could not be written: {error.strerror}")
-    core.tell(AwayIs(away))
+    core.update(away=away)
     return Outcome(good=True, sentence=AWAY if away else BACK)
 
 

@@ -10,7 +10,6 @@ from sot_tui.engine.asks import needs
 from sot_tui.engine.client import Outcome, What
 from sot_tui.engine.commands import Context, handles
 from sot_tui.engine.doors import away, key_door, mail_door
-from sot_tui.engine.next_fleet import AsideIs, SessionsAre
 from sot_tui.fleet import set_aside, state as rules
 from sot_tui.fleet.values import MailCount
 
@@ -79,7 +78,7 @@ async def _mark_seen(context: Context, command: needs.ClearDone) -> Outcome:
             else other
             for line, other in core.fleet.sessions.items()
         }
-        core.tell(SessionsAre(sessions, core.fleet.links))
+        core.update(sessions=sessions)
     if agent is None or is_in_registry:
         written = await core.written(
             "our own write (clear done)", lambda: registry.clear_done(core.home, key, fleet.host)
@@ -105,7 +104,7 @@ async def _snooze(context: Context, command: needs.SetAside) -> Outcome:
         marks.pop(handle, None)
     if error := await core.run("desk", lambda: set_aside.write(core.home, core.environ, marks)):
         return Outcome.failure(f"{name} was not set aside: {error}")
-    core.tell(AsideIs(marks))
+    core.update(aside=marks)
     return Outcome(True, f"set {name} aside until something changes" if command.aside else f"{name} needs you again")
 
 

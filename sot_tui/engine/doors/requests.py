@@ -12,7 +12,6 @@ from sot_tui.agents.doors.request_form import NO, PERMISSION, Form, Reply, as_te
 from sot_tui.agents.report import NAME_LIMIT, WORDS_LIMIT
 from sot_tui.base.errors import Refused
 from sot_tui.engine.client import Outcome
-from sot_tui.engine.next_fleet import RequestsAre
 from sot_tui.fleet import needs, state as rules
 from sot_tui.fleet.values import Request
 
@@ -120,7 +119,7 @@ class Requests:
         return sorted(found, key=lambda one: one.since)
 
     def _show(self) -> None:
-        self._core.tell(RequestsAre(tuple(one.request for one in self._offered())))
+        self._core.update(requests={one.id: one.request for one in self._offered()})
 
 
 def chosen(asked: Request, given: AnswerNeed) -> list[int]:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import Refused, Unreadable
 from sot_tui.engine.client import What
-from sot_tui.engine.next_fleet import Happened, QueuesAre
+from sot_tui.engine.next_fleet import Happened
 from sot_tui.fleet import queue_file
 from sot_tui.fleet.queue_file import Prompt, Queue, Stored
 
@@ -121,4 +121,4 @@ class Queues:
 
     def _publish(self) -> None:
         self._notes = {key: note for key, note in self._notes.items() if key in self.all}
-        self._core.tell(QueuesAre({key: one.shown(*self._notes.get(key, ())) for key, one in self.all.items()}))
+        self._core.update(queues={key: one.shown(*self._notes.get(key, ())) for key, one in self.all.items()})

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import Unreadable
 from sot_tui.comm import mounts
 from sot_tui.comm.home import ensure_home
-from sot_tui.engine.next_fleet import AsideIs, Faulted
+from sot_tui.engine.next_fleet import Faulted, Updated
 from sot_tui.fleet import former_names, set_aside
 from sot_tui.wire import topology
 
@@ -26,16 +26,16 @@ class HomeKeeper:
         self._core, self._home, self._environ = core, core.home, core.environ
         self._store, self._made, self._tick_s = store, made, tick_s
 
-    def after_a_move(self) -> list[AsideIs | Faulted]:
+    def after_a_move(self) -> list[Updated | Faulted]:
         """Take over what is known to belong to this comm home, and name the way back to the rest."""
         home, environ, now = self._home, self._environ, self._home.clock.now()
-        events: list[AsideIs | Faulted] = []
+        events: list[Updated | Faulted] = []
         try:
             for number, one in enumerate(former_names.found(home, environ, self._core.fleet.host), 1):
                 events.append(Faulted(f"{former_names.WHAT} {number} (see sot-tui doctor)", ": ".join(one), now))
             self._store.carry_over()
             if former_names.carry_marks(home, environ):
-                events.append(AsideIs(set_aside.read(home, environ).by_handle))
+                events.append(Updated({"aside": set_aside.read(home, environ).by_handle}))
         except OSError as error:
             events.append(Faulted(former_names.WHAT, f"earlier drafts and marks stay where they are: {error}", now))
         return events

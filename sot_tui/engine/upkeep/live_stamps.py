@@ -14,7 +14,7 @@ from sot_tui.comm import registry
 from sot_tui.engine import liveness, operator
 from sot_tui.engine.client import What
 from sot_tui.engine.duties import until
-from sot_tui.engine.next_fleet import Faulted, Happened, OperatorStands
+from sot_tui.engine.next_fleet import Faulted, Happened
 from sot_tui.fleet import from_registry, look, notice_policy
 from sot_tui.fleet.values import Reading
 
@@ -54,8 +54,8 @@ class Stamps:
 
     def nobody_is_here(self) -> None:
         """Name the person's handle, as that of somebody who is not here."""
-        self._core.tell(
-            OperatorStands(from_registry.operator(self._core.fleet.host, self._config) if self._core.fleet.host else "")
+        self._core.update(
+            operator=from_registry.operator(self._core.fleet.host, self._config) if self._core.fleet.host else ""
         )
 
     def notice_registry(self) -> None:
@@ -81,7 +81,7 @@ class Stamps:
                 handle = await self._core.written("our own write (join)", join)
                 self._mailroom.person = person
             self._unlisted.clear()
-            self._core.tell(OperatorStands(handle))
+            self._core.update(operator=handle)
             self._core.tell(Happened(What.OPERATOR, f"joined as @{handle}"))
             self._core.look_hint.set()
             well()

@@ -15,18 +15,16 @@ from sot_tui.engine import event_log
 from sot_tui.engine.client import Happening, What
 from sot_tui.engine.event_log import Journal, Said
 from sot_tui.engine.next_fleet import (
-    AsideIs,
     Event,
     Faulted,
     Happened,
     LockLooked,
-    Logged,
     MailCounted,
     Mended,
-    OperatorStands,
     RegistryRead,
     RegistryUnread,
     StanceIs,
+    Updated,
     fold,
 )
 from sot_tui.fleet.values import Agent, Fleet, LockPhase, LockState, Mail, MailCount, Stance
@@ -111,12 +109,12 @@ CASES = [
         id="a-lock-that-changes-hands",
     ),
     pytest.param(
-        [VIEWS, OperatorStands("me"), VIEWS, StanceIs(Stance.HOST)],
+        [VIEWS, Updated({"operator": "me"}), VIEWS, StanceIs(Stance.HOST)],
         [Said(What.ENGINE, "pid 4 runs it"), Said(What.ENGINE, "started, watching /comm")],
         id="a-viewer-that-takes-over",
     ),
     pytest.param(
-        [MailCounted({"a": Mail(MailCount.COUNTED, 3)}), Logged(4), AsideIs({})], [], id="what-the-nav-shows-anyway"
+        [MailCounted({"a": Mail(MailCount.COUNTED, 3)}), Updated({"events": 4, "aside": {}})], [], id="what-the-nav-shows-anyway"
     ),
 ]  # fmt: skip
 

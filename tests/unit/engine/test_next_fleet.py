@@ -12,10 +12,9 @@ from sot_tui.engine.next_fleet import (
     LockLooked,
     MailCounted,
     Mended,
-    OperatorStands,
     RegistryRead,
     RegistryUnread,
-    RowsAre,
+    Updated,
     fold,
 )
 from sot_tui.fleet.values import (
@@ -142,15 +141,28 @@ def test_duty_that_works_when_it_says_so_again_then_nobody_is_told() -> None:
 
 
 def test_operator_when_known_then_stands_in_the_fleet() -> None:
-    assert folded(OperatorStands("me")).operator == "me"
+    assert folded(Updated({"operator": "me"})).operator == "me"
 
 
 def test_rows_when_one_is_another_than_before_then_a_person_sees_it() -> None:
     row = RowSeen("ws-a-1", "a", "a", "/a", "claude", "starting", "a-box")
-    fleet = folded(RowsAre((row,)))
+    fleet = folded(Updated({"rows": {row.id: row}}))
     assert dict(fleet.rows) == {"ws-a-1": row}
-    again = folded(RowsAre((row,)), start=fleet)
+    again = folded(Updated({"rows": {row.id: row}}), start=fleet)
     assert again.revision == fleet.revision
-    after = folded(RowsAre((row._replace(phase="ready"),)), start=fleet)
+    after = folded(Updated({"rows": {row.id: row._replace(phase="ready")}}), start=fleet)
     assert after.revision == fleet.revision + 1
-    assert dict(folded(RowsAre(()), start=after).rows) == {}
+    assert dict(folded(Updated({"rows": {}}), start=after).rows) == {}
+
+
+@pytest.mark.parametrize("name", sorted(set(Fleet._fields) - {"revision", "registry", "lock"}))
+def test_update_when_any_field_changes_then_the_revision_rises(name):
+    assert fold(Fleet(), Updated({name: "another value"})).revision == 1
+    assert fold(Fleet(), Updated({name: getattr(Fleet(), name)})).revision == 0
+
+
+def test_update_when_its_mapping_changes_later_then_the_fleet_does_not():
+    rows = {}
+    fleet = fold(Fleet(), Updated({"rows": rows}))
+    rows["late"] = None
+    assert not fleet.rows
