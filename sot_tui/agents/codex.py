@@ -11,6 +11,9 @@ SETTINGS = frozenset({"-c", "--config", "--enable", "--disable"})
 LOCKS = "thread-writer-locks"
 """Its folder with a lock for each open thread."""
 
+PLAN_QUESTION = "Implement this plan?"
+"""The heading of the menu that follows a plan. Only its terminal knows of it."""
+
 SANDBOX_STEP = "sot-tui hooks install --sandbox"
 """What lets the message commands out of its sandbox."""
 
@@ -32,7 +35,11 @@ TABLE = Table(
     titles=(("blocked", r"^\[ [!.] \] Action Required"),),
     app="codex",
     reports_done=True,
-    headings=(("question", r"\AQuestion \d+/\d+"), ("trust", r"\A(?:Folder access|Hooks need review)")),
+    headings=(
+        ("question", r"\AQuestion \d+/\d+"),
+        ("trust", r"\A(?:Folder access|Hooks need review)"),
+        ("plan", r"\AImplement this plan\?"),
+    ),
     package="@openai/codex",
     options=Options(
         switches="--all --approve-for-me --cloud --dangerously-bypass-approvals-and-sandbox --full-auto --last "

@@ -14,7 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, custom_agents, terminal_signs
-from sot_tui.agents.report import NOTHING, REPORT, SCREEN, Report
+from sot_tui.agents.report import NOTHING, REPORT, SCREEN, WORKING, Report
 from sot_tui.agents.terminal_signs import ANY_AGENT, NO_SIGNS, Signs
 from sot_tui.engine.duties import give_up, until
 from sot_tui.engine.rows.lane_client import Lane, LaneGone
@@ -178,5 +178,7 @@ def _asking(report: Report) -> tuple[object, ...]:
 def _is_read(row: Row, run: _Followed) -> bool:
     """Tell whether a row's screen can say more than its signs do."""
     if run.report.source == REPORT:
-        return run.report.asks or run.table.woken or run.screen.asks
+        # Codex reports the end of a turn, but not the menu that follows a plan.
+        may_show_plan = run.report.state != WORKING and "plan" in dict(run.table.headings)
+        return run.report.asks or run.table.woken or run.screen.asks or may_show_plan
     return run.running is None or bool(run.report.state) or bool(run.running and row.command)

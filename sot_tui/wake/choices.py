@@ -11,6 +11,7 @@ import textwrap
 from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.agents.doors.effects import DENY, effect_in_dialog
 from sot_tui.wake import dialog
 from sot_tui.wake.dialog import OPTION, Frame
 from sot_tui.wake.prompt import text_of
@@ -25,6 +26,9 @@ _CUT = re.compile(r"[↑↓] \d+ more\b|\[… \d+ lines?\]|\.\.\. (?:\w+ )?\d+ .
 
 _NAMED_KEY = re.compile(r"(enter|esc|shift\+tab) to (.+)", re.IGNORECASE)
 _TAKES_TEXT = re.compile(r"Type (?:something|your own)|Tell \w+ what")
+_MORE_THAN_NO = re.compile(r"\(esc\b|always|again|future|\bblock|\btell\b", re.IGNORECASE)
+"""A No that is remembered or opens a text field, or whose own key is Esc."""
+_SPACE_TICKS = re.compile(r"\bspace (?:to )?(?:toggle|select)", re.IGNORECASE)
 _MARK = re.compile(r"^( *)[❯›●] ")
 _MOST = 9
 
@@ -52,6 +56,21 @@ class Offer(NamedTuple):
     numbered: bool = False
     named: tuple[str, ...] = ()
     cut: bool = False
+    kind: str = ""
+    """The value of its `dialog.Kind`; empty if that is unknown."""
+    space_ticks: bool = False
+    """It is a multi-select in which Space ticks an option. Enter may submit it."""
+
+    @property
+    def effects(self) -> tuple[str, ...]:
+        """Return the effect of each answer that has a number."""
+        return tuple(effect_in_dialog(self.kind, label) for label in self.labels[:_MOST])
+
+    @property
+    def refusal(self) -> int | None:
+        """Return the dialog's own plain No, counted from 0; None if Esc has to refuse it."""
+        noes = (choice for choice, effect in enumerate(self.effects) if effect == DENY and not self.needs_more(choice))
+        return next((choice for choice in noes if not _MORE_THAN_NO.search(self.labels[choice])), None)
 
     @property
     def keys(self) -> tuple[str, ...]:
@@ -60,7 +79,8 @@ class Offer(NamedTuple):
 
     def needs_more(self, choice: int) -> bool:
         """Tell whether an answer only ticks a box or opens a field, so that the dialog goes on."""
-        return bool(_TAKES_TEXT.match(self.labels[choice]) or re.match(r"\[.\] ", self.labels[choice]))
+        label = self.labels[choice]
+        return self.space_ticks or bool(_TAKES_TEXT.match(label) or re.match(r"\[.\] ", label))
 
     def next_key(self, choice: int) -> tuple[str, bool]:
         """Return the key to press for an answer, counted from 0, and whether it is the one that gives it."""
@@ -69,7 +89,7 @@ class Offer(NamedTuple):
         if self.way is Way.NAMED:
             return self.named[choice], True
         if choice == self.focused:
-            return "enter", True
+            return ("space" if self.space_ticks else "enter"), True
         back, forth = ("up", "down") if self.way is Way.DOWN else ("left", "right")
         return (forth if choice > self.focused else back), False
 
@@ -88,7 +108,10 @@ def offered(screen: Screen) -> Offer | None:
     if offer is None:
         return None
     cut = frame.partial or any(map(_CUT.search, frame.lines))
-    return offer._replace(lines=_tidy(frame.lines), matter=_tidy(frame.lines[: frame.options]), cut=cut)
+    matter, kind = _tidy(frame.lines[: frame.options]), dialog.kind_of(frame)
+    if below and _SPACE_TICKS.search(dialog.last_paragraph(below)):
+        offer = offer._replace(space_ticks=True)
+    return offer._replace(lines=_tidy(frame.lines), matter=matter, cut=cut, kind=kind.value if kind else "")
 
 
 def _any_menu(texts: Sequence[str], columns: int) -> Frame | None:
@@ -110,7 +133,7 @@ def _numbered(lines: Sequence[str]) -> Offer | None:
     # A number would be text in the field that the last option often is; in most menus of Codex it only moves the mark.
     last = len(options) - 1 - any(line.startswith("───") for line in lines)  # one below a rule is no answer
     in_field = focused >= last or _TAKES_TEXT.match(options[focused]["label"])
-    only_moves = options[focused]["mark"] == "›" and lines[-1].strip() != dialog.APPROVAL
+    only_moves = options[focused]["mark"] == "›" and not dialog.is_approval(lines)
     way = Way.DOWN if in_field or only_moves else Way.NUMBER
     return Offer((), tuple(found["label"] for found in options), way, focused, numbered=True)
 

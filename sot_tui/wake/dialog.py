@@ -119,7 +119,8 @@ OPTION = re.compile(r" *(?:(?P<mark>[❯›●]) +)?(?P<number>[1-9])\. +(?P<lab
 _CODEX_MARKED = re.compile(r" *› [1-9]\. \S")
 _CODEX_ENDS = re.compile(r"enter (?:to )?(?:confirm|submit|continue|select)")
 _CODEX_BEGINS = re.compile(
-    r" {0,2}(?:Would you like to |Do you want to |Question \d+/|Folder access|Hooks need review|Implement this plan)"
+    r" {0,2}(?:Would you like to |Do you want to |(?:Question|Field) \d+/|Folder access|Hooks need review"
+    r"|Implement this plan)"
 )
 _BAR_ENDS = re.compile(r"enter (?:confirm|submit|toggle)|ctrl\+f |esc dismiss")
 _BAR_LINES = 15
@@ -129,7 +130,7 @@ _BAR_LINES = 15
 def read(screen: Screen) -> Waiting | None:
     """Return the dialog that waits on a person on this screen, None when none clearly does."""
     frame = frame_on(text_of(screen), screen.columns)
-    kind = frame and _kind(frame)
+    kind = frame and kind_of(frame)
     if frame is None or kind is None or (not frame.has_menu and kind not in _WITHOUT_MENU):
         return None
     return Waiting(kind, _name(kind, frame))
@@ -143,6 +144,11 @@ def frame_on(lines: Sequence[str], columns: int) -> Frame | None:
     if not lines or has_box(lines, columns):
         return None
     return _boxed(lines) or _barred(lines) or _below_transcript(lines) or _below_rule(lines, columns)
+
+
+def is_approval(lines: Sequence[str]) -> bool:
+    """Tell whether lines end as Codex's approvals do. That of a sub-agent names one more key."""
+    return bool(lines) and lines[-1].strip().startswith(APPROVAL)
 
 
 def trimmed(lines: Sequence[str]) -> Sequence[str]:
@@ -221,13 +227,14 @@ def _is_no_more_of(line: str) -> bool:
     return len(line) - len(line.lstrip(" ")) < _OPENING
 
 
-def _kind(frame: Frame) -> Kind | None:
+def kind_of(frame: Frame) -> Kind | None:
+    """Return what a dialog is about; None for a menu that asks nothing."""
     texts = [line.strip(" ") for line in frame.lines if line.strip(" ╌")]
     for kind, words, early in _NAMED:
         if words.search("\n".join(texts[:_OPENING] if early else texts)):
             return kind
     above = [line.strip(" ") for line in frame.lines[: frame.options]]
-    if texts[-1:] == [APPROVAL] or any(_ASKS.match(text) for text in above):
+    if is_approval(texts) or any(_ASKS.match(text) for text in above):
         return Kind.PERMISSION
     if texts and ("enter submit" in texts[-1] or "esc dismiss" in texts[-1]):
         return Kind.QUESTION
@@ -260,7 +267,7 @@ def _below_transcript(lines: Sequence[str]) -> Frame | None:
     below = max((row + 1 for row in range(marked) if lines[row].startswith(("•", "›"))), default=0)
     # The first line that may be its heading: a later one may be a line of the command that it asks for.
     top = next((row for row in range(below, marked) if _CODEX_BEGINS.match(lines[row])), None)
-    if top is None and lines[-1].strip() != APPROVAL:
+    if top is None and not is_approval(lines):
         return None
     return _numbered(lines[below if top is None else top :])._replace(partial=top is None and not below)
 

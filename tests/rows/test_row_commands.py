@@ -210,9 +210,13 @@ async def test_answer_when_the_very_dialog_stands_then_its_key_is_typed_and_the_
     async with engine_on(comm_home) as engine:
         row = await started(engine, folder, ASKS)
         dialog = await asked(engine, row)
-        assert dialog == RowDialog(("Allow Bash?", "", "  rm -r build", "", "❯ 1. Yes", "  2. No"), ("1", "2"))
+        assert dialog == RowDialog(
+            ("Allow Bash?", "", "  rm -r build", "", "❯ 1. Yes", "  2. No"), ("1", "2"), effects=("allow", "deny")
+        )
         other = await engine.do(AnswerDialog(row, "1", ("Allow Edit?", *dialog.lines[1:])))
-        assert other == Outcome(good=False, sentence="api: that question is no longer on its screen; nothing was typed")
+        assert other == Outcome(
+            good=False, sentence="api: too late: that question is no longer on its screen; nothing was typed"
+        )
         beyond = await engine.do(AnswerDialog(row, "3", dialog.lines))
         assert beyond == Outcome(good=False, sentence="api: its dialog has no option 3; nothing was typed")
         assert "chosen" not in await shown(engine, row)
@@ -227,6 +231,17 @@ async def test_answer_when_the_very_dialog_stands_then_its_key_is_typed_and_the_
         lines = [(one.text, one.good) for one in (await engine.do(ReadEvents())).lines if one.what is What.ROW]
         assert (f"in the list: {done.sentence}", True) in lines
         assert (f"in the list: {other.sentence}", False) in lines
+
+
+async def test_zero_presses_the_dialogs_own_no(comm_home):
+    async with engine_on(comm_home) as engine:
+        row = await started(engine, project(comm_home), ASKS)
+        dialog = await asked(engine, row)
+        assert not (await engine.do(AnswerDialog(row, "0", ("Allow Edit?", *dialog.lines[1:])))).good
+        assert (await engine.do(AnswerDialog(row, "0", dialog.lines))).sentence == "Answered “No” in api: Allow Bash?"
+        async with asyncio.timeout(DEADLINE_S):
+            while "chosen 2" not in await shown(engine, row):  # noqa: ASYNC110  (a fact of another process)
+                await asyncio.sleep(0.02)
 
 
 async def test_row_commands_when_nothing_is_hosted_here_then_they_say_why(comm_home: Path) -> None:

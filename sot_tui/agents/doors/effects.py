@@ -11,21 +11,40 @@ DENY, CHOICE = "deny", "choice"
 NO_NUMBER = 0
 """The number that refuses every request."""
 
-_DENY = re.compile(r"(no|deny|reject|decline|cancel|quit|exit|don.t (allow|trust))\b", re.IGNORECASE)
-_MODE = re.compile(r"\bmode\b|accept.edits|all edits|bypass|autopilot", re.IGNORECASE)
+_DENY = re.compile(
+    r"(no|deny|reject|decline|cancel|quit|exit|back to|continue without|(don.t|do not) (allow|trust|use))\b",
+    re.IGNORECASE,
+)
+_MODE = re.compile(r"\bmode\b|(accept|approve).edits|all edits|bypass|autopilot", re.IGNORECASE)
 _LASTING = re.compile(r"always|don.t ask|\bsession\b|\btrust\b|remember|permanent|future", re.IGNORECASE)
 _ALLOW = re.compile(r"(yes|allow|approve|accept|proceed)\b", re.IGNORECASE)
+_ONCE = re.compile(
+    _ALLOW.pattern + r"(,? (proceed|(allow |just this )?once|this time))?( \(\w+\))?( {2}.*)?", re.IGNORECASE
+)
+"""A plain Yes, perhaps followed by its shortcut or by a column with its description."""
 
 
 def effect_of_label(label: str) -> str:
-    """Return the effect of an option that is known only by its label, as in a dialog read from a screen."""
+    """Return the effect of an option by its label alone. A Yes with unknown conditions counts as lasting."""
     if _DENY.match(label):
         return DENY
     if _MODE.search(label):
         return CHANGE_MODE
     if _LASTING.search(label):
         return ALLOW_LASTING
-    return ALLOW_ONCE if _ALLOW.match(label) else CHOICE
+    if _ALLOW.match(label):
+        return ALLOW_ONCE if _ONCE.fullmatch(label) else ALLOW_LASTING
+    return CHOICE
+
+
+def effect_in_dialog(kind: str, label: str) -> str:
+    """Return the effect of an option in a dialog of a known kind, in which even a plain Yes may last."""
+    effect = effect_of_label(label)
+    if kind == "question":
+        return CHOICE
+    if kind == "plan" and effect not in {DENY, CHOICE}:
+        return CHANGE_MODE
+    return ALLOW_LASTING if kind in {"trust", "api-key", "mcp"} and effect != DENY else effect
 
 
 def needs_confirmation(effect: str) -> bool:

@@ -43,6 +43,8 @@ class RowDialog(FaultResult):
     """What each key answers, where the dialog has no numbers of its own."""
     cut: bool = False
     """The row's own terminal has no room for all of it."""
+    effects: tuple[str, ...] = ()
+    """The effect of each key (`agents/doors/effects.py`); empty from an older engine."""
 
 
 @frozen
@@ -65,7 +67,7 @@ class AnswerDialog(Command[Outcome], name="answer_dialog", access=USER_ONLY, if_
 
     row: str
     key: str
-    """`1` to `9`."""
+    """`1` to `9`, or `0` to refuse."""
     seen: tuple[str, ...]
     """`RowDialog.lines` as they stood before the person."""
 

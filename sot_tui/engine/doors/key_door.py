@@ -29,7 +29,8 @@ async def read(dialogs: Dialogs, rows: Rows, fleet: Fleet, now: float) -> dict[s
             return None
         name, kind = needs.id_of(row.id, found.since, seen.lines), row.screen.kind or row.report.kind or "dialog"
         labels = seen.labels[: len(seen.keys)]
-        return Request(name, row.id, needs.KEYS, found.since or 0.0, kind, found.summary, seen.lines, labels)
+        since = found.since or 0.0
+        return Request(name, row.id, needs.KEYS, since, kind, found.summary, seen.lines, labels, effects=seen.effects)
 
     lines = rules.lines(fleet)
     return {one.handle: asked for one, asked in zip(lines, await asyncio.gather(*map(of, lines)), strict=True) if asked}

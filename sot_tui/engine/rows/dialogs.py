@@ -1,9 +1,8 @@
-"""A row's dialog, read for a person and answered by one: an answer goes only to the dialog that the person saw whole.
+"""Reads and answers the dialog on a terminal's screen. An answer goes only to the dialog that the user saw.
 
-A screen is read twice before it is believed, and again before each key; what is not the very same is refused with the
-reason. A dialog that has no room in its terminal is read and answered in a taller one, which then gets its size back.
-Answers to one row are given one after the other, and the next one waits until the dialog is gone, so that a key pressed
-twice never answers what comes after it.
+The screen must be the same in two reads, and is read again before each key. A dialog that does not fit is read and
+answered in a taller terminal, which then gets its size back. Answers to one terminal are serialised, and each waits
+until the dialog has changed, so that a key pressed twice never answers the next dialog.
 """
 
 from __future__ import annotations
@@ -15,6 +14,8 @@ from operator import ne
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
+from sot_tui.agents.doors.effects import NO_NUMBER
+from sot_tui.base.errors import Refused
 from sot_tui.engine.client import AnswerDialog, Outcome, RowDialog
 from sot_tui.engine.rows import lane_wire
 from sot_tui.engine.rows.lane_client import Lane, LaneGone
@@ -38,7 +39,8 @@ DRAW_SECS = 1.5
 NONE_SHOWN = "no number key answers this; answer in its terminal"
 """Why a row that is blocked cannot be answered from here."""
 
-CHANGED = "that question is no longer on its screen; nothing was typed"
+_REFUSE_KEY = str(NO_NUMBER)
+CHANGED = "too late: that question is no longer on its screen; nothing was typed"
 CUT = "the agent does not show all of the question at once; answer in its terminal"
 _DRAWN = "its screen is still changing; try again"
 
@@ -55,7 +57,7 @@ class Dialogs:
         seen = await self.offer(rows, key, whole=whole)
         if isinstance(seen, str):
             return RowDialog(fault=seen)
-        return RowDialog(seen.lines, seen.keys, "", () if seen.numbered else seen.labels, seen.cut)
+        return RowDialog(seen.lines, seen.keys, "", () if seen.numbered else seen.labels, seen.cut, seen.effects)
 
     async def offer(self, rows: Rows, key: str, *, whole: bool) -> Offer | str:
         """Return the same with all of its answers, or why there is none."""
@@ -68,44 +70,59 @@ class Dialogs:
         except LaneGone as gone:
             return gone.sentence
 
-    async def answer(self, rows: Rows, asked: AnswerDialog) -> Outcome:
-        """Give an answer in a row, if it still shows the dialog that the person saw."""
-        row, lane = rows.find(asked.row), _lane(rows, asked.row)
+    async def answer(self, rows: Rows, command: AnswerDialog) -> Outcome:
+        """Give an answer, if the terminal still shows the dialog that the user saw."""
+        row, lane = rows.find(command.row), _lane(rows, command.row)
         if row is None:
-            return Outcome(good=False, sentence=f"there is no row {asked.row}; nothing was typed")
+            return Outcome(good=False, sentence=f"there is no row {command.row}; nothing was typed")
         try:
-            given = f"{CHANGED} ({lane})" if isinstance(lane, str) else await self._given(row.id, lane, asked)
-        except LaneGone as gone:
-            given = gone.sentence
-        if isinstance(given, str):
-            return Outcome(good=False, sentence=f"{row.label}: {given}")
-        choice = int(asked.key) - 1
-        did = f"Answered “{given.labels[choice]}” in"
-        about = "finish your answer in its terminal" if given.needs_more(choice) else asked.seen[0].strip()
-        return Outcome(good=True, sentence=f"{did} {row.label}: {about}")
+            if isinstance(lane, str):
+                raise Refused(f"{CHANGED} ({lane})")  # noqa: TRY301
+            offer = await self._type_answer(row.id, lane, command)
+        except (LaneGone, Refused) as error:
+            return Outcome(good=False, sentence=f"{row.label}: {error.sentence}")
+        choice = _choice_of(offer, command.key)
+        label = "Esc" if choice is None else offer.labels[choice]
+        goes_on = choice is not None and offer.needs_more(choice)
+        about = "finish your answer in its terminal" if goes_on else command.seen[0].strip()
+        return Outcome(good=True, sentence=f"Answered “{label}” in {row.label}: {about}")
 
-    async def _given(self, row: str, lane: Lane, asked: AnswerDialog) -> Offer | str:
-        """Press the keys of an answer; return the dialog that took it, or why none did."""
-        async with self._shown(row, lane, whole=True) as seen:
-            if isinstance(seen, str):
-                return f"{CHANGED} ({seen})"
-            if seen.cut or seen.lines != asked.seen:
-                return CUT if seen.cut else CHANGED
-            if asked.key not in seen.keys:
-                return f"its dialog has no option {asked.key}; nothing was typed"
-            choice, now = int(asked.key) - 1, seen
-            for _ in seen.labels:
-                key, gives = now.next_key(choice)
-                if refused := await lane.keys([Key(key.removeprefix("shift+"), shift=key.startswith("shift+"))]):
-                    return refused
-                await self._until(lane, partial(ne, now))
-                if gives:
-                    return seen
-                after = await _twice(lane)
-                if isinstance(after, str) or after == now or (after.matter, after.labels) != (seen.matter, seen.labels):
-                    break
-                now = after
-            return "its dialog did not follow the arrow keys; no answer was given"
+    async def _type_answer(self, row: str, lane: Lane, command: AnswerDialog) -> Offer:
+        """Press the keys of an answer and return the dialog that took it. Raises Refused if none did."""
+        if command.key == _REFUSE_KEY:  # refusing is safe even if a part of the dialog is out of sight
+            async with self._shown(row, lane, whole=False) as offer:
+                if isinstance(offer, Offer) and offer.lines == command.seen:
+                    await self._choose(lane, offer, None if offer.cut else offer.refusal)
+                    return offer._replace(labels=()) if offer.cut else offer
+        async with self._shown(row, lane, whole=True) as offer:
+            if isinstance(offer, str):
+                raise Refused(f"{CHANGED} ({offer})")
+            if offer.cut or offer.lines != command.seen:
+                raise Refused(CUT if offer.cut else CHANGED)
+            if command.key not in {*offer.keys, _REFUSE_KEY}:
+                raise Refused(f"its dialog has no option {command.key}; nothing was typed")
+            await self._choose(lane, offer, _choice_of(offer, command.key))
+            return offer
+
+    async def _choose(self, lane: Lane, offer: Offer, choice: int | None) -> None:
+        """Move to an option and take it, or press Esc for None. Raises Refused if the dialog does not follow."""
+        current = offer
+        for _ in offer.labels:
+            key, is_last = ("escape", True) if choice is None else current.next_key(choice)
+            if reason := await lane.keys([Key(key.removeprefix("shift+"), shift=key.startswith("shift+"))]):
+                raise Refused(reason)
+            await self._until(lane, partial(ne, current))
+            if is_last:
+                return
+            moved = await _twice(lane)
+            if (
+                isinstance(moved, str)
+                or moved == current
+                or (moved.matter, moved.labels) != (offer.matter, offer.labels)
+            ):
+                break
+            current = moved
+        raise Refused("its dialog did not follow the arrow keys; no answer was given")
 
     @asynccontextmanager
     async def _shown(self, row: str, lane: Lane, *, whole: bool) -> AsyncIterator[Offer | str]:
@@ -133,6 +150,10 @@ class Dialogs:
         with suppress(LaneGone):  # an answer may end the agent
             while self._clock.monotonic() < deadline and not is_so(await _once(lane)):  # noqa: ASYNC110  (another process)
                 await asyncio.sleep(AGAIN_SECS / 3)
+
+
+def _choice_of(offer: Offer, key: str) -> int | None:
+    return offer.refusal if key == _REFUSE_KEY else int(key) - 1
 
 
 def _lane(rows: Rows, key: str) -> Lane | str:

@@ -125,3 +125,44 @@ def test_question_when_it_has_boxes_to_tick_then_an_answer_is_known_not_to_end_i
     asked = ("Which? (select all that apply)", "1. [ ] Red", "2. Skip", "⇆ tab  ↑↓ select  enter toggle  esc dismiss")
     offer = offered("before", *(f"  ┃  {line}" for line in asked))
     assert (offer.needs_more(0), offer.needs_more(1)) == (True, False)
+
+
+@pytest.mark.parametrize(
+    ("file", "effects", "refusal"),
+    [
+        ("dialogs/claude-tall", "allow lasting mode deny", 3),
+        ("dialogs/codex-tall", "allow lasting deny", None),
+        ("dialogs/copilot", "allow lasting deny", None),
+        ("dialogs/gemini", "allow lasting deny", None),
+        ("dialogs/opencode", "allow lasting deny", 2),
+        ("recordings/claude-2.1.332-api-key-dialog-80x24", "lasting deny", 1),
+        ("recordings/claude-2.1.332-trust-dialog-80x24", "deny lasting", 0),
+        ("recordings/claude-2.1.332-permission-edit-80x24", "allow mode deny", 2),
+        ("recordings/claude-2.1.358-permission-auto-mode-off-120x40", "deny allow", 0),
+        ("recordings/claude-2.1.358-auto-mode-check-dialog-120x40", "mode mode deny", 2),
+        ("recordings/claude-2.1.358-plan-approval-80x24", "mode mode choice", None),
+        ("recordings/claude-2.1.358-question-80x24", "choice choice choice choice", None),
+        ("recordings/codex-0.177.3-trust-dialog-80x24", "lasting deny", 1),
+    ],
+)
+def test_recorded_dialog_has_the_right_effects_and_refusal(file, effects, refusal):
+    offer = choices.offered(end_of(f"{file}.cast").screen)
+    assert (offer.effects, offer.refusal) == (tuple(effects.split()), refusal)
+
+
+def test_yes_with_unknown_conditions_needs_confirmation_and_a_remembered_no_is_not_the_refusal():
+    options = ("❯ 1. Yes, and grant", "  2. Allow for this file", "  3. No, and don't ask again", "  4. No")
+    offer = offered(RULE, "Allow it?", *options)
+    assert (offer.effects, offer.refusal) == (("lasting", "lasting", "deny", "deny"), 3)
+
+
+def test_codex_plan_menu_is_a_plan_whose_yes_changes_the_mode():
+    options = ("› 1. Yes, implement this plan  Switch to Default", "  2. No, stay in Plan mode     Continue planning")
+    offer = offered("• Proposed Plan", "  Implement this plan?", "", *options, "", "  enter select · esc back")
+    assert (offer.kind, offer.effects, offer.refusal) == ("plan", ("mode", "deny"), 1)
+
+
+def test_multi_select_that_enter_would_submit_is_ticked_with_space():
+    hints = " ↑/↓ select · space toggle · enter accept · ctrl+d decline · esc to cancel"
+    offer = offered(RULE, " Which?", "", " ❯ • Red", "   • Blue", "", hints)
+    assert (offer.next_key(0), offer.needs_more(0), offer.refusal) == (("space", True), True, None)
