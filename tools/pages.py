@@ -2,7 +2,8 @@
 """Write the pages that are made of the product's own tables, so that the two never disagree.
 
 docs/config.md is made of the settings in sot_tui/base/config.py, docs/keys.md of the actions in
-sot_tui/screens/actions.py, docs/commands.md of what each command says of itself with --help.
+sot_tui/screens/actions.py, docs/commands.md of what each command says of itself with --help. In docs/wire.md, only the
+table of window commands is generated.
 
 tools/pages.py            write them
 tools/pages.py --check    write nothing; fail when one is not what its table says
@@ -11,12 +12,15 @@ tools/pages.py --check    write nothing; fail when one is not what its table say
 from __future__ import annotations
 
 import argparse
+import re
 import sys
+from dataclasses import MISSING, fields
 from importlib import import_module
 from pathlib import Path
 
 from sot_tui import cli, sotd
 from sot_tui.base.config import KEYS, Key, Kind
+from sot_tui.engine.client import COMMANDS
 from sot_tui.screens import actions
 
 DOCS = Path(__file__).resolve().parents[1] / "docs"
@@ -151,7 +155,18 @@ def commands() -> str:
     )
 
 
-PAGES = {"commands.md": commands, "config.md": settings, "keys.md": keys}
+def wire() -> str:
+    """Return docs/wire.md with the current rows in its table of window commands."""
+    head, rows = "| Command | Access | Fields |\n|---|---|---|\n", ""
+    for name, kind in sorted(COMMANDS.items()):
+        sent = (field for field in fields(kind) if field.name != "asker")  # type: ignore[arg-type]
+        names = ", ".join(f"`{field.name}`{'' if field.default is MISSING else '?'}" for field in sent)
+        rows += f"| `{name}` | {kind.spec.access.value} | {names} |\n"
+    before, after = (DOCS / "wire.md").read_text(encoding="utf-8").split(head)
+    return before + head + rows + re.sub(r"\A(\|.*\n)*", "", after)
+
+
+PAGES = {"commands.md": commands, "config.md": settings, "keys.md": keys, "wire.md": wire}
 
 
 def main() -> int:

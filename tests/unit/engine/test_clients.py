@@ -12,7 +12,7 @@ import pytest
 from sot_tui.base.clock import stamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import Home
-from sot_tui.engine import next_fleet, socket_client
+from sot_tui.engine import commands, next_fleet, socket_client
 from sot_tui.engine.client import (
     Broadcast,
     ClearDone,
@@ -28,6 +28,7 @@ from sot_tui.engine.client import (
     LookAtLocks,
     NotLive,
     OpenMail,
+    Origin,
     Outcome,
     ReadEvents,
     ReadLetter,
@@ -37,12 +38,15 @@ from sot_tui.engine.client import (
     Search,
     Send,
     SetAside,
+    SetAway,
     TakeUp,
+    Via,
     What,
 )
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import LockPhase, Reading, Stance
+from tests.caller import burst
 from tests.screens.real import DEADLINE_SECS, entry, hold_lock, kill, put
 
 if TYPE_CHECKING:
@@ -124,7 +128,9 @@ async def test_fleet_when_it_changes_then_it_is_told_and_the_engine_s_very_own(
         assert at.client.fleet.registry.reading is Reading.PRESENT
         put(comm_home, bob=DONE, anna=None)
         await until(lambda: "bob" in at.client.fleet.agents, "the newcomer")
-        await until(lambda: next_fleet._seen(at.client.fleet) == next_fleet._seen(at.engine.fleet), "the very same")
+        await until(
+            lambda: next_fleet._visible(at.client.fleet) == next_fleet._visible(at.engine.fleet), "the very same"
+        )
         assert list(at.client.fleet.agents) == list(at.engine.fleet.agents)
         assert "anna" not in at.client.fleet.agents
         assert told == sorted(told) != []
@@ -323,3 +329,32 @@ async def test_window_when_the_engine_is_of_another_make_then_is_not_let_in(comm
             assert said.why.startswith(why), said
             assert not said.yet
     pool.close()
+
+
+async def test_origin_when_a_command_arrives_then_its_handler_knows_the_way_and_the_process(
+    comm_home, kind, pool, monkeypatch
+):
+    origins = []
+
+    async def record(context, _command):
+        origins.append(context.origin)
+        return Outcome(good=True)
+
+    monkeypatch.setitem(commands.HANDLERS, DropDraft, commands.Handler(record, None, rescan=False))
+    async with client_of(kind, put(comm_home), pool) as at:
+        await at.client.do(DropDraft("slot"))
+        await burst(at.engine.server.site.path, "tui.do", {"command": "drop_draft", "fields": {"slot": "slot"}})
+    window = Origin(Via.HOST) if kind == "local" else Origin(Via.WINDOW, os.getpid())
+    assert origins == [window, Origin(Via.SOCKET, os.getpid())]
+
+
+async def test_caller_when_it_is_turned_away_then_the_log_names_it_and_nothing_is_done(comm_home):
+    async with Engine(put(comm_home), environ(), tick_s=0.1, no_person=lambda *_: "it runs below claude") as engine:
+        await until(engine.serving.is_set, "the socket")
+        request = {"command": SetAway.spec.name, "fields": {"away": True}}
+        assert (await burst(engine.server.site.path, "tui.do", request))["code"] == "not_a_person"
+        (line,) = (
+            line for line in (await engine.do(ReadEvents())).lines if line.what is What.OPERATOR and not line.good
+        )
+        assert str(os.getpid()) in line.text
+        assert not engine.fleet.away

@@ -48,7 +48,9 @@ async def test_seat_when_it_is_the_first_then_hosts_and_the_second_is_its_client
         await until(lambda: second.fleet.operator in second.fleet.agents, "the join")
         assert (await second.do(ClearDone("anna"))).good
         assert "done" not in entry(home, "anna")
-        await until(lambda: next_fleet._seen(first.fleet) == next_fleet._seen(second.fleet), "the very same fleet")
+        await until(
+            lambda: next_fleet._visible(first.fleet) == next_fleet._visible(second.fleet), "the very same fleet"
+        )
         lines = (await second.do(ReadEvents())).lines
         assert sum(line.what is What.OPERATOR for line in lines) == 1
         told: list[None] = []
