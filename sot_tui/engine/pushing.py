@@ -95,6 +95,7 @@ class Pusher:
         self._gate = quiet_queue.gate_of(home, environ, self._base)
         self.sender = sender.Sender.sharing(home, self._base, target, self.host)
         self.budget = Budget(home, self._base, self.sender)
+        self._send = partial(self._gate.send, self._post)
         self.switch: switch.Switch | None = None
         self.switched = asyncio.Event()
         """Set when answers from away were switched on or off."""
@@ -128,10 +129,8 @@ class Pusher:
         def nothing(_line: str) -> None:
             """Say nothing: what a rehearsal prints, and a log that could not be written, is nobody's here."""
 
-        served = delivery.served(
-            self._home, self._environ, self._base, self.host, self.sender.delivers, self._gate, say=nothing, warn=log
-        )
-        channel = served.channel._replace(has_buttons=self._has_buttons, post=self._post)
+        served = delivery.served(self._home, self._environ, self._base, self.host, self._send, say=nothing, warn=log)
+        channel = served.channel._replace(has_buttons=self._has_buttons)
         serving = server.Server(channel, log, cancel=served.cancel, drain_secs=DRAIN_SECS)
         work = asyncio.ensure_future(self._listens.run(partial(serving.serve, listening.listener)))
         try:
@@ -183,10 +182,8 @@ class Pusher:
     def _has_buttons(self, event: events.Event) -> bool:
         return self._with_buttons and event.session_id in unhooked_needs.waiting_sessions(self._fleet())
 
-    def _post(self, notice: Notice) -> str:
-        if self._with_buttons:
-            return self.budget.post(notice)
-        return "" if self.sender.delivers(notice) else decision_log.NOT_SENT
+    def _post(self, notice: Notice) -> decision_log.Sent:
+        return self.budget.post(notice) if self._with_buttons else self.sender.send(notice)
 
     def is_quiet_for_needs(self) -> bool:
         """Tell whether quiet hours hold needs back now; it reads the settings."""
@@ -198,9 +195,9 @@ class Pusher:
 
         def send() -> bool:
             is_on = agreed == switch.read(self._home, self._environ, self.sender.target)
-            came = "" if is_on and self.sender.send(notice, actions).delivered else decision_log.NOT_SENT
-            decision_log.append_own(self._home, self._base, about, notice._replace(body=""), came)
-            return not came
+            sent = self.sender.send(notice, actions) if is_on else decision_log.Sent(delivered=False)
+            decision_log.append_own(self._home, self._base, about, notice._replace(body=""), sent)
+            return sent.delivered
 
         return await self._works.run(send)
 
@@ -323,20 +320,20 @@ class Pusher:
         if push is None or self._over:
             return None
         self._keep(engine_pushes.begun(book, push))
-        came = decision_log.HELD_BACK if self._gate.keep(push.notice) else self._post(push.notice)
-        if came == decision_log.NOT_SENT:
-            after = engine_pushes.failed(self._opened(), push, self._home.clock.now())
-        else:
+        if (sent := self._send(push.notice)).delivered or sent.postponed:
             after = engine_pushes.settled(self._opened(), push)
-        logged = decision_log.append_own(self._home, self._base, push.about, push.notice, came, push.key)
+        else:
+            after = engine_pushes.failed(self._opened(), push, self._home.clock.now())
+        logged = decision_log.append_own(self._home, self._base, push.about, push.notice, sent, push.key)
         self._book = after  # in any case: what was sent is not sent again while the disk fails
         if not self._over:
             self._keep(after)
-        return "" if logged else f"{engine_pushes.REASONS[push.about]}{came}: the decision log could not be written"
+        reason = engine_pushes.REASONS[push.about] + sent.log_suffix
+        return "" if logged else f"{reason}: the decision log could not be written"
 
     def _release(self) -> None:
         try:
-            released = self._gate.release(self.host, self.sender.delivers)
+            released = self._gate.release(self.host, self.sender.send)
             if self.switch and not self._gate.is_quiet():
                 self.budget.release(self.host)
         except OSError as error:

@@ -39,6 +39,23 @@ _EXCLUSIVE_AT_ONCE = 2 | 4
 """flock(2)'s operation, the same on Linux and macOS; the module fcntl is loaded by the seam."""
 
 
+class Sent(NamedTuple):
+    """The outcome of one push."""
+
+    delivered: bool
+    status: int = 0
+    """What the server answered last; 0 when nothing was heard."""
+    held: bool = False
+    """Whether nothing was tried, because the server had asked for patience."""
+    postponed: str = ""
+    """`HELD_BACK` or `OVER_LIMIT` if the push was kept for a digest."""
+
+    @property
+    def log_suffix(self) -> str:
+        """The end of the reason in the log."""
+        return "" if self.delivered else self.postponed or NOT_SENT
+
+
 class Entry(NamedTuple):
     """One decision."""
 
@@ -69,13 +86,12 @@ def append(home: Home, base: str, event: Event, entry: Entry) -> bool:
     return True
 
 
-def append_own(home: Home, base: str, about: str, notice: Notice, came: str = "", key: str = "") -> bool:
+def append_own(home: Home, base: str, about: str, notice: Notice, sent: Sent, key: str = "") -> bool:
     """Append what came of a push that no hook asked for, and tell whether that was possible."""
     from sot_tui.notify import decide, engine_pushes  # noqa: PLC0415  (a hook has none of its own)
 
-    entry = Entry(
-        decide.SEND, engine_pushes.REASONS[about] + came, notice.urgency or decide.INFO, notice.title, notice.body
-    )
+    reason = engine_pushes.REASONS[about] + sent.log_suffix
+    entry = Entry(decide.SEND, reason, notice.urgency or decide.INFO, notice.title, notice.body)
     return append(home, base, engine_pushes.as_event(about, key), entry)
 
 

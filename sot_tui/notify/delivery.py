@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import decide, decision_log, event as events, push_wording
-from sot_tui.notify.decision_log import HELD_BACK, NOT_SENT, REHEARSAL, Entry
+from sot_tui.notify.decision_log import REHEARSAL, Entry, Sent
 from sot_tui.notify.push_wording import BAD_CONFIGURATION, NO_COMPOSER, Words
 
 if TYPE_CHECKING:
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
     from sot_tui.notify.decide import Decision, Notice
     from sot_tui.notify.event import Event
-    from sot_tui.notify.quiet_queue import Gate
     from sot_tui.notify.socket_lines import Frame
 
 FALLBACK = "fallback"
@@ -40,20 +39,16 @@ class Channel(NamedTuple):
     """The state folder, where the decision log lies."""
     host: str
     """This machine's short name."""
-    send: Callable[[Notice], bool] | None
-    """Sends a push and tells whether it was delivered; None when this process only rehearses."""
+    send: Callable[[Notice], Sent] | None
+    """Sends a push or keeps it for a digest; None when this process only rehearses."""
     say: Callable[[str], None]
     """Prints one line of a rehearsal."""
     warn: Callable[[str], None]
     """Prints one line of narration."""
     words: Callable[[Event], Words] | None = None
     """Finds the label and composes; None where that is not done."""
-    keep: Callable[[Notice], bool] | None = None
-    """Keeps a push back within quiet hours and tells whether it did; None where there are none."""
     has_buttons: Callable[[Event], bool] | None = None
     """Tells whether the engine pushes this need itself."""
-    post: Callable[[Notice], str] | None = None
-    """Sends in place of `send`, or holds back; returns what the log adds."""
 
 
 class Served(NamedTuple):
@@ -64,13 +59,12 @@ class Served(NamedTuple):
     """Ends what composes; None where nothing does."""
 
 
-def served(  # noqa: PLR0913  (what differs between those who serve)
+def served(
     home: Home,
     environ: Mapping[str, str],
     base: str,
     host: str,
-    send: Callable[[Notice], bool] | None,
-    gate: Gate,
+    send: Callable[[Notice], Sent] | None,
     *,
     say: Callable[[str], None],
     warn: Callable[[str], None],
@@ -81,7 +75,7 @@ def served(  # noqa: PLR0913  (what differs between those who serve)
     model = composer.configured(environ)
     writer = None if model is None else composer.Composer(model, environ, home.clock)
     words = composer.words_by(writer, labels.Labels(home, base))
-    channel = Channel(home, base, host, send, say, warn, words, gate.keep)
+    channel = Channel(home, base, host, send, say, warn, words)
     return Served(channel, writer.cancel if writer else None)
 
 
@@ -99,15 +93,11 @@ def deliver(channel: Channel, frame: Frame) -> bool:
     notice = push_wording.notice(event, decision.urgency, frame.workspace, channel.host, words.label, words.body)
     if channel.send is None or is_dry:
         channel.say(f"DRY RUN: [{notice.urgency}] {notice.title} — {notice.body}\n")
-        came = ""
-    elif channel.keep is not None and channel.keep(notice):
-        came = HELD_BACK
-    elif channel.post is not None:
-        came = channel.post(notice)
+        sent = Sent(delivered=True)
     else:
-        came = "" if channel.send(notice) else NOT_SENT
-    _log(channel, event, _entry(event, decision, notice, words, came)._replace(dry_run=is_dry))
-    return came != NOT_SENT
+        sent = channel.send(notice)
+    _log(channel, event, _entry(event, decision, notice, words, sent.log_suffix)._replace(dry_run=is_dry))
+    return sent.delivered or bool(sent.postponed)
 
 
 def _words(channel: Channel, event: Event, *, is_dry: bool) -> Words:

@@ -14,6 +14,7 @@ from sot_tui.base import config, jsonline, paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import decision_log, quiet
 from sot_tui.notify.decide import Notice
+from sot_tui.notify.decision_log import Sent
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -59,9 +60,10 @@ class Gate:
         """Tell whether the hours are quiet now."""
         return quiet.is_quiet(self.hours(), quiet.minute_of(self._home.clock.now()))
 
-    def keep(self, notice: Notice) -> bool:
-        """Keep a push back if it comes within the quiet hours, and tell whether it was."""
-        return self.holds(notice.urgency) and self.hold(notice)
+    def send(self, post: Callable[[Notice], Sent], notice: Notice) -> Sent:
+        """Send a push through `post`, or keep it for the digest during quiet hours."""
+        is_kept = self.holds(notice.urgency) and self.hold(notice)
+        return Sent(delivered=False, postponed=decision_log.HELD_BACK) if is_kept else post(notice)
 
     def holds(self, urgency: str) -> bool:
         """Tell whether pushes of this urgency are kept back now."""
@@ -89,7 +91,7 @@ class Gate:
         except OSError:
             return None
 
-    def release(self, host: str, send: Callable[[Notice], bool], about: str = "") -> Released | None:
+    def release(self, host: str, send: Callable[[Notice], Sent], about: str = "") -> Released | None:
         """Send one digest of what was held back, if the quiet hours are over; None when there is nothing to tell.
 
         Raises the OSError of a file that cannot be read: what is in it is not known to be nothing.
@@ -104,14 +106,12 @@ class Gate:
             if not notices:
                 return None
             told = quiet.digest(notices, host, about and "by the server's limit")
-            delivered = send(told)
-            if delivered:
+            if (sent := send(told)).delivered:
                 self._home.disk.unlink(self.path)
             from sot_tui.notify import engine_pushes  # noqa: PLC0415  (most hooks that deliver by themselves tell of nothing)
 
-            came = "" if delivered else decision_log.NOT_SENT
-            decision_log.append_own(self._home, self._base, about or engine_pushes.DIGEST, told, came)
-            return Released(len(notices), told, delivered)
+            decision_log.append_own(self._home, self._base, about or engine_pushes.DIGEST, told, sent)
+            return Released(len(notices), told, sent.delivered)
         finally:
             self._home.disk.close(lock)
 

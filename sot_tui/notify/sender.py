@@ -12,11 +12,12 @@ import os
 from base64 import b64encode
 from contextlib import suppress
 from threading import Lock, Thread
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 from urllib.parse import SplitResult, unquote, urlsplit
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.notify.decide import BLOCKED, DONE, WARNING
+from sot_tui.notify.decision_log import Sent
 from sot_tui.notify.proxies import proxy_for
 from sot_tui.notify.rate_limit import Pause, PauseFile
 
@@ -42,16 +43,6 @@ _OTHER_TAG = "white_check_mark"
 _SUCCESS_BELOW = 300
 _TOO_MANY = 429
 _FAULT_FROM = 500
-
-
-class Sent(NamedTuple):
-    """The outcome of one delivery."""
-
-    delivered: bool
-    status: int = 0
-    """What the server answered last; 0 when nothing was heard."""
-    held: bool = False
-    """Whether nothing was tried, because the server had asked for patience."""
 
 
 class Sender:
@@ -86,10 +77,6 @@ class Sender:
             self._clock.sleep(RETRY_SECS)
             status = self._attempt(notice, actions, deadline)
         return Sent(0 < status < _SUCCESS_BELOW, status)
-
-    def delivers(self, notice: Notice) -> bool:
-        """Send one push and tell whether the topic took it."""
-        return self.send(notice).delivered
 
     def pause(self) -> Pause:
         """Return the newest pause that this process or another has recorded."""

@@ -178,9 +178,9 @@ def _deliver_here(home: Home, options: Options, target: Target | None, frame: Fr
     from sot_tui.notify import quiet_queue  # noqa: PLC0415  (a rehearsal holds nothing back)
     from sot_tui.notify.sender import Sender  # noqa: PLC0415
 
-    send = Sender.sharing(home, base, target, host).delivers
+    send = Sender.sharing(home, base, target, host).send
     gate = quiet_queue.gate_of(home, os.environ, base)
-    deliver(Channel(home, base, host, send, say, tell, keep=gate.keep), frame)
+    deliver(Channel(home, base, host, lambda notice: gate.send(send, notice), say, tell), frame)
     with suppress(OSError):  # what cannot be read now is told by whoever can
         gate.release(host, send)
 

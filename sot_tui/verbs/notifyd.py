@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from threading import Event
 
     from sot_tui.notify.decide import Notice
+    from sot_tui.notify.decision_log import Sent
     from sot_tui.notify.quiet_queue import Gate
     from sot_tui.notify.settings import Target
 
@@ -67,9 +68,11 @@ def _serve(home: Home, base: str, target: Target | None) -> int:
     from sot_tui.notify.sender import Sender  # noqa: PLC0415
 
     host = settings.host(home)
-    send = None if target is None else Sender.sharing(home, base, target, host).delivers
+    send = None if target is None else Sender.sharing(home, base, target, host).send
     gate = quiet_queue.gate_of(home, os.environ, base)
-    served = delivery.served(home, os.environ, base, host, send, gate, say=say, warn=tell)
+    served = delivery.served(
+        home, os.environ, base, host, send and (lambda it: gate.send(send, it)), say=say, warn=tell
+    )
     channel = served.channel._replace(has_buttons=lambda event: _has_buttons(home, target, event.session_id))
     serving = server.Server(channel, tell, cancel=served.cancel)
     serving.stop_at(signal.SIGTERM, signal.SIGINT)
@@ -91,7 +94,7 @@ def _serve(home: Home, base: str, target: Target | None) -> int:
     return Exit.OK
 
 
-def _release(gate: Gate, host: str, send: Callable[[Notice], bool], over: Event) -> None:
+def _release(gate: Gate, host: str, send: Callable[[Notice], Sent], over: Event) -> None:
     """Send the digest of what quiet hours held back, each time they are over, until this daemon is."""
     from sot_tui.notify import engine_pushes, quiet_queue  # noqa: PLC0415  (as above)
 

@@ -33,6 +33,7 @@ from sot_tui.notify import (
     settings,
 )
 from sot_tui.notify.decide import Notice
+from sot_tui.notify.decision_log import Sent
 from tests.notify.pieces import PI_TURN, fields, line
 from tests.notify.running import ACCEPTED, DUPLICATE, PATIENT, Notifyd
 from tests.notify.test_quiet import around_now, settings as set_up
@@ -462,7 +463,7 @@ async def test_decisions_when_the_engine_only_looks_then_they_are_told_there_too
         await until(one.decisions.is_set, "the first look at the log")
         assert one.fleet.stance is not Stance.HOST
         notice = Notice("T", "b", "info")
-        assert decision_log.append_own(home, base, engine_pushes.MAIL, notice)
+        assert decision_log.append_own(home, base, engine_pushes.MAIL, notice, Sent(delivered=True))
         await until_said(one, "“T” was sent (mail to the operator)")
 
 

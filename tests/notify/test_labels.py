@@ -16,6 +16,7 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import Home, home_here
 from sot_tui.notify import delivery, labels
 from sot_tui.notify.composer import Composer, words_by
+from sot_tui.notify.decision_log import Sent
 from sot_tui.notify.delivery import Channel
 from sot_tui.notify.labels import Labels, Plan, Unavailable, digest
 from sot_tui.notify.push_wording import Words
@@ -287,9 +288,9 @@ class Pushes:
         words = words_by(composer, Labels(home_here(), str(base)))
         self.channel = Channel(home_here(), str(base), "earth", self.send, print, print, words)
 
-    def send(self, notice: Notice) -> bool:
+    def send(self, notice: Notice) -> Sent:
         self.sent.append(notice)
-        return True
+        return Sent(delivered=True)
 
     def tell(self, event: Event) -> tuple[str, str, dict[str, str]]:
         """Return title and body of the push, and what the log says of it."""

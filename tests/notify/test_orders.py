@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from sot_tui.notify.decide import Notice
+    from sot_tui.notify.decision_log import Sent
     from sot_tui.notify.event import Event
     from tests.notify.ntfy import Ntfy
 
@@ -47,9 +48,9 @@ class Pushing(Daemon):
         self.sender = sender(topic)
         super().__init__(folder)
 
-    def send(self, notice: Notice) -> bool:
+    def send(self, notice: Notice) -> Sent:
         self.while_sending()
-        return self.sender.send(notice).delivered
+        return self.sender.send(notice)
 
 
 def sender(topic: Ntfy) -> Sender:
@@ -283,7 +284,7 @@ class Order:
         assert said == wanted, event
         if lost or said not in {ACCEPTED, DUPLICATE}:
             inline, said_here = sender(self.topic), list[str]()
-            send = lambda notice: inline.send(notice).delivered  # noqa: E731  (as the command has it)
+            send = inline.send
             delivery.deliver(
                 Channel(home_here(), f"{self.room}/base", "earth", send, said_here.append, said_here.append), frame
             )

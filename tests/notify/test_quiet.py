@@ -15,6 +15,7 @@ import pytest
 from sot_tui.comm.home import Home, home_here
 from sot_tui.notify import decision_log, delivery, quiet, quiet_queue
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, Notice
+from sot_tui.notify.decision_log import Sent
 from sot_tui.notify.quiet import Hours
 from sot_tui.notify.socket_lines import Frame
 from sot_tui.verbs import notifyd
@@ -42,12 +43,12 @@ def settings(text: str) -> None:
     folder.joinpath("tui.toml").write_text(text)
 
 
-def taking(sent: list[Notice]) -> Callable[[Notice], bool]:
+def taking(sent: list[Notice]) -> Callable[[Notice], Sent]:
     """Return a topic that takes everything, into a list."""
 
-    def send(notice: Notice) -> bool:
+    def send(notice: Notice) -> Sent:
         sent.append(notice)
-        return True
+        return Sent(delivered=True)
 
     return send
 
@@ -117,13 +118,13 @@ def test_kept_when_the_hours_end_then_one_digest_tells_all_and_nothing_is_left(r
     hours = Hours(minute, (minute + 10) % 1440, blocked_passes=False)
     gate = quiet_queue.Gate(home, str(room / "base"), hours)
     sent: list[Notice] = []
-    assert gate.keep(TURN)
-    assert gate.keep(NEED)
+    assert gate.send(taking([]), TURN).postponed
+    assert gate.send(taking([]), NEED).postponed
     assert gate.release("box", taking(sent)) is None
     again = quiet_queue.Gate(home, str(room / "base"), hours)  # as after a restart
     assert again.count() == 2
     clock.sleep(600)
-    assert not again.keep(TURN)
+    assert not again.send(taking([]), TURN).postponed
     released = again.release("box", taking(sent))
     assert released is not None
     assert (released.told, released.delivered) == (2, True)
@@ -137,16 +138,16 @@ def test_kept_when_the_digest_is_not_delivered_then_it_stays_and_a_torn_line_spo
     minute = quiet.minute_of(time.time())
     folder = str(room / "base")
     keeping = quiet_queue.Gate(home, folder, Hours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False))
-    assert keeping.keep(TURN)
+    assert keeping.send(taking([]), TURN).postponed
     with open(keeping.path, "ab") as file:
         file.write(b'{"title":"torn')
-    assert keeping.keep(NEED)
+    assert keeping.send(taking([]), NEED).postponed
     telling = quiet_queue.Gate(home, folder, None)
-    refused = telling.release("box", lambda _notice: False)
+    refused = telling.release("box", lambda _notice: Sent(delivered=False))
     assert refused is not None
     assert not refused.delivered
     assert telling.count() == 2
-    told = telling.release("box", lambda _notice: True)
+    told = telling.release("box", lambda _notice: Sent(delivered=True))
     assert told is not None
     assert told.notice == quiet.digest([TURN, NEED], "box")
 
@@ -154,19 +155,21 @@ def test_kept_when_the_digest_is_not_delivered_then_it_stays_and_a_torn_line_spo
 def test_digest_when_two_tell_at_once_then_one_does(room: Path) -> None:
     home, folder = Home(str(room / "comm")), str(room / "base")
     minute = quiet.minute_of(time.time())
-    assert quiet_queue.Gate(home, folder, Hours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)).keep(
-        TURN
+    assert (
+        quiet_queue.Gate(home, folder, Hours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False))
+        .send(taking([]), TURN)
+        .postponed
     )
     sending, may_end = threading.Event(), threading.Event()
 
-    def slow(_notice: Notice) -> bool:
+    def slow(_notice: Notice) -> Sent:
         sending.set()
-        return may_end.wait(DEADLINE_SECS)
+        return Sent(may_end.wait(DEADLINE_SECS))
 
     first = threading.Thread(target=quiet_queue.Gate(home, folder, None).release, args=("box", slow))
     first.start()
     assert sending.wait(DEADLINE_SECS)
-    assert quiet_queue.Gate(home, folder, None).release("box", lambda _notice: True) is None
+    assert quiet_queue.Gate(home, folder, None).release("box", lambda _notice: Sent(delivered=True)) is None
     may_end.set()
     first.join()
     assert quiet_queue.Gate(home, folder, None).count() == 0
@@ -181,7 +184,7 @@ def test_push_when_it_cannot_be_kept_then_it_is_sent(room: Path) -> None:
         home, str(room / "base"), Hours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
     )
     sent: list[Notice] = []
-    channel = delivery.Channel(home, str(room / "state"), "box", taking(sent), print, print, keep=gate.keep)
+    channel = delivery.Channel(home, str(room / "state"), "box", lambda it: gate.send(taking(sent), it), print, print)
     assert delivery.deliver(channel, Frame(PI_TURN, "earth:3", False))
     assert [one.urgency for one in sent] == [DONE]
 
@@ -257,9 +260,9 @@ def test_digest_when_the_topic_refuses_it_then_a_daemon_asks_ever_more_rarely_un
     home, folder, minute = home_here(), str(room / "base"), quiet.minute_of(home_here().clock.now())
     hours = Hours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
     answers = [False, False, False, True]
-    assert quiet_queue.Gate(home, folder, hours).keep(TURN)
+    assert quiet_queue.Gate(home, folder, hours).send(taking([]), TURN).postponed
     over = Waits(6)
-    notifyd._release(quiet_queue.Gate(home, folder, None), "box", lambda _: answers.pop(0), cast("Event", over))
+    notifyd._release(quiet_queue.Gate(home, folder, None), "box", lambda _: Sent(answers.pop(0)), cast("Event", over))
     assert over.pauses == [0.0, 30.0, 60.0, 120.0, *[quiet_queue.RELEASE_SECS] * 3]
     assert answers == []
 

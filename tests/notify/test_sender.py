@@ -41,7 +41,7 @@ def channel(base: Path, **more: object) -> Channel:
         "home": home_here(),
         "base": str(base),
         "host": "earth",
-        "send": bool,
+        "send": lambda _: Sent(delivered=True),
         "say": str,
         "warn": str,
     }
@@ -80,7 +80,7 @@ def test_push_when_an_event_is_sent_then_its_words_and_urgency_reach_the_topic(
     topic: Ntfy, tmp_path: Path, event: Event, title: str, body: str, priority: str, tags: str
 ) -> None:
     sends = sender(topic)
-    over = channel(tmp_path, send=lambda notice: sends.send(notice).delivered)
+    over = channel(tmp_path, send=sends.send)
     assert delivery.deliver(over, Frame(event._replace(cwd="/home/user/project"), "earth:3"))
     (got,) = topic.got
     assert (got.headers["title"], got.body) == (title, body)
@@ -89,7 +89,7 @@ def test_push_when_an_event_is_sent_then_its_words_and_urgency_reach_the_topic(
 
 def test_push_when_a_composed_body_is_long_then_it_fits_and_ends_in_an_ellipsis(topic: Ntfy, tmp_path: Path) -> None:
     sends = sender(topic)
-    over = channel(tmp_path, send=lambda notice: sends.send(notice).delivered, words=lambda _: Words(body="完" * 100))
+    over = channel(tmp_path, send=sends.send, words=lambda _: Words(body="完" * 100))
     assert delivery.deliver(over, Frame(PI_TURN, ""))
     assert topic.bodies == ["完" * 65 + "…"]
     assert len(topic.bodies[0].encode()) <= 200
@@ -102,9 +102,7 @@ def test_send_when_the_connection_breaks_twice_then_two_attempts_and_no_secret_i
     topic.script = [0, 0]
     url = topic.url.replace("//", "//SECRETUSER:SECRETWORD@").replace("/topic", "/SECRETTOPIC")
     sends = Sender(Target(url, "SECRETTOKEN"), "earth", JumpingClock())
-    delivered = delivery.deliver(
-        channel(tmp_path, send=lambda notice: sends.send(notice).delivered), Frame(PI_TURN, "")
-    )
+    delivered = delivery.deliver(channel(tmp_path, send=sends.send), Frame(PI_TURN, ""))
     assert not delivered
     assert len(topic.got) == 2
     (line,) = logged(tmp_path)

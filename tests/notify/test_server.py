@@ -16,6 +16,7 @@ import pytest
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import Home, home_here
 from sot_tui.notify import client, server as servers, socket_lines as frames
+from sot_tui.notify.decision_log import Sent
 from sot_tui.notify.delivery import Channel
 from sot_tui.notify.push_wording import Words
 from sot_tui.notify.server import CannotListen, Server
@@ -59,10 +60,10 @@ class Daemon:
     def serve(self) -> None:
         self.fault = self.server.serve(self.listening.listener)
 
-    def send(self, notice: Notice) -> bool:
+    def send(self, notice: Notice) -> Sent:
         self.while_sending()
         self.sent.append(notice)
-        return self.delivers
+        return Sent(self.delivers)
 
     def end(self) -> None:
         self.server.stop()

@@ -37,7 +37,7 @@ def topic(monkeypatch):
 
 def test_push_when_a_proxy_is_set_then_it_goes_through_it_within_the_size_limit(topic, monkeypatch):
     monkeypatch.setenv("HTTP_PROXY", f"ann:p%40@{urlsplit(topic.url).netloc}")
-    assert Sender(Target("http://u:p@push.invalid/t", ""), "").delivers(NOTICE._replace(body="ä" * 3000))
+    assert Sender(Target("http://u:p@push.invalid/t", ""), "").send(NOTICE._replace(body="ä" * 3000)).delivered
     (got,) = topic.got
     assert (got.path, got.headers["host"], got.body) == ("http://push.invalid/t", "push.invalid", "ä" * 2047)
     assert got.headers["proxy-authorization"] == "Basic YW5uOnBA"
@@ -84,11 +84,11 @@ def test_push_when_each_hook_is_refused_for_an_hour_then_few_requests_and_succes
     shared = PauseFile(home_here(), str(tmp_path), target)
     topic.script = [429] * 6
     for _ in range(360):
-        assert not Sender(target, "", clock, shared).delivers(NOTICE)
+        assert not Sender(target, "", clock, shared).send(NOTICE).delivered
         clock.pass_(10)
     assert len(topic.got) == 6
     clock.pass_(3600)
-    assert Sender(target, "", clock, shared).delivers(NOTICE)
+    assert Sender(target, "", clock, shared).send(NOTICE).delivered
     assert shared.read() == Pause()
 
 

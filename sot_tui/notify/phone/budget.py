@@ -9,8 +9,9 @@ from __future__ import annotations
 from threading import Lock
 from typing import TYPE_CHECKING
 
-from sot_tui.notify import decision_log, engine_pushes
+from sot_tui.notify import engine_pushes
 from sot_tui.notify.decide import BLOCKED
+from sot_tui.notify.decision_log import OVER_LIMIT, Sent
 from sot_tui.notify.quiet_queue import Gate
 
 if TYPE_CHECKING:
@@ -48,18 +49,16 @@ class Budget:
             self._left, self._today = self._left - 1, self._today + 1
             return True
 
-    def post(self, notice: Notice) -> str:
-        """Send a push or keep it for the digest; return what the decision log adds."""
-        if self.spend(need=notice.urgency == BLOCKED):
-            if self._sender.delivers(notice):
-                return ""
-            if not self._sender.pause().refusals:
-                return decision_log.NOT_SENT
-        return decision_log.OVER_LIMIT if self._held.hold(notice) else decision_log.NOT_SENT
+    def post(self, notice: Notice) -> Sent:
+        """Send a push, or keep it for the digest if the server's limit leaves no room."""
+        sent = self._sender.send(notice) if self.spend(need=notice.urgency == BLOCKED) else None
+        if sent and (sent.delivered or not self._sender.pause().refusals):
+            return sent
+        return Sent(delivered=False, postponed=OVER_LIMIT if self._held.hold(notice) else "")
 
     def release(self, host: str) -> None:
         """Send the digest, if there is one and room for it; raises OSError."""
         now, apart = self._clock.now(), HOUR_SECS if self._today >= DAILY else DIGEST_SECS
         if abs(now - self._digest_at) >= apart and self._held.count() and self.spend(need=False, digest=True):
             self._digest_at = now
-            self._held.release(host, self._sender.delivers, engine_pushes.LIMITED)
+            self._held.release(host, self._sender.send, engine_pushes.LIMITED)

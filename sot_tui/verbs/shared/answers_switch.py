@@ -76,7 +76,7 @@ def _switch_on(home: Home, target: settings.Target | None, *, share_login: bool)
     paths.make_own_state(home.disk, os.environ)
     path = switch.file(os.environ)
     stored_format.write(home.disk, f"{path}.{home.procs.pid()}", path, on._asdict())
-    decision_log.append_own(home, base, engine_pushes.TEST, notice)  # the daemon follows this log, and looks again
+    decision_log.append_own(home, base, engine_pushes.TEST, notice, sent)  # makes the daemon look again
     answer(powers)
 
 
