@@ -39,7 +39,8 @@ class Weight(NamedTuple):
 LIGHT = frozenset({"base", "comm", "wire", "agents", "session", "fleet", "work", "hooks", "setup", "history"})
 
 ROOMS = {
-    **dict.fromkeys(sorted(LIGHT), Weight(HEAVY | DEAR, LIGHT, standard_library_only=True)),
+    **dict.fromkeys(sorted(LIGHT - {"setup"}), Weight(HEAVY | DEAR, LIGHT, standard_library_only=True)),
+    "setup": Weight(HEAVY | DEAR, LIGHT | {"notify"}, standard_library_only=True),
     "verbs": Weight(HEAVY | DEAR, LIGHT | {"notify", "verbs"}, standard_library_only=True),
     "wake": Weight(SCREEN | {"asyncio", "socket"}, LIGHT | {"wake"}),
     "notify": Weight(SCREEN, LIGHT | {"notify"}),

@@ -12,7 +12,7 @@ def crash_findings(capfd):
     return [finding for finding in json.loads(capfd.readouterr().out)["findings"] if finding["what"] == "crash"]
 
 
-def test_doctor_when_the_dashboard_crashed_then_it_names_the_log_and_warns_for_a_week(comm_home, capfd):
+def test_doctor_when_the_dashboard_crashed_then_it_names_the_log_and_warns_for_a_week(capfd):
     assert crash_findings(capfd) == []
     crash_log.report(os.environ, ZeroDivisionError())
     (recent,) = crash_findings(capfd)
