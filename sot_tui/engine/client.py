@@ -1,8 +1,8 @@
-"""What a screen knows of the engine: the newest fleet, a notice that it changed, and commands with their outcomes.
+"""The engine as a screen sees it: the newest fleet, change notifications, and commands with their results.
 
-Everything that crosses here is a frozen value, so that the same screens can be served by an engine in another process.
-A notice carries no payload: whoever cares reads `fleet`, the newest there is. An outcome that can happen on a good day
-(a refused send, a busy inbox, a lock that another writer cleared) is a value; the protocol fixes its wording.
+Only frozen values cross this interface, so an engine in another process can serve the same screens. A notification
+carries no data: a listener reads `fleet`. An expected failure, such as a refused send or a busy inbox, is a result and
+not an exception. Everything in `engine/asks/` is exported from here.
 """
 
 from __future__ import annotations
@@ -33,60 +33,60 @@ _T = TypeVar("_T")
 
 
 class Viewer(Protocol):
-    """A row's live terminal: what it shows, and what a person does at it. What is asked of one that is gone raises."""
+    """A row's live terminal: its screen and its input. Requests raise once the terminal is gone."""
 
     @property
     def has_ended(self) -> bool:
-        """Tell whether the row said that its run is over."""
+        """Tell whether the row has reported the end of its run."""
         ...
 
     @property
     def why_closed(self) -> str:
-        """Return why nothing more comes; empty while something may."""
+        """Return why the connection is closed; empty while it is open."""
         ...
 
     async def status(self) -> RowStatus:
-        """Return how the row stands."""
+        """Return the row's status."""
         ...
 
     async def snapshot(self) -> Snapshot:
-        """Return what its terminal shows."""
+        """Return the current screen."""
         ...
 
     async def history(self, start: int, count: int) -> History:
-        """Return rows that were scrolled off."""
+        """Return lines of the scrollback."""
         ...
 
     def on_changed(self, changed: Callable[[], None]) -> None:
-        """Have `changed` called when there is another screen than the last one that was asked for."""
+        """Call `changed` when the screen differs from the last snapshot."""
         ...
 
     def on_copied(self, copied: Callable[[str], None]) -> None:
-        """Have `copied` called with each text that the program wants on the clipboard."""
+        """Call `copied` with each text that the program puts on the clipboard."""
         ...
 
     def on_closed(self, closed: Callable[[], None]) -> None:
-        """Have `closed` called when nothing more comes."""
+        """Call `closed` when the connection ends."""
         ...
 
     async def keys(self, pressed: Iterable[Key]) -> str:
-        """Press keys; return why not."""
+        """Send keys; return the error, if any."""
         ...
 
     async def mouse(self, mouse: Mouse) -> str:
-        """Do what a mouse does; return why not."""
+        """Send a mouse event; return the error, if any."""
         ...
 
     async def paste(self, text: str) -> str:
-        """Paste a text of any length; return why not."""
+        """Paste a text of any length; return the error, if any."""
         ...
 
     async def resize(self, columns: int, lines: int, who: str = "") -> str:
-        """Give the terminal a size; return why not."""
+        """Resize the terminal; return the error, if any."""
         ...
 
     async def close(self) -> None:
-        """Look no more; the row goes on."""
+        """Disconnect; the row keeps running."""
         ...
 
 
@@ -97,13 +97,13 @@ class NotLive:
     sentence: str
     """Why, or how its last run ended."""
     screen: Screen | None = None
-    """What its terminal showed last, when that was kept."""
+    """Its last screen, if that was saved."""
     ended: float | None = None
     """When its last run ended; None when that is not known."""
 
 
 class Client(Protocol):
-    """One engine, from the side of a screen."""
+    """The interface through which a screen uses an engine."""
 
     @property
     def fleet(self) -> Fleet:
@@ -111,19 +111,19 @@ class Client(Protocol):
         ...
 
     def now(self) -> float:
-        """Return the moment that ages are taken against."""
+        """Return the engine's current time, for computing ages."""
         ...
 
     def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
-        """Have `changed` called after each visible change; return what ends that."""
+        """Call `changed` after each visible change; return a function that unsubscribes."""
         ...
 
     async def do(self, command: Command[_T]) -> _T:
-        """Carry out a command and return its outcome."""
+        """Run a command and return its result."""
         ...
 
     async def viewer(self, row: str) -> Viewer | NotLive:
-        """Open the live terminal of a row of this box, by the row's id."""
+        """Open the live terminal of a row on this machine, by its id."""
         ...
 
 

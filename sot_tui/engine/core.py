@@ -1,7 +1,6 @@
-"""What the duties and the commands of one engine share: the newest fleet, the threads, and the rest of our own writes.
+"""The state that an engine's services and command handlers share: the fleet, the event log and the worker threads.
 
-Whatever happens is told here as an event. It makes the next fleet, a line of the event log where it is worth one, and
-is passed on to whoever listens. No duty keeps a picture of its own.
+The fleet changes only through `update` and `tell`, and no service keeps a copy of its own.
 """
 
 from __future__ import annotations
@@ -27,37 +26,37 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 LEAVE_SECS = 3.0
-"""Seconds that the end of the engine waits for a write under way."""
+"""How long a stopping engine waits for a write in progress."""
 _EXECUTORS = ("registry", "look", "count", "inbox", "send", "search", "desk", "watch", "log", "sessions", "prompts")
 
 
 class Core:
-    """The middle of one engine; all of it is used from the event loop."""
+    """The shared state of one engine. Use it only from the event loop."""
 
     def __init__(self, home: Home, environ: Mapping[str, str], begun: Fleet) -> None:
         self.home, self.environ = home, environ
         self.fleet = begun
-        """The newest fleet; `tell` makes the next one."""
+        """The newest fleet; `update` and `tell` replace it."""
         self.journal, self.log_hint = Journal(), asyncio.Event()
         self.look_hint = asyncio.Event()
-        """Set when the comm home is to be looked at now, and not at the next tick."""
+        """Set to read the comm home now rather than at the next tick."""
         self.may_write = asyncio.Event()
-        """Set unless our own writes of the registry rest."""
+        """Set unless our own registry writes are paused."""
         self.may_write.set()
         self.joining = asyncio.Lock()
-        """Held while the person joins: the list may show their entry before the join is over."""
-        self._resting = self._writing = 0
+        """Held while the user joins: the list may show their entry before the join has finished."""
+        self._pauses = self._writing = 0
         self._listeners: list[Callable[[], None]] = []
         self._executors = {name: Executor(name) for name in _EXECUTORS}
 
     async def close(self) -> None:
-        """Let a write under way come to its end."""
+        """Wait for writes in progress."""
         await asyncio.gather(*(executor.close(LEAVE_SECS) for executor in self._executors.values()))
 
     # -- what happens ------------------------------------------------------------------------------------------------
 
     def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
-        """Have `changed` called after each visible change; return what ends that."""
+        """Call `changed` after each visible change; return a function that unsubscribes."""
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 
@@ -67,13 +66,13 @@ class Core:
 
     def tell(self, event: Event) -> None:
         """Apply an event to the fleet, log it if it is worth a line, and call the listeners after a visible change."""
-        if isinstance(event, Mended) and not self.fleet.faults:  # every duty says so after every round
+        if isinstance(event, Mended) and not self.fleet.faults:  # every service reports this after every round
             return
         before, after = self.fleet, fold(self.fleet, event)
-        said = event_log.told(before, event, after)
-        if said is not None:
+        line = event_log.told(before, event, after)
+        if line is not None:
             at = event.at if isinstance(event, Happened) else None
-            self.journal.add(said, self.home.clock.now() if at is None else at)
+            self.journal.add(line, self.home.clock.now() if at is None else at)
             after = fold(after, Updated({"events": self.journal.last}))
             self.log_hint.set()
         self.fleet = after
@@ -88,11 +87,11 @@ class Core:
         return self._executors[name]
 
     async def run(self, executor: str, function: Callable[[], T]) -> T:
-        """Return what a function returns that touches the disk, in the named thread."""
+        """Run a blocking function in the named thread."""
         return await self._executors[executor].run(function)
 
     async def written(self, write: str, function: Callable[[], T]) -> T:
-        """Return what a write of the registry returns; tell it when the write cleared a dead holder's lock."""
+        """Run a registry write. If it reclaims a dead holder's lock, log that under the description `write`."""
         cleared: list[Record] = []
 
         def work() -> T:
@@ -106,14 +105,14 @@ class Core:
             return await self.run("registry", work)
         finally:
             self._writing -= 1
-            self._tell_cleared(cleared, write)
+            self._log_reclaimed(cleared, write)
 
     def tell_other_clearings(self) -> None:
-        """Tell whose locks any other write has cleared; not during one of `written`, which tells its own by name."""
+        """Log the locks that other writes have reclaimed, unless `written` is running and will log its own."""
         if not self._writing:
-            self._tell_cleared(registry_lock.reclaimed(), "a write of our own")
+            self._log_reclaimed(registry_lock.reclaimed(), "a write of our own")
 
-    def _tell_cleared(self, holders: list[Record], write: str) -> None:
+    def _log_reclaimed(self, holders: list[Record], write: str) -> None:
         for holder in holders:
             words = f"the registry lock of {holder.name} pid {holder.pid} was cleared by {write}"
             self.tell(Happened(What.LOCK, words))
@@ -124,9 +123,9 @@ class Core:
             pass
 
     def rest(self, *, rest: bool) -> None:
-        """Let our own writes of the registry rest while any dialog wants them to."""
-        self._resting = max(0, self._resting + (1 if rest else -1))
-        if self._resting:
+        """Pause or resume our own registry writes. Pauses are counted, since several dialogs may be open."""
+        self._pauses = max(0, self._pauses + (1 if rest else -1))
+        if self._pauses:
             self.may_write.clear()
         else:
             self.may_write.set()

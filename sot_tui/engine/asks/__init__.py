@@ -1,1 +1,1 @@
-"""The commands that a window can give and their outcomes, by subject; `engine.client` exports them all."""
+"""The commands that a window can send and their results, by subject. `engine.client` exports them all."""

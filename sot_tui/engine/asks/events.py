@@ -10,46 +10,46 @@ from sot_tui.engine.asks.frozen_dataclass import frozen
 
 
 class What(Enum):
-    """What a line of the event log is about; the value is the word in the line."""
+    """The topic of an event log line; the value is the word in the line."""
 
     ENGINE = "engine"
-    """The engine itself: it began, it took the duties over, it only looks, it takes the hooks' pushes."""
+    """The engine started, took over, became read-only, or began to serve the hooks' pushes."""
     OPERATOR = "operator"
-    """The person's own handle: joined, a stamp that failed."""
+    """The user's own handle: a join, or a failed stamp."""
     REGISTRY = "registry"
-    """The registry could not be read, or can again; an entry was removed."""
+    """The registry became unreadable or readable again, or an entry was removed."""
     LOCK = "lock"
-    """A lock was seen wedged, came free, was reclaimed."""
+    """A lock was stuck, became free or was reclaimed."""
     MAIL = "mail"
-    """Mail that was filed from here, or was not."""
+    """A message was sent from here, or could not be."""
     DONE = "done"
-    """A `done` was cleared, or was not."""
+    """A finished turn was marked as seen, or could not be."""
     ASIDE = "aside"
-    """A need was set aside, or taken back."""
+    """A need was snoozed, or its snooze ended."""
     ROW = "row"
-    """A row was made, adopted, resumed, given up, has ended; its handle's stamp failed."""
+    """A row was created, adopted, resumed, abandoned or ended, or its handle's stamp failed."""
     ANSWER = "answer"
     """A request of an agent was answered."""
     WAKE = "wake"
-    """A row was woken, or was not for a minute; a dialog of a row was stamped."""
+    """A row was woken or could not be for a minute, or its dialog was stamped."""
     WIRE = "wire"
-    """The control socket: mail that could not be filed for a client, a client that was turned away or dropped."""
+    """The control socket: a client's message could not be filed, or a client was refused or dropped."""
     PUSH = "push"
     """A push was sent, held back or not delivered, for a hook or by the engine itself."""
     UNPUSHED = "unpushed"
-    """A hook's event was worth no push."""
+    """A hook's event did not call for a push."""
     NOTICE = "notice"
-    """Words for every window, which somebody had shown and which are nobody's mail (`relay send --all`)."""
+    """A notice for every window, which is not mail (`relay send --all`)."""
     DUTY = "duty"
-    """A duty failed, is tried again, works again; the watch began anew."""
+    """A service failed, was restarted or recovered, or the file watch began again."""
 
 
 @dataclass(frozen=True, slots=True)
 class Happening:
-    """One line of the event log: something the engine did or decided. Its text may quote foreign text."""
+    """One line of the event log. Its text may quote untrusted text."""
 
     number: int
-    """Its place in the log of this engine, from 1."""
+    """Its position in this engine's log, from 1."""
     at: float
     what: What
     text: str
@@ -63,11 +63,11 @@ class Events(Result):
 
     lines: tuple[Happening, ...]
     file: str = ""
-    """Where each line also stands; empty where nothing is written."""
+    """The path of the log file; empty if this engine writes none."""
 
 
 @frozen
 class ReadEvents(Command[Events], name="read_events", access=READS):
-    """Bring the lines of the event log behind one of them, as far as they are still in memory; 0 brings all."""
+    """Return the lines after the given number that are still in memory; 0 returns all."""
 
     after: int = 0

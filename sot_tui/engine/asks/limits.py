@@ -14,7 +14,7 @@ class ContinueLimited(
     """Prompt every interrupted or limited agent of this machine to continue, unless its limit still holds."""
 
     early: bool = False
-    """Those too."""
+    """Also prompt those whose limit still holds."""
     only: str = ""
     """The key of the one line to continue; empty for all."""
 
@@ -23,7 +23,7 @@ class ContinueLimited(
 class ChangeAccount(
     FromProcess, Command[Outcome], name="change_account", access=USER_ONLY, if_refused="nothing was changed"
 ):
-    """Run a row again under another account, in the conversation it had."""
+    """Restart a row under another account, in the same conversation."""
 
     row: str
     account: str

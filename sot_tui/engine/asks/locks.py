@@ -1,4 +1,4 @@
-"""Commands that look at the locks and clear a dead one."""
+"""Commands that inspect the locks and clear a dead one."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 @frozen
 class LookAtLock(Command[LockState], name="look_at_lock", access=READS):
-    """Look at the registry lock now; takes nothing."""
+    """Inspect the registry lock without taking it."""
 
     def failed(self, why: str) -> LockState:
         """Raise Refused: a lock's state has no field for a failure."""
@@ -26,7 +26,7 @@ class LookAtLock(Command[LockState], name="look_at_lock", access=READS):
 
 @frozen
 class Locks(Result):
-    """Every lock of the comm home, as one look found it."""
+    """The state of every lock in the comm home."""
 
     registry: LockState
     markers: Markers
@@ -35,14 +35,14 @@ class Locks(Result):
 
 @frozen
 class LookAtLocks(Command[Locks], name="look_at_locks", access=READS):
-    """Look at the registry lock, its reclaim markers and the inbox locks now; takes nothing."""
+    """Inspect the registry lock, its reclaim markers and the inbox locks without taking any."""
 
 
 @frozen
 class RestWrites(Command[Outcome], name="rest_writes", access=WRITES):
-    """Let the engine's own registry writes rest, or go on: a recover dialog is open, or closed.
+    """Pause the engine's own registry writes while a recover dialog is open, or resume them.
 
-    Every writer reclaims a dead holder's lock by itself, the engine's stamp included; it should not race the person.
+    Every writer reclaims a dead holder's lock, including the engine's stamp, which must not race the user.
     """
 
     rest: bool
@@ -53,17 +53,17 @@ class RestWrites(Command[Outcome], name="rest_writes", access=WRITES):
 
 
 ANOTHER_WRITER = "another writer cleared it"
-"""What a person is told when the lock no longer names the holder that was looked at."""
+"""Shown when the lock no longer names the holder that the user saw."""
 
 
 class Recovery(Enum):
-    """What came of a recover."""
+    """The kinds of result of `Recover`."""
 
     CLEARED = "cleared"
     ANOTHER = ANOTHER_WRITER
     """The lock named someone else, or nobody, by the time the key was pressed or the settle was over."""
     REFUSED = "refused"
-    """Not proved dead, or it could not be cleared: the sentence says what to do."""
+    """The holder was not proved dead, or the lock could not be cleared. The sentence says what to do."""
 
 
 @frozen

@@ -13,7 +13,7 @@ from sot_tui.engine.asks.frozen_dataclass import frozen
 
 @frozen
 class Send(Command[Outcome], name="send", access=WRITES, if_refused="nothing was sent"):
-    """Send a message as the operator; the sentence is the one result line."""
+    """Send a message as the operator. The outcome's sentence is the protocol's result line."""
 
     to: str
     text: str
@@ -39,7 +39,7 @@ class Kind(Enum):
 
 
 class Known(Enum):
-    """A fact about a message that may not be known; what is not known is never shown as a no."""
+    """A fact about a message that may be unknown. Unknown is never shown as "no"."""
 
     YES = "yes"
     NO = "no"
@@ -48,7 +48,7 @@ class Known(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Letter:
-    """One whole line of an inbox: it is filed, or it would not be there. All of its text is foreign."""
+    """One complete line of an inbox. All of its text is untrusted."""
 
     line: int
     """Its number in the inbox, from 1."""
@@ -57,32 +57,32 @@ class Letter:
     to: str
     repo: str
     text: str
-    """Its beginning, at most `HEAD_CHARS` of it; `ReadLetter` brings more."""
+    """The first `HEAD_CHARS` characters; `ReadLetter` returns more."""
     at: str
-    """The stamp its sender wrote."""
+    """The timestamp that its sender wrote."""
     read: bool
-    """Whether the reader's cursor had passed it when it was looked at."""
+    """Whether the reader's cursor had passed it when the page was read."""
     inbox: str = ""
-    """The handle whose inbox it lies in."""
+    """The handle whose inbox holds it."""
     mark: str = ""
-    """`<crc>-<len>` of its line: the same number in a new or cut-back inbox is another message."""
+    """`<crc>-<len>` of its line. In a new or cut-back inbox, the same line number is another message."""
     chars: int = 0
-    """Characters of the whole text."""
+    """The length of the whole text."""
     opened: bool = False
-    """Whether the person has opened it: a mark of our own, which no session sees."""
+    """Whether the user has opened it. This is our own mark, which no session sees."""
     rung: Known = Known.UNKNOWN
     """Whether a wake was typed for it."""
 
     @property
     def whole(self) -> bool:
-        """Tell whether `text` is all of it."""
+        """Tell whether `text` is the whole message."""
         return self.chars <= len(self.text)
 
 
 HEAD_CHARS = 4000
 """Characters of a message that come with a page; most messages are shorter."""
 BODY_CHARS = 100_000
-"""Characters of a message that are brought to a screen at all; an editor gets it whole."""
+"""The most characters of a message that a screen shows; an editor gets all of it."""
 
 
 @frozen
@@ -92,28 +92,28 @@ class Page(Result):
     handle: str
     letters: tuple[Letter, ...] = ()
     total: int = 0
-    """Whole lines in the inbox."""
+    """The number of complete lines in the inbox."""
     batch: int = 0
-    """Names the batch that a poll read, for `Listed`; 0 when this was a peek or there was nothing new."""
+    """Identifies the batch that a poll read, for `Listed`; 0 after a peek or if nothing was new."""
     notes: tuple[str, ...] = ()
-    """What the reader must be told: a stepped-back cursor, a lock fault."""
+    """Warnings for the reader, such as a cursor that was moved back or a lock error."""
     busy: bool = False
     """The inbox is being written: try again, nothing was skipped."""
     fault: str = ""
-    """Why nothing could be read; empty when something was."""
+    """Why the inbox could not be read; empty on success."""
     waiting: tuple[int, ...] = ()
-    """Lines of messages to the person that a poll has listed before and nobody has opened, oldest first."""
+    """Line numbers of messages to the user that an earlier poll listed and that are still unopened, oldest first."""
 
 
 @frozen
 class OpenMail(Command[Page], name="open_mail", access=READS):
-    """Read an inbox. A peek moves no cursor; a poll, which only the operator's own inbox gets, names its batch."""
+    """Read an inbox. A peek moves no cursor. A poll, only of the operator's own inbox, also identifies its batch."""
 
     handle: str
     newest: int = 500
     poll: bool = False
     before: int = 0
-    """Peek at the lines before this one, instead of the newest of all."""
+    """Peek at the lines before this one, instead of the newest."""
 
     def failed(self, why: str) -> Page:
         """Return an empty page of that inbox."""
@@ -127,21 +127,21 @@ class Body(FaultResult):
     text: str = ""
     """At most `BODY_CHARS` of it."""
     chars: int = 0
-    """Characters of the whole."""
+    """The length of the whole text."""
     fault: str = ""
-    """Why there is no text; empty when there is."""
+    """Why it could not be read; empty on success."""
 
 
 @frozen
 class ReadLetter(Command[Body], name="read_letter", access=READS):
-    """Bring the text of a message of which only the beginning is known."""
+    """Return the text of a message that a page has cut short."""
 
     letter: Letter
 
 
 @frozen
 class MarkOpened(Command[Outcome], name="mark_opened", access=WRITES):
-    """The person has opened this message: our own mark, under the state root."""
+    """Record under the state root that the user has opened this message."""
 
     letter: Letter
 
@@ -152,24 +152,24 @@ class MarkOpened(Command[Outcome], name="mark_opened", access=WRITES):
 
 @frozen
 class Spot:
-    """How far a search has come: the inboxes that are left, the first of them up to a byte."""
+    """The position of a search: the remaining inboxes, and an offset in the first of them."""
 
     left: tuple[str, ...]
     end: int | None = None
-    """Where the next look into the first inbox ends; None is its end."""
+    """The byte at which the next read of the first inbox ends; None is the end of the file."""
     seen: int = 0
-    """Inboxes that were looked through."""
+    """How many inboxes have been searched."""
     hits: int = 0
     """Messages found in the first inbox so far."""
 
 
 @frozen
 class Found(Result):
-    """What a part of a search has found, newest first inside an inbox."""
+    """The hits of one step of a search, newest first within an inbox."""
 
     letters: tuple[Letter, ...] = ()
     next: Spot | None = None
-    """Where the search goes on; None when every inbox was looked through."""
+    """Where the search continues; None when it is complete."""
     notes: tuple[str, ...] = ()
     """Inboxes that could not be read, or that hold more than is shown."""
 
@@ -181,20 +181,20 @@ class Found(Result):
 
 @frozen
 class Search(Command[Found], name="search", access=READS):
-    """Look through a part of all inboxes; the same again with `Found.next` goes on. It moves nothing."""
+    """Run one step of a search through all inboxes; repeat with `Found.next` to continue. No cursor moves."""
 
     words: tuple[str, ...] = ()
-    """Each of them stands somewhere in the message, its sender, receiver or project; case does not matter."""
+    """Each must occur in the message, its sender, recipient or project, in any case."""
     sender: str = ""
     """Only messages of this sender."""
     owner: str = ""
-    """Only messages that lie in this handle's inbox, or that it sent."""
+    """Only messages in this handle's inbox, or sent by it."""
     spot: Spot | None = None
 
 
 @frozen
 class BroadcastDone(Result):
-    """What came of a broadcast."""
+    """The result of a broadcast."""
 
     good: bool
     sentence: str
@@ -202,7 +202,7 @@ class BroadcastDone(Result):
     failed: tuple[str, ...] = ()
     """The FAILED line of each handle that has no copy."""
     left: tuple[str, ...] = ()
-    """Those handles, in the same order; sending again is for them."""
+    """Those handles, in the same order, for another try."""
     reached: int = 0
     """How many have a copy now."""
 
@@ -213,7 +213,7 @@ class Broadcast(Command[BroadcastDone], name="broadcast", access=WRITES, if_refu
 
     text: str
     only: tuple[str, ...] = ()
-    """Those that an earlier try did not reach; empty means all."""
+    """The handles that an earlier try did not reach; empty means all."""
 
     def failed(self, why: str) -> BroadcastDone:
         """Return the protocol's FAILED line, and keep the recipients for another try."""
@@ -222,14 +222,14 @@ class Broadcast(Command[BroadcastDone], name="broadcast", access=WRITES, if_refu
 
 @frozen
 class KeptDraft:
-    """A message that is not filed yet, as it is kept under the state root."""
+    """An unsent message, as stored under the state root."""
 
     slot: str
-    """What it is the draft of; there is one for each."""
+    """Identifies the draft; a slot holds at most one."""
     to: str
     text: str
     about: str = ""
-    """What it answers, in one line; empty when it answers nothing."""
+    """The message that it replies to, in one line; empty if it is no reply."""
     refused: str = ""
     """The result of the last try; empty when none was made."""
     to_all: bool = False
@@ -237,16 +237,16 @@ class KeptDraft:
     left: tuple[str, ...] = ()
     """The handles that a broadcast has not reached; empty before the first try."""
     at: str = ""
-    """When it was last changed, as a stamp."""
+    """The timestamp of its last change."""
 
 
 @frozen
 class Drafts(Result):
-    """Every draft that is kept, the oldest first."""
+    """All saved drafts, oldest first."""
 
     drafts: tuple[KeptDraft, ...] = ()
     faults: tuple[str, ...] = ()
-    """What could not be read."""
+    """Errors in reading them."""
 
     @classmethod
     def failure(cls, why: str) -> Self:
@@ -256,12 +256,12 @@ class Drafts(Result):
 
 @frozen
 class LoadDrafts(Command[Drafts], name="load_drafts", access=READS):
-    """Bring the drafts that are kept."""
+    """Return the saved drafts."""
 
 
 @frozen
 class KeepDraft(Command[Outcome], name="keep_draft", access=WRITES):
-    """Keep a draft, in the place of the one of its slot."""
+    """Save a draft, replacing the one in its slot."""
 
     draft: KeptDraft
 
@@ -275,11 +275,11 @@ class DropDraft(Command[Outcome], name="drop_draft", access=WRITES):
 
 @frozen
 class Sheet(FaultResult):
-    """A private file that an editor is to be opened with."""
+    """A private file to open in an editor."""
 
     path: str = ""
     fault: str = ""
-    """Why there is none; empty when there is."""
+    """Why it could not be written; empty on success."""
 
 
 @frozen
@@ -292,14 +292,14 @@ class LayOut(Command[Sheet], name="lay_out", access=WRITES, if_refused="no file 
 
 @frozen
 class TakeUp(Command[Body], name="take_up", access=WRITES, if_refused=""):
-    """Read a sheet as the editor left it, and remove it."""
+    """Read the file that an editor has saved, and remove it."""
 
     sheet: Sheet
 
 
 @frozen
 class Listed(Command[Outcome], name="listed", access=WRITES):
-    """The whole batch of a poll stands on the screen: write the cursor, from the batch's own bytes."""
+    """Move the cursor past a poll's batch, now that all of it is on screen. The batch's own bytes determine it."""
 
     batch: int
 

@@ -1,4 +1,4 @@
-"""Commands that answer, clear or set aside what needs the person."""
+"""Commands that answer, clear or snooze the user's needs."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ from sot_tui.fleet.values import Request  # noqa: TC001  (the wire reads field t
 
 @frozen
 class ClearDone(Command[Outcome], name="clear_done", access=WRITES):
-    """A person viewed this line: clear its `done`, if it is an entry of this box (WRK-18)."""
+    """Mark an agent's finished turn as seen (WRK-18)."""
 
     handle: str
 
 
 @frozen
 class SetAside(Command[Outcome], name="set_aside", access=WRITES):
-    """Set the need of a handle aside until something about it changes, or take that back."""
+    """Snooze an agent's need until something about it changes, or end the snooze."""
 
     handle: str
     aside: bool = True
@@ -34,47 +34,47 @@ class RowDialog(FaultResult):
     """The dialog that a row's agent shows."""
 
     lines: tuple[str, ...] = ()
-    """What stands on its screen, without the box around it; empty when no dialog is known to be there."""
+    """Its text on the screen, without the frame; empty if no dialog was recognised."""
     keys: tuple[str, ...] = ()
     """The number keys of its options."""
     fault: str = ""
-    """Why none is known; empty when there is one."""
+    """Why no dialog was recognised; empty if one was."""
     labels: tuple[str, ...] = ()
     """What each key answers, where the dialog has no numbers of its own."""
     cut: bool = False
-    """The row's own terminal has no room for all of it."""
+    """The row's terminal is too small to show all of it."""
     effects: tuple[str, ...] = ()
     """The effect of each key (`agents/doors/effects.py`); empty from an older engine."""
 
 
 @frozen
 class ReadWholeDialog(Command[RowDialog], name="read_whole_dialog", access=READS):
-    """Bring all of a dialog that is cut: the row's terminal is made taller for a moment."""
+    """Return all of a dialog that is cut off, by making the row's terminal taller for a moment."""
 
     row: str
 
 
 @frozen
 class ReadDialog(Command[RowDialog], name="read_dialog", access=READS):
-    """Read a row's screen, and bring the dialog on it."""
+    """Return the dialog on a row's screen."""
 
     row: str
 
 
 @frozen
 class AnswerDialog(Command[Outcome], name="answer_dialog", access=USER_ONLY, if_refused="nothing was changed"):
-    """Give an answer in a row, if its screen still shows the very dialog that a person has seen."""
+    """Answer a row's dialog, provided that its screen still shows exactly what the user saw."""
 
     row: str
     key: str
     """`1` to `9`, or `0` to refuse."""
     seen: tuple[str, ...]
-    """`RowDialog.lines` as they stood before the person."""
+    """`RowDialog.lines` as the user saw them."""
 
 
 @frozen
 class AnswerNeed(Command[Outcome], name="answer_need", access=USER_ONLY, if_refused="nothing was answered"):
-    """Answer what waits under an id, by the numbers of its options or in words."""
+    """Answer the request with this id, by option numbers or in words."""
 
     id: str
     numbers: tuple[int, ...] = ()
@@ -97,6 +97,6 @@ class ReadScreens(Command[OnScreens], name="read_screens", access=READS):
 
 @frozen
 class SetAway(Command[Outcome], name="set_away", access=USER_ONLY):
-    """The person leaves, or is back."""
+    """Turn away mode on or off."""
 
     away: bool

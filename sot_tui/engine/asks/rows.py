@@ -1,4 +1,4 @@
-"""Commands that start, end and look at rows."""
+"""Commands that start, end and inspect rows."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from sot_tui.engine.asks.frozen_dataclass import frozen
 
 @frozen
 class RowDone(Result):
-    """What came of a wish for a row."""
+    """The result of starting a row."""
 
     good: bool
     sentence: str
     row: str = ""
     """The id of the row that was made."""
     code: str = ""
-    """What kind of refusal it was, as the wire calls it (docs/wire.md)."""
+    """The wire's code for the refusal (docs/wire.md)."""
     worktree: str = ""
     """The folder in the worktree that was made; it stays even if the row was refused."""
 
@@ -48,7 +48,7 @@ class CreateRow(FromProcess, Command[RowDone], name="create_row", access=WRITES,
     agent: str = catalog.DEFAULT.key
     """The key of an agent, or `none`: a shell, or `command`."""
     agent_name: str = ""
-    """A handle to give it; empty: the derived one for an agent, none for what is no agent."""
+    """Its handle. If empty, an agent gets the derived one, and anything else gets none."""
     task: str = ""
     account: str = ""
     command: tuple[str, ...] = ()
@@ -57,7 +57,7 @@ class CreateRow(FromProcess, Command[RowDone], name="create_row", access=WRITES,
     worktree: str = ""
     """The short name of a worktree to make first, and to start in."""
     past: Past | None = None
-    """A conversation to take up or to fork."""
+    """A conversation to resume or to fork."""
     instead_of: str = ""
     """With `past`: the row that the folder has already, which is ended and started in that conversation."""
     arguments: tuple[str, ...] = ()
@@ -87,7 +87,7 @@ class EndRow(Command[Outcome], name="end_row", access=WRITES, if_refused="nothin
 
 @frozen
 class ResumeRow(FromProcess, Command[Outcome], name="resume_row", access=WRITES, if_refused="nothing was changed"):
-    """Start the agent of a row that is over again, in the conversation it had."""
+    """Restart the agent of an ended row, in the same conversation."""
 
     row: str
     size: tuple[int, int] | None = None
@@ -95,7 +95,7 @@ class ResumeRow(FromProcess, Command[Outcome], name="resume_row", access=WRITES,
 
 @frozen
 class Line(Result):
-    """A command line, for a person to read."""
+    """A command line to show to the user."""
 
     text: str
     fault: str = ""
@@ -109,25 +109,25 @@ class Line(Result):
 
 @frozen
 class ResumeLine(FromProcess, Command[Line], name="resume_line", access=READS):
-    """Bring the command that `ResumeRow` would run."""
+    """Return the command line that `ResumeRow` would run."""
 
     row: str
 
 
 @frozen
 class Folders(FaultResult):
-    """Folders that a person may mean."""
+    """Suggestions for the form that starts an agent."""
 
     names: tuple[str, ...] = ()
-    """Those that begin with what was typed, whole paths in the order of their names; at most `FOLDERS_LIMIT`."""
+    """Absolute paths that begin with the typed prefix, sorted; at most `FOLDERS_LIMIT`."""
     recent: tuple[str, ...] = ()
-    """Projects of this box that sessions have joined from, the newest first, without those that have a row."""
+    """This machine's projects that sessions have joined from, newest first, except those that have a row."""
     accounts: tuple[str, ...] = ()
-    """The logins of this box that a row may have, `default` first."""
+    """The accounts that a row may use, `default` first."""
     fault: str = ""
-    """Why there is no folder; empty when there is."""
+    """Why the folders could not be listed; empty on success."""
     agents: tuple[tuple[str, str], ...] = ()
-    """Key and name of the agents that are installed here, or described by the person."""
+    """Key and name of each agent that is installed here or defined by the user."""
     project: str = ""
     """The root of the project, if what was typed is a folder."""
     in_git: bool = False
@@ -139,29 +139,29 @@ class Folders(FaultResult):
 
 @frozen
 class ListFolders(FromProcess, Command[Folders], name="list_folders", access=READS):
-    """Bring the folders whose path begins with what was typed, and the accounts; a `~` is the person's own folder."""
+    """Return the folders whose path begins with a prefix, and the accounts. `~` is the user's home."""
 
     prefix: str
 
 
 FOLDERS_LIMIT = 50
-"""Folders that are brought at once; who wants another one types on."""
+"""The most folders in one result; the user types more to narrow them down."""
 
 
 @frozen
 class FarScreen(FaultResult):
-    """What the terminal of a row on another box shows, as that box's daemon says."""
+    """The screen of a row on another machine, as that machine's daemon reports it."""
 
     lines: tuple[str, ...] = ()
-    """Its rows, as text. Foreign."""
+    """Its lines, as untrusted text."""
     fault: str = ""
-    """Why nothing is shown; empty when it was answered."""
+    """Why it could not be fetched; empty on success."""
 
 
 @frozen
 class LookElsewhere(Command[FarScreen], name="look_elsewhere", access=READS):
-    """Ask another box what the terminal of a handle's row shows."""
+    """Fetch the screen of a handle's row from another machine."""
 
     handle: str
     viewed: bool
-    """Whether a person has moved the view there, so that its box clears a done."""
+    """Whether the user opened it on purpose, which marks a finished turn there as seen."""

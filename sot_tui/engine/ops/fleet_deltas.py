@@ -1,8 +1,8 @@
-"""What has changed from one fleet to the next, as a window in another process is told of it.
+"""Deltas between two fleets, for windows in other processes.
 
-A fleet of a thousand handles takes half a megabyte, and a change of it is one line of that: so each window is told what
-is another than in the fleet it was last given, the first time against an empty one. Nothing is lost on the way:
-`applied(was, changes(was, newer)) == newer`, the order of every mapping included. Unknown fields are skipped.
+A fleet of a thousand agents takes half a megabyte, and most changes affect one agent. So a window gets the difference
+from the last fleet that it received, at first from an empty one. `applied(was, changes(was, newer)) == newer` holds,
+including the order of every mapping. Unknown fields are skipped.
 """
 
 from __future__ import annotations
@@ -17,45 +17,44 @@ from sot_tui.fleet.values import Fleet
 
 
 def changes(was: Fleet, newer: Fleet) -> dict[str, Any]:
-    """Return what makes the newer fleet of an older one; empty when they are equal."""
-    found: dict[str, Any] = {}
+    """Return the delta from one fleet to a newer one; empty if they are equal."""
+    result: dict[str, Any] = {}
     for name, before, after in zip(Fleet._fields, was, newer, strict=True):
         if isinstance(before, Mapping) and isinstance(after, Mapping):
-            said = _mapping_changes(before, after)
-            if said:
-                found[name] = said
+            if change := _mapping_changes(before, after):
+                result[name] = change
         elif before is not after and before != after:
-            found[name] = json_values.encoded(after)
-    return found
+            result[name] = json_values.encoded(after)
+    return result
 
 
 def _mapping_changes(before: Mapping[str, Any], after: Mapping[str, Any]) -> dict[str, Any]:
     if before is after:
         return {}
-    put = {key: one for key, one in after.items() if key not in before or _differs(before[key], one)}
+    put = {key: value for key, value in after.items() if key not in before or _differs(before[key], value)}
     gone = [key for key in before if key not in after]
-    said: dict[str, Any] = {}
+    delta: dict[str, Any] = {}
     if put:
-        said["put"] = {key: json_values.encoded(one) for key, one in put.items()}
+        delta["put"] = {key: json_values.encoded(value) for key, value in put.items()}
     if gone:
-        said["gone"] = gone
+        delta["gone"] = gone
     order = list(after)
     if [*(key for key in before if key in after), *(key for key in put if key not in before)] != order:
-        said["order"] = order
-    return said
+        delta["order"] = order
+    return delta
 
 
-def _differs(one: object, other: object) -> bool:
-    return one is not other and one != other
+def _differs(value: object, other: object) -> bool:
+    return value is not other and value != other
 
 
-def applied(was: Fleet, said: Any) -> Fleet:
-    """Return the fleet that these changes make of an older one; raises BadValue for what is no change of a fleet."""
-    if not isinstance(said, dict):
+def applied(was: Fleet, delta: Any) -> Fleet:
+    """Return the fleet with a delta applied; raises BadValue if it is malformed."""
+    if not isinstance(delta, dict):
         raise BadValue("it is no change of a fleet")
     kinds = json_values.hints(Fleet)
     new: dict[str, Any] = {}
-    for name, change in said.items():
+    for name, change in delta.items():
         if name not in kinds:
             continue
         before = getattr(was, name)
@@ -66,15 +65,15 @@ def applied(was: Fleet, said: Any) -> Fleet:
     return was._replace(**new)
 
 
-def _mapping_applied(kind: Any, before: Mapping[str, Any], said: Any) -> Mapping[str, Any]:
-    if not isinstance(said, dict) or not said.keys() <= {"put", "gone", "order"}:
+def _mapping_applied(kind: Any, before: Mapping[str, Any], delta: Any) -> Mapping[str, Any]:
+    if not isinstance(delta, dict) or not delta.keys() <= {"put", "gone", "order"}:
         raise BadValue("it is no change of a mapping")
-    gone = frozenset(json_values.decoded(tuple[str, ...], said.get("gone", [])))
-    found = {key: one for key, one in before.items() if key not in gone}
-    found.update(json_values.decoded(kind, said.get("put", {}), lenient=True))
-    if "order" in said:
-        order = json_values.decoded(tuple[str, ...], said["order"])
-        if found.keys() != set(order) or len(found) != len(order):
+    gone = frozenset(json_values.decoded(tuple[str, ...], delta.get("gone", [])))
+    result = {key: value for key, value in before.items() if key not in gone}
+    result.update(json_values.decoded(kind, delta.get("put", {}), lenient=True))
+    if "order" in delta:
+        order = json_values.decoded(tuple[str, ...], delta["order"])
+        if result.keys() != set(order) or len(result) != len(order):
             raise BadValue("its order names other keys than it has")
-        found = {key: found[key] for key in order}
-    return types.MappingProxyType(found)
+        result = {key: result[key] for key in order}
+    return types.MappingProxyType(result)

@@ -1,9 +1,8 @@
-"""The values that cross `engine.client` as JSON, by their own names (docs/wire.md): commands, outcomes, the fleet.
+"""Converts commands, results and the fleet to and from JSON (docs/wire.md).
 
-What goes out is encoded as it is: records by their fields, an enum by its name in lower case. What comes in is read
-strictly by the types of its fields: a key that is not known, a field that is missing, a value of another type is
-refused, so that nothing half understood is ever done. A window reads with `lenient`, which skips unknown keys, so that
-it can show what another version sends.
+A record is encoded by its field names, and an enum member by its name in lower case. Class names are never sent.
+Decoding follows the field types strictly: an unknown key, a missing field or a wrong type is an error, so a command is
+never run half understood. A window decodes with `lenient`, which skips the unknown keys that another version may send.
 """
 
 from __future__ import annotations
@@ -19,19 +18,19 @@ from sot_tui.comm.lock_look import Markers
 from sot_tui.fleet.proc_locks import InboxLocks
 
 _NAMES = {"Mapping": Mapping, "InboxLocks": InboxLocks, "Markers": Markers}
-"""What the fields of the values are said to be, where their modules name it for type checkers alone."""
+"""Names in field annotations that their modules import only for type checkers."""
 
 
-_AS_IT_IS = frozenset({str, int, float, bool, type(None)})
+_SCALARS = frozenset({str, int, float, bool, type(None)})
 
 
 class BadValue(Exception):
-    """Something is no value of its type."""
+    """A JSON value does not match the expected type."""
 
 
 def encoded(value: Any) -> Any:
-    """Return a value as JSON has it."""
-    if type(value) in _AS_IT_IS:
+    """Return a value as plain JSON data."""
+    if type(value) in _SCALARS:
         return value
     if isinstance(value, Enum):
         return value.name.lower()
@@ -47,65 +46,65 @@ def encoded(value: Any) -> Any:
 
 
 def given(command: Any) -> dict[str, Any]:
-    """Return a command's fields without those at their defaults, which an older engine need not know."""
-    said = ((one, getattr(command, one.name)) for one in fields(command))
-    return {one.name: encoded(value) for one, value in said if value != one.default}
+    """Return a command's fields, except those at their defaults, which an older engine may not know."""
+    data = ((item, getattr(command, item.name)) for item in fields(command))
+    return {item.name: encoded(value) for item, value in data if value != item.default}
 
 
-def decoded(kind: Any, said: Any, *, lenient: bool = False) -> Any:
-    """Return the value of a type that JSON names; raise BadValue for anything else."""
+def decoded(kind: Any, data: Any, *, lenient: bool = False) -> Any:
+    """Build a value of the given type from JSON data; raises BadValue."""
     if kind in {str, int, float, bool}:
-        return _plain(kind, said)
+        return _decode_scalar(kind, data)
     if isinstance(kind, type) and (is_dataclass(kind) or hasattr(kind, "_fields")):
-        return _record(kind, said, lenient=lenient)
+        return _decode_record(kind, data, lenient=lenient)
     if isinstance(kind, type) and issubclass(kind, Enum):
-        found = [one for one in kind if one.name.lower() == said]
-        if not found:
-            raise BadValue(f"{said!r} is not one of {', '.join(map(encoded, kind))}")
-        return found[0]
+        members = [item for item in kind if item.name.lower() == data]
+        if not members:
+            raise BadValue(f"{data!r} is not one of {', '.join(map(encoded, kind))}")
+        return members[0]
     if kind is object:
-        return said
+        return data
     origin, args = get_origin(kind), get_args(kind)
     if origin in {Union, types.UnionType}:
-        return _either(args, said, lenient=lenient)
+        return _decode_optional(args, data, lenient=lenient)
     if origin is tuple:
-        return _several(args, said, lenient=lenient)
+        return _decode_tuple(args, data, lenient=lenient)
     if origin is Mapping and args[0] is str:
-        return _mapping(args[1], said, lenient=lenient)
-    raise BadValue(f"{said!r} is no {getattr(kind, '__name__', kind)}")
+        return _decode_mapping(args[1], data, lenient=lenient)
+    raise BadValue(f"{data!r} is no {getattr(kind, '__name__', kind)}")
 
 
-def _plain(kind: Any, said: Any) -> Any:
-    if kind is float and isinstance(said, int) and not isinstance(said, bool):
-        return float(said)
-    if isinstance(said, kind) and (kind is bool or not isinstance(said, bool)):
-        return said
-    raise BadValue(f"{said!r} is no {kind.__name__}")
+def _decode_scalar(kind: Any, data: Any) -> Any:
+    if kind is float and isinstance(data, int) and not isinstance(data, bool):
+        return float(data)
+    if isinstance(data, kind) and (kind is bool or not isinstance(data, bool)):
+        return data
+    raise BadValue(f"{data!r} is no {kind.__name__}")
 
 
-def _several(kinds: tuple[Any, ...], said: Any, *, lenient: bool) -> tuple[Any, ...]:
-    if not isinstance(said, list):
+def _decode_tuple(kinds: tuple[Any, ...], data: Any, *, lenient: bool) -> tuple[Any, ...]:
+    if not isinstance(data, list):
         raise BadValue("it is no list")
     if kinds[1:] == (...,):
-        return tuple(decoded(kinds[0], one, lenient=lenient) for one in said)
-    if len(said) != len(kinds):
+        return tuple(decoded(kinds[0], item, lenient=lenient) for item in data)
+    if len(data) != len(kinds):
         raise BadValue(f"it has not {len(kinds)} parts")
-    return tuple(decoded(kind, one, lenient=lenient) for kind, one in zip(kinds, said, strict=True))
+    return tuple(decoded(kind, item, lenient=lenient) for kind, item in zip(kinds, data, strict=True))
 
 
-def _mapping(kind: Any, said: Any, *, lenient: bool) -> Mapping[str, Any]:
-    if not isinstance(said, dict):
+def _decode_mapping(kind: Any, data: Any, *, lenient: bool) -> Mapping[str, Any]:
+    if not isinstance(data, dict):
         raise BadValue("it is no object")
-    return types.MappingProxyType({key: decoded(kind, one, lenient=lenient) for key, one in said.items()})
+    return types.MappingProxyType({key: decoded(kind, item, lenient=lenient) for key, item in data.items()})
 
 
-def _either(kinds: tuple[Any, ...], said: Any, *, lenient: bool) -> Any:
-    if said is None and type(None) in kinds:
+def _decode_optional(kinds: tuple[Any, ...], data: Any, *, lenient: bool) -> Any:
+    if data is None and type(None) in kinds:
         return None
     others = [kind for kind in kinds if kind is not type(None)]
     if len(others) != 1:
         raise BadValue("it cannot be told which type is meant")
-    return decoded(others[0], said, lenient=lenient)
+    return decoded(others[0], data, lenient=lenient)
 
 
 @cache
@@ -115,27 +114,27 @@ def hints(kind: Any) -> dict[str, Any]:
 
 
 @cache
-def _needed(kind: Any) -> dict[str, bool]:
-    """Return the fields of a record, and whether each has to be there."""
+def _required_fields(kind: Any) -> dict[str, bool]:
+    """Return a record's field names, each with whether it is required."""
     if is_dataclass(kind):
-        return {one.name: one.default is MISSING and one.default_factory is MISSING for one in fields(kind)}
+        return {item.name: item.default is MISSING and item.default_factory is MISSING for item in fields(kind)}
     return {name: name not in kind._field_defaults for name in kind._fields}
 
 
-def _record(kind: Any, said: Any, *, lenient: bool) -> Any:
-    if not isinstance(said, dict):
+def _decode_record(kind: Any, data: Any, *, lenient: bool) -> Any:
+    if not isinstance(data, dict):
         raise BadValue("it is not an object")
-    known, of = _needed(kind), hints(kind)
-    unknown = said.keys() - known
+    known, field_types = _required_fields(kind), hints(kind)
+    unknown = data.keys() - known
     if unknown and not lenient:
         raise BadValue(f"unknown field {min(unknown)!r}")
     values = {}
-    for name, needed in known.items():
-        if name in said:
+    for name, required in known.items():
+        if name in data:
             try:
-                values[name] = decoded(of[name], said[name], lenient=lenient)
+                values[name] = decoded(field_types[name], data[name], lenient=lenient)
             except BadValue as error:
                 raise BadValue(f"{name}: {error}") from None
-        elif needed:
+        elif required:
             raise BadValue(f"missing field {name!r}")
     return kind(**values)

@@ -1,9 +1,8 @@
-"""Our own ops, under `tui.`: the newest fleet, and a command by its name (docs/wire.md).
+"""The `tui.` ops of the control socket: reading the fleet, and running a command by its wire name (docs/wire.md).
 
-A command is what a person asks for at a screen, so it is done only for a process that is shown to be a person's: one
-with an agent or a row's capsule above it, or whose ancestors cannot be read in full, is refused (SUB-03, SUB-07).
-Looking at the fleet is anybody's. What one of our own windows is given comes as a text of ASCII, in parts where it is
-long: so a value is the very same at both ends, whatever stands in it and however long it is.
+Any process may read the fleet. Commands run only for the user's own processes: one below an agent or a row's capsule,
+or whose ancestors cannot all be read, is refused (SUB-03, SUB-07). Our own windows get values as ASCII JSON text, in
+parts if it is long, so that a value of any content and length arrives unchanged.
 """
 
 from __future__ import annotations
@@ -30,27 +29,27 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 PART_CHARS = 1 << 18
-"""Characters of a text that go into one answer; each takes two bytes there at most, and a frame holds a mebibyte."""
+"""Characters of text in one reply. Each takes at most two bytes there, and a frame holds one mebibyte."""
 PARTS_LIMIT = 8
-"""Answers of one connection that are fetched in parts at a time; the oldest is forgotten for one more."""
+"""How many unfinished replies are kept for a connection; the oldest is dropped first."""
 
 
 async def fleet(control: Control, asked: Asked) -> Reply:
-    """Return the newest fleet as `sot-tui list --json` has it; the next change of it is told."""
+    """Return the fleet as `sot-tui list --json` prints it, and subscribe to its next change."""
     newest = control.client.fleet
     marks = await control.in_thread(MarksFile(control.home, control.environ).read)
-    said = await control.in_thread(partial(as_json.fleet_object, newest, control.client.now(), marks))
-    _tell_next(control, asked.peer, newest)
-    return Reply({"revision": newest.revision, **said})
+    encoded = await control.in_thread(partial(as_json.fleet_object, newest, control.client.now(), marks))
+    _subscribe(control, asked.peer, newest)
+    return Reply({"revision": newest.revision, **encoded})
 
 
 async def rows(control: Control, _asked: Asked) -> Reply:
-    """Return the rows as the fleet has them, for our own verbs to weigh."""
+    """Return the fleet's rows, for our own command-line verbs."""
     return Reply({"rows": list(control.client.fleet.rows.values())})
 
 
 async def needs(control: Control, asked: Asked) -> Reply:
-    """Return what waits for the person: as many as fit, of those that the asker does not have yet."""
+    """Return the needs that the caller does not have yet, as many as fit."""
     on_screens = dict((await control.client.do(ReadScreens())).requests)
     have, found, room = listed(asked.record().get("have")), list[object](), PART_CHARS
     for need in listed_needs(control.client.fleet, on_screens, control.client.now()):
@@ -63,7 +62,7 @@ async def needs(control: Control, asked: Asked) -> Reply:
 
 
 async def reachable(control: Control, _asked: Asked) -> Reply:
-    """Return by which ways a question reaches the person."""
+    """Return the ways by which a question would reach the user."""
     home, environ, fleet = control.home, control.environ, control.client.fleet
     phone = await control.in_thread(lambda: switch.read(home, environ, settings.target(home, environ)))
     is_open = bool(control.own_window) or any(peer.window for peer in control.roster.peers())
@@ -79,15 +78,15 @@ async def unless_person(control: Control, peer: Peer) -> Reply | None:
     return refused("not_a_person", f"only a person may do this, and not this process: {why}") if why else None
 
 
-def _tell_next(control: Control, peer: Peer, newest: Fleet) -> None:
-    """Have the peer told of the next change; one behind the answer at once, or its notice would come before that."""
+def _subscribe(control: Control, peer: Peer, newest: Fleet) -> None:
+    """Subscribe the peer to the next change. If one has already happened, notify it right after the reply."""
     peer.wants_changes = True
     if control.client.fleet.revision != newest.revision:
         asyncio.get_running_loop().call_soon(control.roster.fleet_changed)
 
 
 async def window(control: Control, asked: Asked) -> Reply:
-    """Let a person's window in: the person is there as long as this connection is."""
+    """Register the connection as a window. The user counts as present while it is open."""
     why = await _not_a_person(control, asked.peer)
     if why:
         return refused("not_a_person", why)
@@ -98,16 +97,16 @@ async def window(control: Control, asked: Asked) -> Reply:
 
 
 async def state(control: Control, asked: Asked) -> Reply:
-    """Return what has changed since the fleet that this connection was last given, the first time the whole of it."""
+    """Return the delta from the fleet that this connection last received; the first time, the whole fleet."""
     newest, was = control.client.fleet, asked.peer.given
     asked.peer.given = newest
     text = await control.in_thread(lambda: json.dumps(fleet_deltas.changes(was, newest), separators=(",", ":")))
-    _tell_next(control, asked.peer, newest)
+    _subscribe(control, asked.peer, newest)
     return Reply({"revision": newest.revision, **_in_parts(asked.peer, text)})
 
 
 async def do(control: Control, asked: Asked) -> Reply:
-    """Carry out a command for a person, and return what came of it; a window says and gets it as a text."""
+    """Check the caller, run a command and return its result. A window sends and receives both as JSON text."""
     name = asked.text("command")
     kind = COMMANDS.get(name)
     if kind is None:
@@ -130,17 +129,17 @@ async def do(control: Control, asked: Asked) -> Reply:
         command = replace(command, way="by a command")
     outcome: object
     if isinstance(command, RestWrites):
-        outcome = await _rested(control, asked.peer, command)
+        outcome = await _pause_writes(control, asked.peer, command)
     else:
         outcome = await control.client.do(command, origin)
     if not text:
         return Reply({"ok": True, "outcome": json_values.encoded(outcome)})
-    said = await control.in_thread(lambda: json.dumps(json_values.encoded(outcome), separators=(",", ":")))
-    return Reply({"ok": True, **_in_parts(asked.peer, said)})
+    encoded = await control.in_thread(lambda: json.dumps(json_values.encoded(outcome), separators=(",", ":")))
+    return Reply({"ok": True, **_in_parts(asked.peer, encoded)})
 
 
-async def _rested(control: Control, peer: Peer, command: RestWrites) -> Outcome:
-    """Let the engine's writes rest, or go on, for a window: it ends what it began, and nothing of another's."""
+async def _pause_writes(control: Control, peer: Peer, command: RestWrites) -> Outcome:
+    """Pause or resume the engine's writes for a window, which can end only its own pauses."""
     if not command.rest and not peer.rests:
         return Outcome(good=True)
     peer.rests += 1 if command.rest else -1
@@ -148,7 +147,7 @@ async def _rested(control: Control, peer: Peer, command: RestWrites) -> Outcome:
 
 
 async def more(_control: Control, asked: Asked) -> Reply:
-    """Return the next part of an answer."""
+    """Return the next part of a long reply."""
     ticket = asked.record().get("ticket")
     if not isinstance(ticket, int) or ticket not in asked.peer.parts:
         raise BadPayload("there is nothing left of such a ticket")
@@ -163,7 +162,7 @@ def _fields(text: str) -> Any:
 
 
 def _in_parts(peer: Peer, text: str, ticket: int = 0) -> dict[str, object]:
-    """Return the first part of a text; what is left waits under a ticket, which stays the same to its end."""
+    """Return the first part of a text, and keep the rest under a ticket that stays the same for all parts."""
     if len(text) <= PART_CHARS:
         return {"json": text}
     ticket = ticket or max(peer.parts, default=0) + 1
@@ -174,7 +173,7 @@ def _in_parts(peer: Peer, text: str, ticket: int = 0) -> dict[str, object]:
 
 
 async def _not_a_person(control: Control, peer: Peer) -> str:
-    """Return who asks, and why that is no person's process; empty when it is one."""
+    """Return why the peer is not one of the user's own processes; empty if it is."""
     pid = peer.pid
     why = await control.in_thread(partial(control.no_person, control.home, pid)) if pid else "it is not shown here"
     return f"process {pid}: {why}; only a person's own process may ask for it" if why else ""

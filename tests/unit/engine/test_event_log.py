@@ -114,7 +114,8 @@ CASES = [
         id="a-viewer-that-takes-over",
     ),
     pytest.param(
-        [MailCounted({"a": Mail(MailCount.COUNTED, 3)}), Updated({"events": 4, "aside": {}})], [], id="what-the-nav-shows-anyway"
+        [MailCounted({"a": Mail(MailCount.COUNTED, 3)}), Updated({"events": 4, "aside": {}})],
+        [], id="what-the-nav-shows-anyway"
     ),
 ]  # fmt: skip
 
