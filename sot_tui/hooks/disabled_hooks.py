@@ -62,7 +62,7 @@ def _set_in(home: Home, path: str, switches: tuple[tuple[str, object], ...]) -> 
     """Return the dotted keys that a file sets to their given value."""
     said: object = None
     with suppress(SotError):
-        said = config.read_toml(path, home.disk)[0] if path.endswith(".toml") else settings.read(home, path).settings
+        said = config.read_toml(path, home.disk)[0] if path.endswith(".toml") else settings.in_effect(home, path)
     return [key for key, value in switches if _value_at(said, key) == value]
 
 

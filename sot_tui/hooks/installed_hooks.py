@@ -35,7 +35,7 @@ def find(
     found: dict[Entry, str] = {}
     for path in dict.fromkeys(path for source, path in files if source in sources):
         with suppress(SotError):  # the agent cannot use that file either
-            there = hook_entries.equivalents(settings.read(home, path).settings, table.key)
+            there = hook_entries.equivalents(settings.in_effect(home, path), table.key)
             found |= {entry: command for entry, word, command in there if _can_run(word, environ)}
     return found
 
@@ -56,7 +56,7 @@ def supersede(home: Home, table: Table, environ: Mapping[str, str], words: str) 
     with suppress(SotError):
         commands = [
             command
-            for entry, word, command in hook_entries.equivalents(settings.read(home, path).settings, table.key)
+            for entry, word, command in hook_entries.equivalents(settings.in_effect(home, path), table.key)
             if entry.words == words and _can_run(word, environ)
         ]
         is_other = bool(commands) and (from_plugin or all(command.endswith(" --notify") for command in commands))

@@ -79,7 +79,7 @@ def managed_setting(home: Home, table: Table, environ: Mapping[str, str], key: s
     files = [path for pattern in table.managed_settings for path in sorted(glob(pattern))]
     for path in (*files, f"{table.folder_in(environ)}/{cached}") if key else ():
         with suppress(SotError):
-            if value := settings.read(home, path).settings.get(key):
+            if value := settings.in_effect(home, path).get(key):
                 return path, value
     return "", None
 

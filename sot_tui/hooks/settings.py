@@ -1,9 +1,8 @@
-"""An agent's settings file: read strictly, kept as it was beside it, and replaced whole or not at all.
+"""Reads an agent's settings file, and replaces it atomically after making a backup.
 
-The file is the person's. An empty one holds no settings; a byte-order mark and Windows line ends are kept.
-Anything else that is not one strict JSON object is never touched; the mode stays; a link stays, and what it
-leads to is replaced; a file that changed while the new one was made is read anew. Before the first byte is written, the
-old text lies beside it under a name of its own.
+The file is the user's. Its byte-order mark, line ends, indentation and mode are kept, and a link is followed. A file
+that cannot be rewritten without loss is refused with the line that is the cause. An empty file holds no settings, and
+one that changes during the write is read again.
 """
 
 from __future__ import annotations
@@ -18,9 +17,10 @@ from sot_tui.agents.catalog import HOOKED
 from sot_tui.base import paths, saved_text
 from sot_tui.base.clock import stamp
 from sot_tui.base.errors import Refused, Unreadable
-from sot_tui.base.jsonline import NotStrict, decode_object
+from sot_tui.base.jsonline import NotStrict, decode_like_jq, decode_object
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import lasting_path, shell_word
+from sot_tui.hooks import json_problems
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -72,43 +72,34 @@ def program(environ: Mapping[str, str]) -> str:
 
 
 def read(home: Home, path: str) -> Read:
-    """Return what stands in the file; one that is missing says nothing. Raises Unreadable and Refused."""
-    try:
-        if not stat.S_ISREG(home.disk.target_stat(path).st_mode):
-            raise Refused(f"{path} is left alone: it is no file")
-        data = home.disk.read(path)
-    except FileNotFoundError:
-        return Read({}, None)
-    except OSError as error:
-        raise Unreadable(f"{path} could not be read: {error.strerror}") from error
-    body = data.removeprefix(BOM_UTF8)
+    """Return settings that can be rewritten without loss; none for a missing file. Raises Unreadable, Refused."""
+    data = _contents(home, path)
+    body = (data or b"").removeprefix(BOM_UTF8)
     try:
         return Read(decode_object(body, unique_keys=True) if body.strip() else {}, data)
     except NotStrict as error:
-        raise Refused(f"{path} is left alone: {_cause(body) or error.sentence}") from error
+        raise Refused(f"{path} is left alone: {json_problems.explain(body) or error.sentence}") from error
 
 
-def _cause(data: bytes) -> str:
-    """Return the line and the remedy for the mistakes that people make in JSON; empty for any other."""
-    if (encoding := saved_text.encoding(data)) != "UTF-8":
-        return f"it is saved as {encoding}; save it as UTF-8"
+def in_effect(home: Home, path: str) -> dict[str, Any]:
+    """Return the settings as Claude Code reads them, for a caller that writes nothing. Raises as `read` does.
+
+    The last of a repeated key wins, UTF-16 is read, and bytes that are not UTF-8 are replaced.
+    """
+    data = _contents(home, path) or b""
+    settings = decode_like_jq(data.decode(saved_text.encoding(data), "replace").encode())
+    return settings if isinstance(settings, dict) else read(home, path).settings
+
+
+def _contents(home: Home, path: str) -> bytes | None:
     try:
-        json.loads(saved_text.text(data), parse_int=str)
-    except json.JSONDecodeError as error:
-        before, rest = error.doc[: error.pos].rstrip(), error.doc[error.pos :]
-        if rest.startswith(("//", "/*", "#")):
-            return f"not JSON: line {error.lineno} has a comment; remove it"
-        if rest.startswith("```"):
-            return f"not JSON: line {error.lineno} has ```; remove it"
-        if "trailing comma" in error.msg or (before.endswith(",") and rest.startswith(("}", "]"))):
-            line = before.count("\n") + 1
-            return f"not JSON: line {line} has a comma after the last item; remove it"
-        return f"not JSON: {error.msg} (line {error.lineno}, column {error.colno})"
-    except ValueError as error:
-        return str(error)
-    except RecursionError:
-        pass
-    return ""
+        if not stat.S_ISREG(home.disk.target_stat(path).st_mode):
+            raise Refused(f"{path} is left alone: it is no file")
+        return home.disk.read(path)
+    except FileNotFoundError:
+        return None
+    except OSError as error:
+        raise Unreadable(f"{path} could not be read: {error.strerror}") from error
 
 
 def change(

@@ -81,8 +81,8 @@ def arguments(home: Home, table: Table, environ: Mapping[str, str], folder: str,
     own: dict[str, Any] = {}
     try:
         for path in (f"{table.folder_in(environ)}/{table.hooks_file}", f"{folder}/{shared}", f"{folder}/{local}"):
-            own |= uninstalled(settings.read(home, path).settings).get(KEY, {})
-        if any(KEY in settings.read(home, f"{root}/{local}").settings for root in _checkouts(home, folder) - {folder}):
+            own |= uninstalled(settings.in_effect(home, path)).get(KEY, {})
+        if any(KEY in settings.in_effect(home, f"{root}/{local}") for root in _checkouts(home, folder) - {folder}):
             return ()
         return (table.status_line, json.dumps(installed({KEY: own} if own else {}, environ, session)))
     except (SotError, TypeError, ValueError):

@@ -87,6 +87,14 @@ def test_agent_settings_when_marked_or_empty_then_they_are_read_and_keep_their_f
         (b'{\n"a": 1,\n}', "line 2 has a comma"),
         (b'{\n"\xfc": 1}', "line 2 is not UTF-8"),
         ("{}".encode("utf-16"), "saved as UTF-16"),
+        (b'{"hooks": {\n"Stop": [],\n"St\\u006fp": []}}', '"Stop" appears twice in one object, in lines 2 and 3'),
+        (
+            b'{"a": {"b": "a"}, "b": [{"a": "{"}, {"a": ":"}],\n"a": 1}',
+            '"a" appears twice in one object, in lines 1 and 2',
+        ),
+        (b'{\n"limit": 1e999}', 'line 2 has a number that is out of range, at the key "limit"'),
+        (b'{\n"limit": NaN}', 'line 2 has a number that is out of range, at the key "limit"'),
+        (b'{\n"name": "\\ud800"}', 'line 2 has half of a surrogate pair, at the key "name"'),
     ],
 )
 def test_agent_settings_when_not_json_then_the_cause_is_named(tmp_path, data, cause):
@@ -133,3 +141,16 @@ def test_recording_when_asciinema_made_it_then_it_is_replayed(capfd, name, at, s
 def test_recording_when_a_size_is_impossible_then_its_line_is_named():
     with pytest.raises(screen_verb.NoCast, match="line 2 has a size of 99999x99999"):
         screen_verb.read(f"{FILES}/huge-resize.cast")
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        b'{"disableAllHooks": false, "disableAllHooks": true}',
+        '{"disableAllHooks": true}'.encode("utf-16"),
+        b'{"name": "\xfc \\ud800", "limit": 1e999, "disableAllHooks": true}',
+    ],
+)
+def test_agent_settings_that_claude_code_accepts_are_read_as_it_reads_them(tmp_path, data):
+    (tmp_path / "s").write_bytes(data)
+    assert settings.in_effect(home_here(), f"{tmp_path}/s")["disableAllHooks"] is True

@@ -1,0 +1,62 @@
+"""Explains why a settings file is not strict JSON, with the line and the remedy. Pure."""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+
+from sot_tui.base import saved_text
+
+_LEXEME = r'(?P<string>"(?:[^"\\]|\\.)*+")(?P<colon>\s*:)?|(?P<number>-?(?:\d[\d.eE+-]*|NaN|Infinity))|[{}]'
+
+
+def explain(data: bytes) -> str | None:
+    """Return the first problem, or None if it is not one that people usually make."""
+    if (encoding := saved_text.encoding(data)) != "UTF-8":
+        return f"it is saved as {encoding}; save it as UTF-8"
+    try:
+        text = saved_text.text(data)
+        json.loads(text, parse_int=str)
+    except json.JSONDecodeError as error:
+        return _syntax_problem(error)
+    except ValueError as error:
+        return str(error)
+    except RecursionError:
+        return None
+    return _lossy_value(text)
+
+
+def _syntax_problem(error: json.JSONDecodeError) -> str:
+    before, rest = error.doc[: error.pos].rstrip(), error.doc[error.pos :]
+    if rest.startswith(("//", "/*", "#")):
+        return f"not JSON: line {error.lineno} has a comment; remove it"
+    if rest.startswith("```"):
+        return f"not JSON: line {error.lineno} has ```; remove it"
+    if "trailing comma" in error.msg or (before.endswith(",") and rest.startswith(("}", "]"))):
+        line = before.count("\n") + 1
+        return f"not JSON: line {line} has a comma after the last item; remove it"
+    return f"not JSON: {error.msg} (line {error.lineno}, column {error.colno})"
+
+
+def _lossy_value(text: str) -> str | None:
+    """Find what parses but would be lost or changed by writing it again. The parser reports no positions for these."""
+    open_objects: list[dict[str, int]] = []
+    key, line, position = '""', 1, 0
+    for token in re.finditer(_LEXEME, text):
+        line, position = line + text.count("\n", position, token.start()), token.start()
+        if token[0] == "{":
+            open_objects.append({})
+        elif token[0] == "}":
+            open_objects.pop()
+        elif token["colon"]:
+            key = json.dumps(json.loads(token["string"]))
+            if key in open_objects[-1]:
+                where = f"in lines {open_objects[-1][key]} and {line}"
+                return f"the key {key} appears twice in one object, {where}; merge the two, or remove one"
+            open_objects[-1][key] = line
+        if token["number"] and not math.isfinite(float(token["number"])):
+            return f"line {line} has a number that is out of range, at the key {key}; correct it"
+        if token["string"] and re.search("[\ud800-\udfff]", json.loads(token["string"])):
+            return f"line {line} has half of a surrogate pair, at the key {key}; remove it"
+    return None
