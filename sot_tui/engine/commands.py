@@ -17,7 +17,6 @@ from sot_tui.engine.limits.continuing import Limits
 from sot_tui.engine.next_fleet import Happened
 from sot_tui.engine.prompts.first_task import FirstTasks
 from sot_tui.engine.remote_rows import Elsewhere
-from sot_tui.engine.rows.dialogs import Dialogs
 from sot_tui.fleet.values import Stance
 
 if TYPE_CHECKING:
@@ -30,6 +29,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.mail.mailroom import Mailroom
     from sot_tui.engine.prompts.dispatcher import Dispatcher
     from sot_tui.engine.registry_observer import Observer
+    from sot_tui.engine.rows.dialogs import Dialogs
     from sot_tui.engine.rows.supervisor import Rows
     from sot_tui.engine.waking import Wakes
 
@@ -79,6 +79,7 @@ class Running(NamedTuple):
     prompts: Callable[[], Dispatcher]
     forget_turn: Callable[[str], None]
     """Marks a row's turn as over, after the user ended it on purpose."""
+    dialogs: Dialogs
 
 
 class Context:
@@ -92,7 +93,7 @@ class Context:
         self.observer, self.mailroom, self.store, self.running = observer, mailroom, store, running
         self.in_thread = work
         self.remote = Elsewhere(core.home, core.environ)
-        self.dialogs = Dialogs(core.home.clock)
+        self.dialogs = running.dialogs
         self.limits = Limits(core, running.prompts(), work)
         self.first_tasks = FirstTasks(core, self.do, running.prompts())
         self.opening_shell = asyncio.Lock()

@@ -22,6 +22,7 @@ from sot_tui.engine.commands import Context, Running
 from sot_tui.engine.core import Core
 from sot_tui.engine.desk_store import DeskStore
 from sot_tui.engine.doors import away, commands as door_commands
+from sot_tui.engine.doors.plan_door import PlanDoor
 from sot_tui.engine.doors.requests import Requests
 from sot_tui.engine.duties import Duties, until
 from sot_tui.engine.executors import Pool
@@ -33,6 +34,7 @@ from sot_tui.engine.mail.mailroom import Mailroom
 from sot_tui.engine.next_fleet import Faulted, Happened, MailCounted
 from sot_tui.engine.prompts import commands as prompt_commands
 from sot_tui.engine.registry_observer import Observer
+from sot_tui.engine.rows.dialogs import Dialogs
 from sot_tui.engine.rows.row import BOOT_AT_ONCE
 from sot_tui.engine.session_watch import SessionWatch
 from sot_tui.engine.upkeep import commands as upkeep_commands, free_memory
@@ -132,10 +134,14 @@ class Engine:
         self._store = DeskStore(home, paths.own_state(environ))
         self._mailroom = Mailroom(home, environ, self._store)
         self._requests = Requests(self.core)
-        self._sessions = SessionWatch(self.core, self._requests, self.config.of("agent_folders"), tick_s)
+        dialogs = Dialogs(home.clock)
+        plans = PlanDoor(self._requests, dialogs, lambda: self.rows)
+        self._sessions = SessionWatch(self.core, self._requests, self.config.of("agent_folders"), tick_s, plans)
         self._prompts: Dispatcher | None = None
         self._evidence: RowEvidence | None = None
-        running = Running(lambda: self.rows, lambda: self._wakes, self._requests, self._dispatcher, self._forget_turn)
+        running = Running(
+            lambda: self.rows, lambda: self._wakes, self._requests, self._dispatcher, self._forget_turn, dialogs
+        )
         self._commands = Context(self.core, self._observer, self._mailroom, self._store, running, self._row_work.run)
         self._keeper = HomeKeeper(self.core, self._store, self._made, tick_s)
         self._stamps = Stamps(self.core, self.config, self._mailroom, self._made, stamp_s)

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, TypeVar
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.report import IDLE
 from sot_tui.agents.sessions import handle_links, unannounced
+from sot_tui.agents.sessions.codex_plans import PlanFinder
 from sot_tui.agents.sessions.discovery import Machine
 from sot_tui.base import paths, processes
 from sot_tui.comm import registry
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.codex_server import Asked, Server
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.core import Core
+    from sot_tui.engine.doors.plan_door import PlanDoor
     from sot_tui.engine.doors.requests import Requests
     from sot_tui.fleet.values import Fleet
 
@@ -50,17 +52,18 @@ FOLLOW_UP_SECS = 0.5
 class SessionWatch:
     """The duty."""
 
-    def __init__(self, core: Core, requests: Requests, more_folders: str, tick_s: float) -> None:
+    def __init__(self, core: Core, requests: Requests, more_folders: str, tick_s: float, plans: PlanDoor) -> None:
         self._core, self._tick_s = core, tick_s
         self._machine = Machine(core.home, core.environ, more_folders)
         self._hint = asyncio.Event()
         self._kept: dict[str, tuple[int, str]] = {}
         """The process and the conversation that each row was last seen in."""
-        self._lines: tuple[int, list[str]] = (0, [])
+        self._lines: tuple[int, list[tuple[str, str]]] = (0, [])
         self._turns = WatchedTurns(core.home, core.environ)
         self._watched: list[Session] = []
         """The sessions whose turn the last look found to have ended before the user's eyes."""
         self._door = ServerDoor(requests, self.speak)
+        self._plan_door, self._plan_finder = plans, PlanFinder(core.home.disk, core.environ)
         self._next_look = asyncio.Event()
 
     async def look_again(self) -> None:
@@ -98,6 +101,7 @@ class SessionWatch:
                 if has_changed or linked != core.fleet.links:
                     core.update(sessions=by_line, links=linked)
                 self._door.seen(asked)
+                await self._update_plans(sessions)
                 if self._machine.fault:
                     core.tell(Faulted(FILES_DUTY, self._machine.fault, core.home.clock.now()))
                 elif core.fleet.faults:
@@ -118,6 +122,12 @@ class SessionWatch:
             await _end(watcher)
             self._machine.close()
 
+    async def _update_plans(self, sessions: list[Session]) -> None:
+        core = self._core
+        may_have_one = core.fleet.stance is Stance.HOST and any(session.finished for session in sessions)
+        plans = await core.run("sessions", partial(self._plan_finder.find, sessions)) if may_have_one else []
+        await self._plan_door.update(plans, core.fleet)
+
     async def _clear_watched(self) -> None:
         """Clear the `done` that hooks have put into the registry for the turns that were watched."""
         core, ids = self._core, {session.id for session in self._watched}
@@ -128,9 +138,9 @@ class SessionWatch:
                 core.look_hint.set()
 
     def _fleet_changed(self) -> None:
-        """Look again when a handle or a row has come or gone, or a row's turn has begun or ended."""
+        """Look again when a handle or a row has come or gone, or a row's turn or dialog has begun or ended."""
         fleet = self._core.fleet
-        lines = (len(fleet.agents), [row.report.state for row in fleet.rows.values()])
+        lines = (len(fleet.agents), [(row.report.state, row.screen.kind) for row in fleet.rows.values()])
         if lines != self._lines:
             self._lines = lines
             self._hint.set()

@@ -11,7 +11,7 @@ import os
 
 from sot_tui.agents import codex
 from sot_tui.agents.doors import server_forms
-from sot_tui.agents.doors.request_form import Form, Reply, listed
+from sot_tui.agents.doors.request_form import MOST_CHARS, Form, Reply, listed
 from sot_tui.agents.report import BLOCKED, ERROR, IDLE, SERVER, WORKING, Report
 from sot_tui.agents.sessions.session import BY_SERVER, Session, at, moment, text
 from sot_tui.agents.sessions.websocket import WebSocket
@@ -127,7 +127,7 @@ class Server:
             again = self._ask("thread/resume", threadId=name, excludeTurns=True, initialTurnsPage=page)
             turns = listed(at(again, "initialTurnsPage", "data"))
             items = (one for turn in turns for one in listed(at(turn, "items")) if at(one, "id") == item)
-            changes = listed(at(next(items, None), "changes"))
+            changes = list(map(_with_replaced_text, listed(at(next(items, None), "changes"))))
         thread = self._followed.get(name)
         form = server_forms.form_of(method, params, changes, text(thread, "cwd"))
         if self._new.pop(number, None) and form and thread:
@@ -174,6 +174,19 @@ class Server:
         elif thread and method.startswith("thread/"):
             self._changed.add(thread)
         return said
+
+
+def _with_replaced_text(change: Any) -> Any:
+    """Add the text of the file that a change would overwrite: Codex reports that as a new file."""
+    path = server_forms.written_path(change)
+    if not os.path.lexists(path):
+        return change
+    try:
+        with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:  # a pipe must not block the look
+            old = (file.read(MOST_CHARS + 1) or b"").decode("utf-8", "replace")
+    except OSError as error:
+        old = f"(this file exists, and could not be read: {error.strerror})"
+    return {**change, "replaces": old}
 
 
 def _input(words: str) -> list[dict[str, str]]:

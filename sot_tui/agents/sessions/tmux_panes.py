@@ -40,5 +40,10 @@ def focused(socket: str, environ: Mapping[str, str]) -> set[str]:
     return {pane for pane, _, flags in rows if "focused" in flags.split(",") and "control-mode" not in flags}
 
 
+def screen(socket: str, pane: str, environ: Mapping[str, str]) -> str:
+    """Return the text that a pane shows; empty if the server does not answer."""
+    return "\n".join(_ask(socket, environ, "capture-pane", "-p", "-J", "-t", pane)).strip()
+
+
 def _ask(socket: str, environ: Mapping[str, str], *command: str) -> list[str]:
     return runner.output_of(["tmux", "-u", "-S", socket, *command], TIMEOUT_SECS, env=environ).split("\n")

@@ -13,6 +13,7 @@ from sot_tui.engine.prompts.delivery import Delivery, Status
 from sot_tui.engine.prompts.route import Readiness
 from sot_tui.engine.prompts.routes import BY_KEYS, SETTLE_SECS
 from sot_tui.fleet import state as rules
+from sot_tui.fleet.needs import KEYS
 from sot_tui.fleet.queue_file import AGENT_ENDED, UNDELIVERED
 from sot_tui.fleet.values import MAIL, State
 
@@ -88,6 +89,9 @@ class Worker:
         """Add what the list knows to what the route says."""
         verdict = rules.verdict(self._core.fleet, agent, self._clock.now())
         in_words = verdict.fact == "question" or verdict.source == MAIL
+        # Outside our terminals, a No to Codex's plan leaves no trace. The next prompt is what settles it.
+        requests = rules.requests_of(self._core.fleet, agent)
+        in_words |= bool(requests) and all(request.door == KEYS and not request.options for request in requests)
         if verdict.state is State.BLOCKED and not in_words:
             return Readiness(busy=True, obstacle="a question is open")
         seen = await way.look()

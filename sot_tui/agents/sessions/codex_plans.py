@@ -1,0 +1,61 @@
+"""Finds the plans after which Codex asks "Implement this plan?".
+
+That menu belongs to Codex's terminal: its server sends no request for it, and nothing records a No.
+"""
+
+from __future__ import annotations
+
+from sot_tui.agents import codex
+from sot_tui.agents.doors.request_form import as_text
+from sot_tui.agents.sessions import tmux_panes
+from sot_tui.agents.sessions.session import Files, at, newest_first
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.base.disk import Disk
+
+
+class Plan(NamedTuple):
+    """The plan with which a session's last turn ended."""
+
+    session: str
+    row: str
+    since: float
+    markdown: str
+
+
+class PlanFinder:
+    """Reads the end of a log again only when it has changed."""
+
+    def __init__(self, disk: Disk, environ: Mapping[str, str]) -> None:
+        self._files, self._environ = Files(disk), environ
+
+    def find(self, sessions: Iterable[Session]) -> list[Plan]:
+        """Return the plans whose menu may be open. For one of our terminals, the caller has to check its screen."""
+        self._files.next_look()
+        plans = []
+        for session in sessions:
+            if session.agent != codex.TABLE.key or not session.finished or (session.maybe_left and not session.pid):
+                continue
+            (markdown,) = self._files.read(session.transcript, last_plan, end=True)
+            if markdown and not self._is_menu_closed(session):
+                plans.append(Plan(session.id, session.row, session.finished, markdown))
+        return plans
+
+    def _is_menu_closed(self, session: Session) -> bool:
+        screen = tmux_panes.screen(session.tmux_socket, session.pane, self._environ) if session.tmux_socket else ""
+        return bool(screen) and codex.PLAN_QUESTION not in screen
+
+
+def last_plan(log: bytes) -> tuple[str]:
+    """Return the plan of the last turn in a log, in a tuple because `Files` takes an empty result for a torn read."""
+    for record in newest_first(log):
+        payload = record.get("payload")
+        if at(payload, "type") == "task_started":
+            break
+        if at(payload, "type") == "item_completed" and at(payload, "item", "type") == "Plan":
+            return (as_text(at(payload, "item", "text")),)
+    return ("",)
