@@ -210,16 +210,25 @@ def _dashboard(*, readonly: bool) -> int:
     # Until the dashboard takes its signals. A KeyboardInterrupt that falls into an import's callback would be dropped.
     signal.signal(signal.SIGINT, lambda *_: os._exit(INTERRUPTED))
     gc.disable()  # until the first frame stands; what is loaded before it is no garbage
-    from sot_tui.base import lean_imports
-    from sot_tui.base.errors import Refused
+    from sot_tui.base import crash_log, lean_imports
+    from sot_tui.base.errors import Refused, SotError
     from sot_tui.setup.libraries import conflict
 
     if why := conflict(pinned_only=True):
         raise Refused(why)
-    lean_imports.for_dashboard()
-    from sot_tui.screens.app import main as open_dashboard
+    try:
+        lean_imports.for_dashboard()
+        from sot_tui.screens.app import main as open_dashboard
 
-    return int(open_dashboard(readonly=readonly) or 0)
+        return open_dashboard(readonly=readonly)
+    except SotError:
+        raise
+    except Exception as error:  # noqa: BLE001  (any crash, from the first import on)
+        from sot_tui.verbs.shared.console import tell
+
+        report = crash_log.report(os.environ, error)
+        tell(*f"sot-tui: {conflict() or report}".splitlines())
+        return 1
 
 
 def _fault(error: Exception) -> int:

@@ -53,7 +53,8 @@ def report(environ: Mapping[str, str], error: BaseException) -> str:
         _append(path(environ), "crash", trace)
     except OSError as failure:
         return f"{summary}. {visible(path(environ))} could not be written: {failure.strerror}\n{trace}"
-    return f"{summary}. The traceback is in {visible(path(environ))}"
+    sentence = f"{summary}. The traceback is in {visible(path(environ))}"
+    return f"{sentence}\n{trace}" if environ.get("SOT_TRACEBACK") else sentence
 
 
 def warn(environ: Mapping[str, str], source: str, error: BaseException | None = None) -> None:

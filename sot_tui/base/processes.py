@@ -80,6 +80,11 @@ def row_of(pid: int) -> str | None:
     return named or None
 
 
+def is_stopped(pid: int) -> bool:
+    """Tell whether a process is known to be stopped by a signal, such as SIGSTOP."""
+    return _read(pid, "stat").rpartition(")")[2].split()[:1] == ["T"]
+
+
 def crowding(holders: Sequence[int], newcomer: int) -> int | None:
     """Return which place of a full socket goes to a newcomer: the last of a process with over an eighth of them."""
     most = max(set(holders), key=holders.count)

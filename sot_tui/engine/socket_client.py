@@ -1,9 +1,8 @@
-"""The engine in another process of this box, as a screen knows it: over its control socket, by our own ops.
+"""The transport to an engine in another process, over any pair of streams that reaches its control socket.
 
-It holds the newest fleet, whole, and the very one that the engine has: it is fetched once, and then what changed, after
-each notice and never twice at a time. A command crosses with the types of `engine.client`, and what comes back is read
-by the type of its outcome. A connection that is lost is told in the fleet's stance; what was asked by then and
-not answered may be done or not, and is never asked twice (RES-05).
+It keeps a full copy of the engine's fleet: one complete fetch, then one delta after each change notification. When the
+connection is lost, the fleet's stance says so. A command that was sent but not answered may have run, so it is reported
+and never retried (RES-05).
 """
 
 from __future__ import annotations
@@ -12,7 +11,7 @@ import asyncio
 import json
 import os
 from contextlib import suppress
-from functools import cache
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
 from sot_tui.base import about, peers
@@ -28,26 +27,21 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from sot_tui.comm.home import Home
-    from sot_tui.engine.client import Command, NotLive, Viewer
+    from sot_tui.engine.client import Command
     from sot_tui.engine.executors import InThread
 
 T = TypeVar("T")
 
 GREET_SECS = 3.0
-"""Seconds in which an engine lets a window in and gives it the fleet; it takes a tenth of one."""
+"""Timeout for the handshake and the first fleet, which usually take 0.1 s."""
 ANSWER_SECS = 60.0
-"""Seconds for an answer; the longest wait for a lock that a person can set is a part of it."""
+"""Timeout for a response. It covers the longest lock wait that the user can configure."""
 FETCH_PAUSE_SECS = 0.05
-"""Between two fetches of the fleet: an eye sees no more, and a busy registry costs no more."""
+"""Minimum pause between two fetches of the fleet."""
 FETCH_SECS = 2.0
-"""Between two fetches without a notice: when something was last looked at is no news, and is shown all the same."""
+"""The fleet is also fetched this often, because its "last read" times change without a notification."""
 LATE_SECS = 5.0
-"""Seconds after which an engine that has not given its fleet is said to be silent: what is shown may be old."""
-IN_THREAD_CHARS = 1 << 15
-"""Characters of changes past which they are read in a thread, so that no key waits for that."""
-
-
-_MAY_BE_OLD = f"the engine has not answered for {LATE_SECS:g} s: what is shown may be old, and nothing is written"
+"""After this long without a fleet, the window warns that what it shows may be old."""
 
 
 @cache
@@ -57,15 +51,15 @@ def _own_version() -> str:
 
 
 class Unserved(NamedTuple):
-    """No engine lets this window in."""
+    """Why no engine admitted this window."""
 
     why: str
     yet: bool = False
-    """Nobody listens: one may be about to."""
+    """Nobody is listening, but an engine may be about to."""
 
 
-class _Silent(Exception):
-    """There is no answer; the words say why."""
+class _NoResponse(Exception):
+    """A request got no usable response. With `unsent`, it certainly did not run."""
 
     def __init__(self, why: str, *, unsent: bool = False) -> None:
         super().__init__(why)
@@ -73,27 +67,29 @@ class _Silent(Exception):
 
 
 async def connect(home: Home, environ: Mapping[str, str], path: str, blocking: InThread) -> SocketClient | Unserved:
-    """Return a client of the engine that listens at `path`, with its fleet; or why there is none."""
+    """Connect to the engine that listens at `path` on this machine, and fetch its fleet."""
     try:
         async with asyncio.timeout(GREET_SECS):
             host = await blocking(lambda: names.declared_host(environ, home.procs))
             reader, writer = await asyncio.open_unix_connection(path, limit=wire.FRAME_LIMIT + 1)
             client = SocketClient(home, environ, reader, writer, blocking)
             try:
-                why = await client.greet(host)
+                peers.require_own(socket := writer.get_extra_info("socket"))
+                client.why_stopped = partial(wire.stopped_engine, peers.process_of(socket))
+                refusal = await client.greet(host)
             except BaseException:
                 await client.close()
                 raise
-            if why:
+            if refusal is not None:
                 await client.close()
-                return Unserved(visible(why))
+                return Unserved(visible(refusal))
             return client
     except (FileNotFoundError, ConnectionRefusedError, BlockingIOError):
         return Unserved(f"nobody answers at {path}", yet=True)
     except TimeoutError:
         return Unserved(f"it does not answer within {GREET_SECS:g} s")
-    except (_Silent, json_values.BadValue, ValueError) as silent:
-        return Unserved(visible(f"what it says is not understood: {silent}"))
+    except (_NoResponse, json_values.BadValue, ValueError) as error:
+        return Unserved(visible(f"what it says is not understood: {error}"))
     except OSError as error:
         return Unserved(f"{path}: {error.strerror or error}")
     except SotError as error:
@@ -101,7 +97,7 @@ async def connect(home: Home, environ: Mapping[str, str], path: str, blocking: I
 
 
 class SocketClient:
-    """One connection to the engine that hosts; it is made by `connect`."""
+    """One connection to a hosting engine. Call `greet` first."""
 
     def __init__(
         self,
@@ -113,68 +109,48 @@ class SocketClient:
     ) -> None:
         self._home, self._environ, self._blocking = home, environ, blocking
         self._reader, self._writer = reader, writer
-        self._number = 0
-        self._asked: dict[int, asyncio.Future[dict[str, Any]]] = {}
-        self._listeners: list[Callable[[], None]] = []
-        self._newer = asyncio.Event()
-        self._fleet = Fleet()
-        self._late = False
-        """Whether the engine has been asked for its fleet for so long that what is shown may be old."""
-        self._why = ""
-        self._mismatch = ""
-        """Says that the engine is of another version, and what to do; empty when it is of this one."""
-        self._notices: tuple[Fault, ...] = ()
+        self.fleet = self._received = Fleet()
+        """The engine's fleet, plus this window's own warnings."""
         self.lost = asyncio.Event()
-        """Set once the connection is over."""
-        self._tasks = [asyncio.create_task(self._read(), name="sot-remote-in")]
-
-    # -- the client --------------------------------------------------------------------------------------------------
-
-    @property
-    def fleet(self) -> Fleet:
-        """Return the newest fleet; while the engine is silent it says that it may be old."""
-        fleet = self._fleet._replace(faults=self._fleet.faults + self._notices) if self._notices else self._fleet
-        return fleet._replace(stance=Stance.VIEWER, stance_why=_MAY_BE_OLD) if self._late else fleet
-
-    def now(self) -> float:
-        """Return the moment that ages are taken against: the engine is on this box."""
-        return self._home.clock.now()
+        self.why_stopped: Callable[[], str | None] = lambda: None
+        """Tells whether the engine's process is stopped, where that can be known."""
+        self._last_id = 0
+        self._pending: dict[int, asyncio.Future[dict[str, Any]]] = {}
+        self._listeners: list[Callable[[], None]] = []
+        self._changed = asyncio.Event()
+        self._why_lost = ""
+        self._version_warning = ""
+        self._own_faults: tuple[Fault, ...] = ()
+        self._tasks = [asyncio.create_task(self._read_frames(), name="sot-remote-in")]
 
     def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
-        """Have `changed` called after each visible change; return what ends that."""
+        """Call `changed` after each visible change. Return the function that unsubscribes."""
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 
     async def do(self, command: Command[T]) -> T:
-        """Have the engine carry out a command, and return its outcome."""
-        said = {"command": command.spec.name, "json": _json(json_values.given(command))}
+        """Have the engine run a command, and return its result."""
+        if stopped := self.why_stopped():
+            return command.refused(f"the engine cannot answer: {stopped}")
+        fields = json.dumps(json_values.given(command), separators=(",", ":"))
         try:
-            outcome = json.loads(await self._text(await self._ask("tui.do", said)))
-            return cast("T", json_values.decoded(command.spec.result, outcome, lenient=True))
-        except _Silent as silent:
-            return command.refused(str(silent)) if silent.unsent else command.failed(str(silent))
+            result = json.loads(await self._request_text("tui.do", {"command": command.spec.name, "json": fields}))
+            return cast("T", json_values.decoded(command.spec.result, result, lenient=True))
+        except _NoResponse as error:
+            return command.refused(str(error)) if error.unsent else command.failed(str(error))
         except (json_values.BadValue, ValueError) as error:
-            return command.failed(f"the answer is not understood: {self._mismatch or error}")
-
-    async def viewer(self, row: str) -> Viewer | NotLive:
-        """Open the live terminal of a row of this box: its capsule's own lane, as the engine itself does."""
-        from sot_tui.engine.rows.open_terminal import viewer_of  # noqa: PLC0415  (the list need not wait for a terminal)
-
-        return await viewer_of(self._home.disk, self._environ, row, self._blocking)
+            return command.failed(f"the answer is not understood: {self._version_warning or error}")
 
     async def close(self) -> None:
         """End the connection."""
-        self._lose("it was closed here")
+        self._disconnect("it was closed here")
         await give_up(*self._tasks)
         with suppress(OSError, TimeoutError):
             async with asyncio.timeout(1):
                 await self._writer.wait_closed()
 
-    # -- the connection ----------------------------------------------------------------------------------------------
-
-    async def greet(self, host: str) -> str:
-        """Say hello, be let in as a person's window, and bring the fleet; return why that is refused."""
-        peers.require_own(self._writer.get_extra_info("socket"))
+    async def greet(self, host: str) -> str | None:
+        """Do the handshake, register as a window, and fetch the fleet. Return the reason if the engine refuses."""
         hello = {
             "client_id": "sot-tui",
             "instance": str(self._home.procs.pid()),
@@ -188,143 +164,127 @@ class SocketClient:
             "name": about.window_name(self._home.procs.pid()),
             "comm_home": self._home.path,
         }
-        said = await self._ask("hello", hello)
-        why = wire.Answer(said).error or self._unlike(said)
-        if why:
-            return why
-        why = wire.Answer(await self._ask("tui.window", {})).error
-        if why:
-            return why
-        advice = await self._blocking(lambda: versions.advice(self._home, self._environ))
-        if (theirs := said.get("app_version")) != _own_version():
-            self._mismatch = visible(f"versions {theirs} and {_own_version()} are both running: {advice}")
-            self._notices = (Fault("upgrade", self._mismatch, self.now()),)
-        try:
-            await self._fetch()
-        except json_values.BadValue as error:
-            return self._mismatch or f"what it says is not understood ({error}): {advice}"
-        self._tasks.append(asyncio.create_task(self._follow(), name="sot-remote-fleet"))
-        return ""
-
-    def _unlike(self, said: dict[str, Any]) -> str:
-        """Return what keeps an engine from serving this window, by its answer to the hello."""
-        theirs = said.get("comm_home")
-        if not isinstance(theirs, str):
+        welcome = await self._request("hello", hello)
+        if refusal := wire.Answer(welcome).error:
+            return refusal
+        if not isinstance(comm_home := welcome.get("comm_home"), str):
             return "it is another daemon, which serves no window"
-        if theirs != self._home.path:
-            return f"it serves the comm home {theirs}"
-        return ""
+        if comm_home != self._home.path:
+            return f"it serves the comm home {comm_home}"
+        if refusal := wire.Answer(await self._request("tui.window", {})).error:
+            return refusal
+        advice = await self._blocking(lambda: versions.advice(self._home, self._environ))
+        if (version := welcome.get("app_version")) != _own_version():
+            self._version_warning = visible(f"versions {version} and {_own_version()} are both running: {advice}")
+            self._own_faults = (Fault("upgrade", self._version_warning, self._home.clock.now()),)
+        try:
+            await self._fetch_fleet()
+        except json_values.BadValue as error:
+            return self._version_warning or f"what it says is not understood ({error}): {advice}"
+        self._publish()
+        self._tasks.append(asyncio.create_task(self._follow_fleet(), name="sot-remote-fleet"))
+        return None
 
-    async def _ask(self, op: str, payload: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the answer's payload; raises _Silent when there is none."""
+    async def _request(self, op: str, payload: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the payload of the response; raises _NoResponse."""
         if self.lost.is_set():
-            raise _Silent(self._why, unsent=True)
-        self._number += 1
-        number = self._number
-        data = wire.encode(number, "req", op, payload)
+            raise _NoResponse(self._why_lost, unsent=True)
+        request_id = self._last_id = self._last_id + 1
+        data = wire.encode(request_id, "req", op, payload)
         if len(data) - 1 > wire.FRAME_LIMIT:
-            words = f"frame envelope is {len(data) - 1} bytes; cap is {wire.FRAME_LIMIT}"
-            raise _Silent(words, unsent=True)
-        answer = self._asked[number] = asyncio.get_running_loop().create_future()
+            raise _NoResponse(f"frame envelope is {len(data) - 1} bytes; cap is {wire.FRAME_LIMIT}", unsent=True)
+        response: asyncio.Future[dict[str, Any]] = asyncio.get_running_loop().create_future()
+        self._pending[request_id] = response
         try:
             async with asyncio.timeout(ANSWER_SECS):
                 self._writer.write(data)
                 await self._writer.drain()
-                said: dict[str, Any] = await answer
-                return said
+                return await response
         except TimeoutError as error:
-            raise _Silent(f"the engine did not answer within {ANSWER_SECS:g} s") from error
+            raise _NoResponse(f"the engine did not answer within {ANSWER_SECS:g} s") from error
         except OSError as error:
-            raise _Silent(self._why or "the engine is gone") from error
+            raise _NoResponse(self._why_lost or "the engine is gone") from error
         finally:
-            self._asked.pop(number, None)
+            self._pending.pop(request_id, None)
 
-    async def _text(self, said: dict[str, Any]) -> str:
-        """Return the text of an answer, with all of its parts; raises _Silent for a refusal."""
+    async def _request_text(self, op: str, payload: Mapping[str, Any]) -> str:
+        """Return the JSON text of a response, which may come in several parts; raises _NoResponse."""
         parts: list[str] = []
         while True:
-            why, part = wire.Answer(said).error, said.get("json")
-            if str(said.get("code")) in versions.NOT_UNDERSTOOD:
-                raise _Silent(self._mismatch or why, unsent=True)
-            if why or not isinstance(part, str):
-                raise _Silent(why or "the answer holds no text")
+            response = await self._request(op, payload)
+            error, part = wire.Answer(response).error, response.get("json")
+            if str(response.get("code")) in versions.NOT_UNDERSTOOD:
+                raise _NoResponse(self._version_warning or error, unsent=True)
+            if error or not isinstance(part, str):
+                raise _NoResponse(error or "the answer holds no text")
             parts.append(part)
-            if "more" not in said:
+            if "more" not in response:
                 return "".join(parts)
-            said = await self._ask("tui.more", {"ticket": said["more"]})
+            op, payload = "tui.more", {"ticket": response["more"]}
 
-    async def _read(self) -> None:
-        """Take what comes, until the connection is over."""
+    async def _read_frames(self) -> None:
         try:
-            while True:
-                frame = wire.decode((await self._reader.readuntil(b"\n"))[:-1])
-                if frame is None:
-                    self._lose("what it says is no frame")
-                    return
-                answer = self._asked.get(frame.number) if frame.kind == "res" else None
-                if answer is not None and not answer.done():
-                    answer.set_result(frame.payload if isinstance(frame.payload, dict) else {})
+            while (frame := wire.decode((await self._reader.readuntil(b"\n"))[:-1])) is not None:
+                response = self._pending.get(frame.number) if frame.kind == "res" else None
+                if response is not None and not response.done():
+                    response.set_result(frame.payload if isinstance(frame.payload, dict) else {})
                 elif frame.kind == "evt" and frame.op == "tui.changed":
-                    self._newer.set()
+                    self._changed.set()
+            self._disconnect("what it says is no frame")
         except (asyncio.IncompleteReadError, asyncio.LimitOverrunError, OSError):
-            self._lose("the engine is gone")
+            self._disconnect("the engine is gone")
 
-    async def _follow(self) -> None:
-        """Fetch what changed after each notice, or after a while; notices that come meanwhile are one."""
+    async def _follow_fleet(self) -> None:
         try:
             while True:
-                await until(self._newer, FETCH_SECS)
-                self._newer.clear()
-                was = self._fleet.revision
-                late = await self._fetch_in_time()
-                if late or self._fleet.revision != was:
-                    self._tell()
+                await until(self._changed, FETCH_SECS)
+                self._changed.clear()
+                warning = asyncio.create_task(self._warn_while_late(), name="sot-remote-late")
+                try:
+                    await self._fetch_fleet()
+                finally:
+                    warning.cancel()
+                if not self.lost.is_set():
+                    self._publish()
                 await asyncio.sleep(FETCH_PAUSE_SECS)
-        except (_Silent, json_values.BadValue, ValueError) as error:
-            self._lose(f"its fleet is not understood: {error}" if not self.lost.is_set() else self._why)
+        except (_NoResponse, json_values.BadValue, ValueError) as error:
+            self._disconnect(f"its fleet is not understood: {error}")
 
-    async def _fetch_in_time(self) -> bool:
-        """Fetch the fleet, and tell while that takes too long; return whether it did."""
-        fetching = asyncio.create_task(self._fetch(), name="sot-remote-fetch")
-        try:
-            await asyncio.wait({fetching}, timeout=LATE_SECS)
-            if not fetching.done():
-                self._late = True
-                self._tell()
-            await fetching
-        finally:
-            fetching.cancel()
-            late, self._late = self._late, False
-        return late
+    async def _warn_while_late(self) -> None:
+        waited = 0
+        while not await until(self.lost, 1):
+            waited += 1
+            if stopped := self.why_stopped():
+                self._publish(f"the engine cannot answer: {stopped}")
+            elif waited >= LATE_SECS:
+                late = f"the engine has not answered for {LATE_SECS:g} s"
+                self._publish(f"{late}: what is shown may be old, and nothing is written")
 
-    async def _fetch(self) -> None:
-        text = await self._text(await self._ask("tui.state", {}))
-        was = self._fleet
-        if len(text) > IN_THREAD_CHARS:
-            self._fleet = await self._blocking(lambda: fleet_deltas.applied(was, json.loads(text)))
-        else:
-            self._fleet = fleet_deltas.applied(was, json.loads(text))
+    async def _fetch_fleet(self) -> None:
+        delta = json.loads(await self._request_text("tui.state", {}))
+        self._received = fleet_deltas.applied(self._received, delta)
 
-    def _lose(self, why: str) -> None:
-        """End it: whoever waits for an answer gets none, and the fleet says that nothing is written from here."""
+    def _disconnect(self, why: str) -> None:
+        """End the connection, and fail every pending request."""
         if self.lost.is_set():
             return
-        self._why = why
+        self._why_lost = why
         self.lost.set()
         self._writer.transport.abort()
-        for answer in self._asked.values():
-            if not answer.done():
-                answer.set_exception(_Silent(why))
-        words = f"{why}; this dashboard takes over, or joins the one that does"
-        self._fleet = self._fleet._replace(
-            stance=Stance.VIEWER, stance_why=visible(words), revision=self._fleet.revision + 1
-        )
-        self._tell()
+        for response in self._pending.values():
+            if not response.done():
+                response.set_exception(_NoResponse(why))
+        self._received = self._received._replace(revision=self._received.revision + 1)
+        self._publish(visible(f"{why}; this dashboard takes over, or joins the one that does"))
 
-    def _tell(self) -> None:
-        for changed in tuple(self._listeners):
-            changed()
-
-
-def _json(value: object) -> str:
-    return json.dumps(value, separators=(",", ":"))
+    def _publish(self, why_read_only: str | None = None) -> None:
+        """Make the received fleet the current one, and notify the listeners if it visibly differs."""
+        before, fleet = self.fleet, self._received
+        if self._own_faults:
+            fleet = fleet._replace(faults=fleet.faults + self._own_faults)
+        if why_read_only is not None:
+            fleet = fleet._replace(stance=Stance.VIEWER, stance_why=why_read_only)
+        self.fleet = fleet
+        if (fleet.revision, fleet.stance_why) != (before.revision, before.stance_why):
+            for changed in tuple(self._listeners):
+                changed()

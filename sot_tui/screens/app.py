@@ -1,8 +1,7 @@
-"""The app: it holds the desk, hands notices on to the screens, and ends cleanly.
+"""The Textual app: it holds the window's state, passes fleet changes on to the screens, and ends cleanly.
 
-`main` is the one place where this room meets the engine itself: the dashboard takes its seat there. What the first
-frame does not show is loaded behind it: the engine, and every screen but the nav. SIGTERM, SIGHUP and SIGINT give the
-terminal back and end the app, from before the terminal is touched on.
+`main` is the only place that makes a `Connection`. The engine and every screen but the list are loaded after the first
+frame. SIGTERM, SIGHUP and SIGINT restore the terminal and end the app. A crash is raised from `main`.
 """
 
 from __future__ import annotations
@@ -12,12 +11,10 @@ import gc
 import os
 import signal
 import sys
-import traceback
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
-from rich.text import Text
 from textual.app import App
 from textual.css.query import NoMatches
 from textual.events import Event, InputEvent, Key, MouseEvent, Paste
@@ -30,18 +27,18 @@ from sot_tui.base.config import Source
 from sot_tui.base.text import speaks_utf8, visible
 from sot_tui.comm.home import home_here
 from sot_tui.engine.client import What
+from sot_tui.engine.window.connection import Connection
 from sot_tui.fleet import glance
 from sot_tui.fleet.own_marks import MarksFile
-from sot_tui.fleet.values import Fleet
 from sot_tui.screens import alerts, places, show, themes
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.base_screen import Place, fault_words
 from sot_tui.screens.desk import Desk
-from sot_tui.screens.early_client import EarlyClient
 from sot_tui.screens.event_reader import EventLog
 from sot_tui.screens.glyphs import AsciiSigns
 from sot_tui.screens.key_queue import KeyQueue
 from sot_tui.screens.list.nav import NavScreen
+from sot_tui.screens.quiet_terminal import redirect_diagnostics
 from sot_tui.screens.terminal import own_keys
 from sot_tui.screens.terminal.cells import UnderlineKinds
 from sot_tui.screens.terminal_driver import TerminalDriver, key_for_row
@@ -49,6 +46,7 @@ from sot_tui.screens.terminal_driver import TerminalDriver, key_for_row
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from rich.console import RenderableType
     from textual.binding import BindingType
     from textual.screen import Screen
 
@@ -71,7 +69,8 @@ _REST_TICKS = 5
 """Seconds between two updates of the ages after that, and between two looks at what other windows have marked."""
 _UNPAINTED_SECS = 1.0
 """Seconds after which the engine starts even if no paint was reported."""
-_EARLY_SECS = 0.3
+_SWITCH_SECS = 0.001
+"""How long a busy UI thread may keep the interpreter from the engine thread, which asks after every system call."""
 _TOAST_SECS = 6.0
 _KEEP_TITLE, _GIVE_TITLE_BACK = "\x1b[22;2t", "\x1b]2;\x07\x1b[23;2t"
 """Ask the terminal to remember the title of its window, and to put it back; one that cannot shows an empty one."""
@@ -133,7 +132,9 @@ class SotApp(App[None]):
         self._ticks, self._awake = 0, _REST_TICKS
         self._ticked: glance.Glance | None = None
         self.shown = asyncio.Event()
-        """Set when the first frame stands."""
+        """Set once the first frame is painted."""
+        self.crash: BaseException | None = None
+        """The unhandled exception that ended the app."""
 
     def _begin_in(self, theme: str) -> None:
         """Take a theme while nothing is drawn yet; what Textual does at a change has every style sheet read again."""
@@ -183,18 +184,22 @@ class SotApp(App[None]):
         """Let what was waiting for the first frame be loaded."""
         self.shown.set()
 
+    def _display(self, screen: Screen[object], renderable: RenderableType | None) -> None:
+        """Skip frames that the terminal cannot take. The driver repaints everything when it can again."""
+        skip = renderable is not None and isinstance(self._driver, TerminalDriver) and self._driver.skips_frame()
+        super()._display(screen, None if skip else renderable)
+
     def _handle_exception(self, error: Exception) -> None:
-        """End without a fault while a screen opens: Textual mounts no part of it any more, and it misses them."""
-        fault = error.error if isinstance(error, WorkerFailed) else error
-        if not (self._exit and isinstance(fault, NoMatches)):
-            super()._handle_exception(error)
+        """End the app, and keep the error for `main`. Textual's own report would print local variables."""
+        cause = error.error if isinstance(error, WorkerFailed) else error
+        if self._exit and isinstance(cause, NoMatches):
+            return  # a screen was opening as the app closed, and Textual no longer mounts its widgets
+        self.crash = self.crash or cause
+        super()._handle_exception(error)
+        self._exit_renderables.clear()
 
     def _fatal_error(self) -> None:
-        """End with the place of a fault. People paste this, and variables or an error's words may hold their mail."""
-        fault = self._exception.error if isinstance(self._exception, WorkerFailed) else self._exception
-        place = "".join(traceback.format_tb(fault.__traceback__ if fault else None))
-        words = f": {visible(str(fault))}" if os.environ.get("SOT_TRACEBACK") else " (SOT_TRACEBACK=1 shows its words)"
-        self.panic(Text(f"{place}sot-tui: a fault in this program: {type(fault).__name__}{words}", overflow="fold"))
+        self.panic()
 
     async def on_unmount(self) -> None:
         """Listen no more, and keep what was written."""
@@ -385,17 +390,19 @@ def main(*, readonly: bool = False) -> int:
     for name in () if os.environ.get("TEXTUAL_DRIVER") else ("COLUMNS", "LINES"):
         # A shell that exports its own size says it once and never again; the terminal always knows.
         os.environ.pop(name, None)
+    redirect_diagnostics()
+    sys.setswitchinterval(_SWITCH_SECS)
     return asyncio.run(_dashboard(readonly=readonly))
 
 
 async def _dashboard(*, readonly: bool) -> int:
     home, config = home_here(), settings.read(os.environ)
-    client = EarlyClient(Fleet(home=home.path), home.clock)
+    connection = Connection(home, os.environ, readonly=readonly)
     marks_file = MarksFile(home, os.environ)
     marks = marks_file.read()
     chosen = marks.text("theme") if marks.text("instead_of") == config.of("theme") else ""
     app = SotApp(
-        client,
+        connection,
         theme=chosen or config.of("theme"),
         editor=config.of("editor"),
         signs=_signs(config),
@@ -411,21 +418,19 @@ async def _dashboard(*, readonly: bool) -> int:
         asyncio.get_running_loop().add_signal_handler(number, app.exit)
     if config.sources["theme"] is Source.DEFAULT and not chosen:
         app.suit_terminal()
-    ended = asyncio.Event()
-    hosting = asyncio.create_task(_host(home, config, app, client, ended, readonly=readonly))
-    # An engine that cannot begin ends the dashboard; why, is told when the terminal is given back.
-    hosting.add_done_callback(lambda _: None if ended.is_set() else app.exit())
-    leaving = asyncio.create_task(_leave_with_terminal(app))
+    starting = asyncio.create_task(_finish_start(app, connection, home))
+    watching = asyncio.create_task(_leave_with_terminal(app))
     try:
         await app.run_async(mouse=config.switch("mouse"))
     finally:
-        leaving.cancel()
-        app.shown.set()
-        ended.set()
-        told = await hosting
-    if told:
+        watching.cancel()
+        starting.cancel()
+        await connection.close()
+    if connection.parting_message:
         with suppress(OSError):  # the terminal may be gone
-            print(f"sot-tui: {visible(told)}", file=sys.stderr)  # noqa: T201  (the one line a person reads)
+            print(f"sot-tui: {visible(connection.parting_message)}", file=sys.stderr)  # noqa: T201  (after the screen)
+    if app.crash is not None:
+        raise app.crash
     return app.return_code or 0
 
 
@@ -437,52 +442,26 @@ async def _leave_with_terminal(app: SotApp) -> None:
         app.exit()
 
 
-async def _list_early(home: Home, config: Config, app: SotApp, client: EarlyClient) -> Fleet | None:
-    """Paint the registry's names before the engine is loaded, and return them; a slow disk is left to the engine."""
-    from sot_tui.fleet import from_registry
-
-    known, painted = None, asyncio.Event()
-    with suppress(TimeoutError):
-        async with asyncio.timeout(_EARLY_SECS):
-            with app.batch_update():  # the empty list is not painted again
-                if known := await asyncio.to_thread(from_registry.before_engine, home, os.environ, config):
-                    client.know(known)
-            if known and app.call_after_refresh(painted.set):
-                await painted.wait()
-    return known
-
-
-async def _host(
-    home: Home, config: Config, app: SotApp, client: EarlyClient, ended: asyncio.Event, *, readonly: bool
-) -> str:
-    """Load the engine when the first frame stands, and sit at it until the app has ended; return what is to be told."""
+async def _finish_start(app: SotApp, connection: Connection, home: Home) -> None:
+    """After the first frame, start the engine and then load the remaining screens."""
     await app.shown.wait()
+    connection.start().add_done_callback(lambda _: app.exit())  # `close` raises the error that ended it
+    await connection.wait_ready()
+    await asyncio.sleep(_FURTHER_AFTER_SECS)
     try:
-        known = await _list_early(home, config, app, client) if app.is_running and not readonly else None
-        from sot_tui.engine.host_or_client import seat_here
+        for name in places.PLACES:
+            places.load(name)  # now rather than on first use, so that an upgrade cannot mix two versions
+            await asyncio.sleep(0)
+        from sot_tui.screens.dialogs import set_up
 
-        seat = seat_here(home, os.environ, readonly=readonly, shown=known)
-        async with seat:
-            client.come(seat)
-            with suppress(TimeoutError):
-                await asyncio.wait_for(ended.wait(), _FURTHER_AFTER_SECS)
-            for name in () if ended.is_set() else places.PLACES:
-                places.load(name)  # now, and not when it is opened: what a dashboard shows is of one version
-                await asyncio.sleep(0)
-            if not ended.is_set():
-                from sot_tui.screens.dialogs import set_up
-
-                app.call_later(app.follow_git, home)
-                await seat.load_viewer()
-                await set_up.offer(app.desk, home)
-            # What is loaded stays; to look through it again and again would hold up a key now and then.
-            gc.freeze()
-            gc.enable()
-            await ended.wait()
-        return seat.leaving.sentence
-    except BaseException as fault:
-        client.fail(fault)
-        raise
+        app.call_later(app.follow_git, home)
+        await set_up.offer(app.desk, home)
+    except Exception as error:  # noqa: BLE001  (`main` raises it)
+        app.crash = app.crash or error
+        app.exit()
+    # Loaded modules stay. Scanning them in every collection would delay a key now and then.
+    gc.freeze()
+    gc.enable()
 
 
 def _signs(config: Config) -> AsciiSigns | None:

@@ -1,24 +1,27 @@
-"""The terminal that the dashboard is drawn on: Textual's own driver, but that no byte, signal or end of it stops us.
+"""Textual's Linux driver, changed so that nothing a terminal does can block, stop or crash the dashboard.
 
-A Latin-1 keyboard, a binary paste, or a sequence cut short by a slow line sends bytes that are no UTF-8. Textual's
-input thread decodes strictly and dies of them, and the dashboard, its drafts and the engine it hosts with it. Here such
-a byte is one U+FFFD, and a sequence that Textual's parser fails at is no key. Ctrl+Z is not offered, and SIGTSTP is not
-heard: stopping the dashboard would stop the engine with it, and a stopped lock holder is a held lock. Textual is
-pinned, because this stands in the place of its own methods.
+* Input that is not UTF-8 becomes U+FFFD, and a sequence that Textual's parser fails on is dropped.
+* Writes never wait. While the terminal is not being read, frames are skipped; afterwards the screen is repainted.
+* SIGTSTP, SIGTTIN and SIGTTOU do not stop the process, because that would stop the engine and keep its locks held.
+  In the background the dashboard leaves the terminal alone, and it takes it again after `fg`.
+
+This overrides private methods, which is why Textual's version is pinned.
 """
 
 from __future__ import annotations
 
 import asyncio
 import os
+import select
 import selectors
+import signal
 import sys
 import threading
 import weakref
 from codecs import getincrementaldecoder
 from contextlib import suppress
 from queue import Full
-from typing import IO, TYPE_CHECKING
+from typing import TYPE_CHECKING
 
 from textual import events
 from textual._time import get_time
@@ -28,7 +31,7 @@ from textual.drivers.linux_driver import LinuxDriver
 from sot_tui.screens.terminal import key_values
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable
 
     from textual.app import App
     from textual.message import Message
@@ -42,37 +45,47 @@ _IDLE_S = 0.1
 _ESCAPE_S = 0.02
 """The same while keys are meant for a row: its agent is to hear of the key at once, and a terminal sends a sequence in
 one piece."""
+_BEHIND_WRITES = 12
+"""Frames are skipped while this many writes are queued; a frame takes up to three."""
+_QUEUED_WRITES = 1024
+"""Beyond this, even titles and alerts are dropped."""
+_LAST_WRITE_S = 5.0
+"""How long an exiting dashboard waits for its terminal to take the remaining output."""
+_FOREGROUND_POLL_S = 0.25
+"""Shells send no signal when they bring a running job to the foreground."""
 
 
-class Forgiving:
-    """A terminal to write to, that may be gone: what nobody sees any more is no fault.
+def _in_background(descriptor: int) -> bool:
+    try:
+        return os.tcgetpgrp(descriptor) != os.getpgrp()
+    except OSError:  # not our controlling terminal, or gone: job control does not apply
+        return False
 
-    A window that is closed takes its terminal with it. Textual's writing thread would die of the first write after
-    that, and whoever then fills its short queue, the loop itself, waits for ever: a dashboard without a window that no
-    signal ends, and that hosts the engine still.
+
+def _ignore_signal(*_: object) -> None:
+    """Do nothing. Unlike SIG_IGN, a handler is not inherited by an editor."""
+
+
+class TerminalOutput:
+    """The file that Textual's writer thread writes to. It drops what is meant for a closed or foreign terminal.
+
+    It is unbuffered: a thread that is blocked in `sys.stderr` holds a lock that the interpreter needs to exit.
     """
 
-    def __init__(self, file: IO[str]) -> None:
-        self._file = file
+    def __init__(self, descriptor: int, encoding: str, on_drained: Callable[[], None]) -> None:
+        self._descriptor, self._encoding = descriptor, encoding
+        self.flush = on_drained
+        """The writer thread calls this whenever its queue is empty."""
 
-    def write(self, text: str) -> int:
-        """Write, if there is something to write to."""
+    def write(self, text: str) -> None:
+        """Write the whole text, however long the terminal takes."""
+        data = memoryview(text.encode(self._encoding, "backslashreplace"))
         with suppress(OSError):
-            return self._file.write(text)
-        return len(text)
-
-    def flush(self) -> None:
-        """Flush, if there is something to flush to."""
-        with suppress(OSError):
-            self._file.flush()
-
-    def fileno(self) -> int:
-        """Return the descriptor."""
-        return self._file.fileno()
-
-    def isatty(self) -> bool:
-        """Tell whether it is a terminal."""
-        return self._file.isatty()
+            while data and not _in_background(self._descriptor):
+                try:
+                    data = data[os.write(self._descriptor, data) :]
+                except BlockingIOError:  # another program left the terminal non-blocking
+                    select.select([], [self._descriptor], [])
 
 
 class _Renamed(events.Key):
@@ -153,35 +166,92 @@ class TerminalDriver(LinuxDriver):
         self, app: App[object], *, debug: bool = False, mouse: bool = True, size: tuple[int, int] | None = None
     ) -> None:
         super().__init__(app, debug=debug, mouse=mouse, size=size)
-        # Textual draws on stderr alone, which a person may have sent into a file: nothing was seen then.
-        if (self._file is None or not self._file.isatty()) and sys.__stdout__ is not None:
-            self._file = sys.__stdout__
-        if self._file is not None:
-            self._file = Forgiving(self._file)  # type: ignore[assignment]  # the writing thread needs no more of it
+        # Textual draws on stderr, which the user may have redirected to a file.
+        stream = self._file if self._file is not None and self._file.isatty() else sys.__stdout__
+        if stream is not None:
+            self._file = TerminalOutput(stream.fileno(), stream.encoding, self._on_drained)  # type: ignore[assignment]
+        self._skipped_frame = False
+        self._foreground_poll: asyncio.TimerHandle | None = None
         self._loop = asyncio.get_running_loop()
         self.exit_event = self._stop = _Stop()
         self.exact = False
         """Whether keys are meant for a row just now."""
 
+    def start_application_mode(self) -> None:
+        """Take the terminal, or wait for it in the background."""
+        if _in_background(self.fileno):
+            self._poll_for_foreground()
+        else:
+            super().start_application_mode()  # type: ignore[no-untyped-call]
+            if self._writer_thread is not None:
+                self._writer_thread._queue.maxsize = _QUEUED_WRITES  # noqa: SLF001  (Textual is pinned)
+        for number in (signal.SIGTTIN, signal.SIGTTOU):  # Textual resets them at every start
+            signal.signal(number, _ignore_signal)
+
+    def stop_application_mode(self) -> None:
+        """Restore the terminal. In the background it is the shell's, so only stop reading."""
+        if not _in_background(self.fileno):
+            super().stop_application_mode()
+        elif self._key_thread is not None:
+            self.exit_event.set()
+            self._key_thread.join()
+
+    def disable_input(self) -> None:
+        """Stop reading, and discard pending input unless that is the shell's."""
+        if not _in_background(self.fileno):
+            super().disable_input()
+
     def _sigtstp_application(self, *_: object) -> None:
-        """Go on; a handler and not SIG_IGN, which an editor would inherit."""
+        """Keep running."""
 
     def _sigcont_application(self, *_: object) -> None:
-        """Take the terminal anew: who was stopped by SIGSTOP finds it as a shell likes it.
+        """Set the terminal up again after SIGSTOP, from the loop: a signal handler can interrupt anything."""
+        with suppress(RuntimeError):  # the loop is closed
+            self._loop.call_soon_threadsafe(self._retake_terminal)
 
-        Not here: a signal comes between any two steps, also of what is to be done.
-        """
-        self._loop.call_soon_threadsafe(self._take_anew)
-
-    def _take_anew(self) -> None:
-        # While it is lent to an editor it is the editor's, and once the app has ended it has been given back.
-        if self._auto_restart and self._app.is_running:
+    def _retake_terminal(self) -> None:
+        if not (self._auto_restart and self._app.is_running):
+            return  # an editor has the terminal, or the app has ended
+        if _in_background(self.fileno):
+            self._poll_for_foreground()
+        else:
             self.suspend_application_mode()
             self.resume_application_mode()
-            self._app.refresh(layout=True)
+            self._repaint()
+
+    def _poll_for_foreground(self) -> None:
+        if self._foreground_poll is not None:
+            self._foreground_poll.cancel()
+        self._foreground_poll = self._loop.call_later(_FOREGROUND_POLL_S, self._retake_terminal)
+
+    def skips_frame(self) -> bool:
+        """Tell whether the terminal is too far behind for another frame. If so, a full repaint will follow."""
+        if self._writer_thread is None:
+            return True
+        queue = self._writer_thread._queue  # noqa: SLF001  (Textual is pinned)
+        if not self._skipped_frame and queue.qsize() >= _BEHIND_WRITES:
+            self._skipped_frame = True
+            self.write("")  # so that the writer reports an empty queue even if it has just caught up
+        return self._skipped_frame
+
+    def _on_drained(self) -> None:
+        if self._skipped_frame:
+            with suppress(RuntimeError):  # the loop is closed
+                self._loop.call_soon_threadsafe(self._repaint)
+
+    def _repaint(self) -> None:
+        self._skipped_frame = False
+        self._app.refresh(layout=True)
+
+    def _run_input_thread(self) -> None:
+        try:
+            self.run_input_thread()
+        except Exception as error:  # noqa: BLE001  (Textual would print it, and it would miss the crash log)
+            self._app.call_later(self._app._handle_exception, error)  # noqa: SLF001
 
     def run_input_thread(self) -> None:
         """Turn what comes from the terminal into messages, until the app ends."""
+        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTTIN})  # a read from the background fails instead
         parser = KeyParser(self._debug)
         decode = getincrementaldecoder("utf-8")("replace").decode
         with selectors.SelectSelector() as selector:
@@ -191,11 +261,18 @@ class TerminalDriver(LinuxDriver):
                 ready = [key.fd for key, _ in selector.select(parser.patience)]
                 if self._stop.readable in ready:
                     os.read(self._stop.readable, _AT_ONCE_BYTES)
+                elif ready and _in_background(self.fileno):
+                    self.exit_event.wait(_FOREGROUND_POLL_S)  # the input is the shell's
                 elif ready:
                     parser.exact = self.exact
-                    data = os.read(self.fileno, _AT_ONCE_BYTES)
+                    try:
+                        data = os.read(self.fileno, _AT_ONCE_BYTES)
+                    except BlockingIOError:
+                        continue
+                    except OSError:
+                        data = b""
                     if not data:
-                        return  # the terminal is gone; the signal that says so ends the app
+                        return  # the terminal is gone and the app will end, or SIGCONT will start a new thread
                     # The first byte of a letter is none yet, and to the parser no text is the end of all text.
                     if text := decode(data):
                         parser = self._take(parser, parser.feed(text))
@@ -219,24 +296,20 @@ class TerminalDriver(LinuxDriver):
             self.process_message(pressed(message) if parser.exact else message)
 
     def write(self, data: str) -> None:
-        """Write to the terminal, if there is anybody who does: it may be lent to an editor, or gone."""
-        self._hand_over(data)
+        """Queue output without waiting. There is no writer while an editor has the terminal."""
+        if self._writer_thread is not None:
+            with suppress(Full):
+                self._writer_thread._queue.put_nowait(data)  # noqa: SLF001  (Textual is pinned)
 
     def close(self) -> None:
-        """End the thread that writes."""
-        if self._writer_thread is not None:
-            self._hand_over(None)
-            self._writer_thread.join()
-
-    def _hand_over(self, data: str | None) -> None:
-        """Put something into the writer's queue, which is short: a writer that has died would be waited for for ever.
-
-        It dies of the first thing that it writes to a terminal that is gone.
-        """
-        thread = self._writer_thread
-        while thread is not None and thread.is_alive():
-            try:
-                thread._queue.put(data, timeout=_IDLE_S)  # noqa: SLF001  (as above: Textual is pinned)
-            except Full:
-                continue
+        """Wait for the queued output. An exiting dashboard gives up on a terminal that is not being read."""
+        thread, self._writer_thread = self._writer_thread, None
+        if thread is None:
             return
+        thread._queue.maxsize = 0  # noqa: SLF001  (Textual is pinned)
+        thread._queue.put(None)  # noqa: SLF001
+        thread.join(None if self._app.is_running else _LAST_WRITE_S)
+        if thread.is_alive():  # so that the parting message cannot block either
+            with open(os.devnull, "wb") as nowhere:
+                os.dup2(nowhere.fileno(), 1)
+                os.dup2(nowhere.fileno(), 2)

@@ -11,7 +11,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base import jsonline, peers
+from sot_tui.base import jsonline, peers, processes
 from sot_tui.base.clock import seconds_said
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple, Protocol
 from sot_tui.base.program import NO_PROGRAMS
@@ -301,7 +301,18 @@ def _open(clock: Clock, endpoint: str, deadline: float) -> _Transport | str:
         except OSError as error:
             return f"ssh could not be started: {_said(error)}"
     connection = connected(clock, where.path, deadline)
-    return connection if isinstance(connection, str) else _Socket(connection)
+    if isinstance(connection, str):
+        return connection
+    with suppress(OSError):
+        if stopped := stopped_engine(peers.process_of(connection)):
+            connection.close()
+            return stopped
+    return _Socket(connection)
+
+
+def stopped_engine(pid: int) -> str | None:
+    """Return what to tell the user if the engine's process is stopped, and so cannot answer."""
+    return f"its process {pid} is stopped; resume it with: kill -CONT {pid}" if processes.is_stopped(pid) else None
 
 
 class _Socket:

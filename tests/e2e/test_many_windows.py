@@ -211,14 +211,14 @@ class Stamps(threading.Thread):
         return max((two - one for one, two in pairwise(moments)), default=0.0)
 
 
-def test_window_when_its_engine_hangs_then_says_that_what_is_shown_may_be_old(windows: Windows) -> None:
+def test_window_when_its_engine_is_stopped_then_says_how_to_resume_it(windows: Windows) -> None:
     daemon = windows.daemon()
     windows.served_by(0)
     window = windows.open()
     os.kill(daemon.pid, signal.SIGSTOP)
-    window.until(lambda: window.says("the engine has not answered for 5 s: what is shown may be old"), "it is said")
+    window.until(lambda: window.says(f"kill -CONT {daemon.pid}"), "it is said")
     os.kill(daemon.pid, signal.SIGCONT)
-    window.until(lambda: not window.says("may be old"), "it answers again")
+    window.until(lambda: not window.says("kill -CONT"), "it answers again")
 
 
 def test_duties_when_each_host_ends_in_its_own_way_then_the_next_has_them_and_none_is_done_twice(

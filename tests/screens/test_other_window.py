@@ -7,15 +7,14 @@ from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import CreateRow, EndRow
-from sot_tui.engine.executors import Pool
-from sot_tui.engine.host_or_client import Seat
+from sot_tui.engine.window.connection import Connection
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import LockPhase, Stance
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import RecoverDialog
 from sot_tui.screens.list import wording
 from tests.screens.real import Opened, entry, hold_lock, kill, put
-from tests.unit.engine.test_clients import DONE, engine_at, environ, served
+from tests.unit.engine.test_clients import DONE, engine_at, environ
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -27,18 +26,15 @@ BLOCKED: dict[str, object] = {"state": "blocked", "dialog": "Allow Bash?", "summ
 @asynccontextmanager
 async def other_window(path: Path) -> AsyncIterator[Opened]:
     """Open a dashboard on a client of an engine that nothing but the socket leads to."""
-    home, pool = put(path), Pool("test", 4)
+    home = put(path)
     async with engine_at(home, window=False) as engine:
-        client = await served(home, engine, pool)
-        app = SotApp(client)
-        try:
+        await engine.serving.wait()
+        async with Connection(home, environ(), no_person=lambda _home, _pid: "") as connection:
+            app = SotApp(connection)
             async with app.run_test(size=(120, 30)) as pilot:
                 opened = Opened(home, engine, app, pilot)
-                await opened.until(lambda: client.fleet.operator in client.fleet.agents, "the join")
+                await opened.until(lambda: connection.fleet.operator in connection.fleet.agents, "the join")
                 yield opened
-        finally:
-            await client.close()
-            pool.close()
 
 
 async def test_window_when_its_engine_is_elsewhere_then_clears_writes_reads_and_recovers(comm_home: Path) -> None:
@@ -67,9 +63,9 @@ async def test_window_when_its_engine_is_elsewhere_then_clears_writes_reads_and_
 
 async def test_window_when_its_engine_ends_then_says_so_and_hosts_and_goes_on(comm_home: Path) -> None:
     home = put(comm_home, ready=DONE)
-    first = Seat(home, environ(), no_person=lambda _home, _pid: "")
+    first = Connection(home, environ(), no_person=lambda _home, _pid: "")
     async with first:
-        second = Seat(home, environ(), no_person=lambda _home, _pid: "")
+        second = Connection(home, environ(), no_person=lambda _home, _pid: "")
         async with second:
             app = SotApp(second)
             async with app.run_test(size=(120, 30)) as pilot:
@@ -77,7 +73,7 @@ async def test_window_when_its_engine_ends_then_says_so_and_hosts_and_goes_on(co
                 await opened.until(lambda: "ready" in opened.lines.keys, "the fleet")
                 banners = []  # the first one stands for a moment only
                 second.listen(lambda: banners.append(wording.stance(second.fleet).plain))
-                first._ended.set()
+                await first.close()
                 await opened.until(lambda: any("the engine is gone" in words for words in banners), "it says so")
                 await opened.until(lambda: not banners[-1] and not opened.says("#stance-banner"), "it hosts")
                 assert second.fleet.stance is Stance.HOST
@@ -88,13 +84,13 @@ async def test_window_when_its_engine_ends_then_says_so_and_hosts_and_goes_on(co
 async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(comm_home: Path) -> None:
     """A row that nobody has joined from was gone for a moment, and the next key went to another line."""
     home = put(comm_home, asks=BLOCKED)
-    first = Seat(home, environ(), no_person=lambda _home, _pid: "")
+    first = Connection(home, environ(), no_person=lambda _home, _pid: "")
     async with first:
         wish = CreateRow("", str(comm_home), "none", command=("/bin/sh", "-c", "read x"))
         while not (done := await first.do(wish)).good:
             assert "not known yet" in done.sentence
             await asyncio.sleep(0.02)
-        second = Seat(home, environ(), no_person=lambda _home, _pid: "")
+        second = Connection(home, environ(), no_person=lambda _home, _pid: "")
         async with second:
             app = SotApp(second)
             async with app.run_test(size=(120, 30)) as pilot:
@@ -109,9 +105,9 @@ async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(com
                     seen.append((there, rules.end_of(second.fleet.rows.get(done.row))))
 
                 unheard = second.listen(look)
-                first._ended.set()
-                await opened.until(lambda: getattr(second._client, "rows", None), "it hosts")
-                await opened.until(lambda: second._client.rows.began, "it has looked at its rows")
+                await first.close()
+                await opened.until(lambda: getattr(second._transport, "rows", None), "it hosts")
+                await opened.until(lambda: second._transport.rows.began, "it has looked at its rows")
                 await opened.until(lambda: second.fleet.lock.phase is LockPhase.FREE, "it has looked")
                 unheard()
                 assert (await second.do(EndRow(done.row, remove=False))).good

@@ -62,7 +62,6 @@ async def edit_text(app: App[None], desk: Desk, text: str) -> tuple[str, str]:
 async def run(app: App[None], words: list[str], folder: str | None = None) -> str:
     """Give the terminal to a program until it ends; return what went wrong, or nothing."""
     try:
-        # Nothing is painted meanwhile: the driver has no one who writes, and would wait for one for ever.
         with _unmoved(), app.batch_update(), app.suspend():
             terminal = _terminal()
             fault = await _run(words, terminal, folder)
@@ -134,13 +133,14 @@ def _is_gone(terminal: int) -> bool:
 
 def _give(terminal: int, group: int) -> None:
     """Make a process group the one that the terminal's keys go to."""
-    # Who is not that group itself would be stopped by asking.
-    was = signal.signal(signal.SIGTTOU, signal.SIG_IGN)
+    # A background process may do this only with SIGTTOU blocked. Blocking affects this thread alone, whereas SIG_IGN
+    # would be inherited by whatever the engine thread starts meanwhile.
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTTOU})
     try:
         with suppress(OSError):  # the editor has ended already
             os.tcsetpgrp(terminal, group)
     finally:
-        signal.signal(signal.SIGTTOU, was)
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
 
 async def _keep_awake(process: Process) -> None:

@@ -169,7 +169,7 @@ async def test_commands_when_they_are_done_then_have_the_outcomes_of_their_own_t
         assert (await do(ReadLetter(page.letters[0]))).text == ODD
         found = await do(Search(("zwölf",)))
         assert [letter.text for letter in found.letters] == [ODD]
-        assert isinstance(await at.client.viewer("ws-none-1"), NotLive)
+        assert isinstance(await at.engine.viewer("ws-none-1"), NotLive)
 
 
 async def test_mail_of_the_person_when_it_is_polled_and_listed_then_the_cursor_moves(

@@ -1,11 +1,10 @@
-"""A dashboard's seat: it hosts, is a client, or looks and says why; and takes over when the engine is gone."""
+"""A dashboard's connection: it hosts, is a client, or looks and says why; and takes over when the engine is gone."""
 
 from __future__ import annotations
 
 import asyncio
 import os
 import signal
-import threading
 import time
 from contextlib import AsyncExitStack
 from pathlib import Path
@@ -15,14 +14,16 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
+from sot_tui.base.errors import Refused
 from sot_tui.comm.home import Home
 from sot_tui.engine import next_fleet
 from sot_tui.engine.client import ClearDone, Outcome, ReadEvents, SetAside, What
 from sot_tui.engine.daemon import until_needless
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.hand_over import Leaving
-from sot_tui.engine.host_or_client import AGAIN_SECS, RACE_SECS, Seat
-from sot_tui.engine.hosting import HOST_TRY_SECS
+from sot_tui.engine.hosting import HOST_TRY_SECS, READ_ONLY
+from sot_tui.engine.window.connection import Connection
+from sot_tui.engine.window.host_or_client import AGAIN_SECS, RACE_SECS
 from sot_tui.fleet.values import Fleet, RowSeen, Stance
 from sot_tui.session import ancestry
 from sot_tui.wire import daemon_lock
@@ -36,14 +37,14 @@ TAKEN_OVER_SECS = 3.0
 """Another dashboard takes over the duties within three seconds."""
 
 
-def seat(home: Home) -> Seat:
+def connect(home: Home) -> Connection:
     # The test itself may run below an agent; who is a person is tested by processes of their own.
-    return Seat(home, environ(), no_person=lambda _home, _pid: "")
+    return Connection(home, environ(), no_person=lambda _home, _pid: "")
 
 
-async def test_seat_when_it_is_the_first_then_hosts_and_the_second_is_its_client_in_full(comm_home: Path) -> None:
+async def test_connection_when_it_is_the_first_then_hosts_and_the_second_is_its_client_in_full(comm_home: Path) -> None:
     home = put(comm_home, anna=DONE)
-    async with seat(home) as first, seat(home) as second:
+    async with connect(home) as first, connect(home) as second:
         assert (first.fleet.stance, second.fleet.stance) == (Stance.HOST, Stance.HOST)
         await until(lambda: second.fleet.operator in second.fleet.agents, "the join")
         assert (await second.do(ClearDone("anna"))).good
@@ -69,21 +70,53 @@ class Broken(Disk):
         raise LookupError(f"nobody expects this of {os.path.basename(path)}, opened with {flags}")
 
 
-async def test_seat_when_no_place_can_be_taken_then_the_fault_itself_is_told(comm_home: Path) -> None:
-    """Whoever waits for the place is cancelled by that: the bare cancelling told nobody what had happened."""
-    before = set(threading.enumerate())
-    with pytest.raises(ExceptionGroup) as told:
-        async with seat(Home(str(comm_home), disk=Broken())):
-            pass
-    assert "LookupError('nobody expects this of " in repr(told.value)
-    assert {thread for thread in set(threading.enumerate()) - before if thread.name.startswith("seat")} == set()
+async def test_connection_when_the_engine_cannot_start_then_commands_fail_and_close_raises_why(comm_home: Path) -> None:
+    connection = connect(Home(str(comm_home), disk=Broken()))
+    with pytest.raises(LookupError, match="nobody expects this of "):
+        async with connection:
+            assert await connection.do(ClearDone("anna")) == ClearDone("anna").refused("there is no engine")
+    assert not connection._thread.is_alive()
 
 
-async def test_seat_when_its_host_leaves_then_takes_over_and_what_was_asked_meanwhile_is_done(comm_home: Path) -> None:
+async def test_command_when_sent_before_the_start_then_waits_for_the_engine(comm_home: Path) -> None:
+    home = put(comm_home, anna=DONE)
+    connection = connect(home)
+    sent = asyncio.create_task(connection.do(ClearDone("anna")))
+    await asyncio.sleep(0)
+    assert not sent.done()
+    async with connection:
+        assert (await sent).good
+    assert "done" not in entry(home, "anna")
+    with pytest.raises(Refused, match="closing"):
+        await connection.do(ClearDone("anna"))
+
+
+async def test_engine_when_the_ui_loop_is_blocked_then_it_works_on_and_notifies_once(comm_home: Path) -> None:
+    home = put(comm_home, anna=DONE)
+    async with connect(home) as connection:
+        await until(lambda: "anna" in connection.fleet.agents, "the list")
+        shown, notified = connection.fleet, []
+        connection.listen(lambda: notified.append(connection.fleet))
+        deadline = time.monotonic() + DEADLINE_SECS
+        for name in ("bob", "cleo", "dan"):
+            put(comm_home, **{name: DONE})
+            while name not in connection._transport.fleet.agents:
+                assert time.monotonic() < deadline
+                time.sleep(0.01)  # noqa: ASYNC251  (this is the blocked UI loop)
+        assert connection.fleet is shown, "a handler sees one fleet from its start to its end"
+        await asyncio.sleep(0)
+        await asyncio.sleep(0)
+        assert "dan" in notified[0].agents
+        assert len(notified) <= 2
+
+
+async def test_connection_when_its_host_leaves_then_takes_over_and_what_was_asked_meanwhile_is_done(
+    comm_home: Path,
+) -> None:
     home = put(comm_home, anna=DONE)
     async with AsyncExitStack() as stack:
-        first = await stack.enter_async_context(seat(home))
-        async with seat(home) as second, seat(home) as third:
+        first = await stack.enter_async_context(connect(home))
+        async with connect(home) as second, connect(home) as third:
             await until(lambda: third.fleet.operator in third.fleet.agents, "the join")
             leaving = asyncio.create_task(stack.aclose())
             await until(lambda: Stance.VIEWER in {second.fleet.stance, third.fleet.stance}, "they notice")
@@ -92,15 +125,15 @@ async def test_seat_when_its_host_leaves_then_takes_over_and_what_was_asked_mean
             for one in (second, third):
                 await until(lambda one=one: one.fleet.stance is Stance.HOST, "it goes on")  # type: ignore[misc]
             await until(lambda: not third.fleet.agents["anna"].done, "one engine for both")
-            assert not first.leaving.sentence
+            assert not first.parting_message
 
 
-async def test_seat_when_the_other_engine_is_not_for_it_then_looks_and_says_why(comm_home: Path) -> None:
+async def test_connection_when_the_other_engine_is_not_for_it_then_looks_and_says_why(comm_home: Path) -> None:
     home = put(comm_home, anna=DONE)
     other = put(comm_home.parent / "other", bob=DONE)
     async with AsyncExitStack() as stack:
-        await stack.enter_async_context(seat(home))
-        async with seat(other) as second:
+        await stack.enter_async_context(connect(home))
+        async with connect(other) as second:
             await until(lambda: second.fleet.stance_why, "its reason")
             assert second.fleet.stance is Stance.VIEWER
             why = second.fleet.stance_why
@@ -114,13 +147,13 @@ async def test_seat_when_the_other_engine_is_not_for_it_then_looks_and_says_why(
             assert (await second.do(ClearDone("bob"))).good
 
 
-async def test_seat_when_the_lock_is_held_and_nobody_serves_then_looks_and_is_served_once_somebody_does(
+async def test_connection_when_the_lock_is_held_and_nobody_serves_then_looks_and_is_served_once_somebody_does(
     comm_home: Path,
 ) -> None:
     home = put(comm_home, anna=DONE)
     held = daemon_lock.take(home, environ(), "daemon")
     assert isinstance(held, daemon_lock.Held)
-    async with seat(home) as one:
+    async with connect(home) as one:
         await until(lambda: one.fleet.stance_why, "its reason")
         assert f"the daemon of pid {os.getpid()} hosts and serves no window here: nobody answers at " in (
             one.fleet.stance_why
@@ -129,16 +162,21 @@ async def test_seat_when_the_lock_is_held_and_nobody_serves_then_looks_and_is_se
         await until(lambda: one.fleet.stance is Stance.HOST, "it takes over")
 
 
-async def test_seat_when_it_may_only_look_then_asks_for_no_lock_and_no_engine(comm_home: Path) -> None:
+async def test_connection_when_it_may_only_look_then_asks_for_no_lock_and_no_engine(comm_home: Path) -> None:
     home = put(comm_home, anna=DONE)
-    async with Seat(home, environ(), only_look="why") as one:
-        assert (one.fleet.stance, one.fleet.stance_why) == (Stance.READ_ONLY, "why")
+    async with Connection(home, environ(), readonly=True) as one:
+        assert (one.fleet.stance, one.fleet.stance_why) == (Stance.READ_ONLY, READ_ONLY)
         assert not os.path.exists(paths.daemon_lock(environ()))
 
 
 # -- leaving ----------------------------------------------------------------------------------------------------------
 
 ROW = RowSeen("ws-a-1", "a", "a", "/a", "claude", "ready")
+
+
+@pytest.fixture(autouse=True)
+def _patient_hand_over(monkeypatch):
+    monkeypatch.setattr("sot_tui.engine.hand_over.COME_SECS", DEADLINE_SECS)
 
 
 @pytest.fixture
@@ -158,7 +196,7 @@ async def left(home: Home, on_leave: str, rows: int) -> tuple[str, str]:
     """Begin and settle a hand-over with so many rows; return the sentence, and who has the lock."""
     pool = Pool("test", 2)
     leaving = Leaving(home, environ(), pool.run)
-    async with seat(home) as one:
+    async with connect(home) as one:
         fleet = one.fleet._replace(rows={str(number): ROW for number in range(rows)})
         await leaving.begin(fleet, on_leave)
     await leaving.settle()
@@ -174,28 +212,28 @@ async def test_leaving_when_rows_run_then_a_daemon_has_the_duties_before_it_is_s
     assert (sentence, what) == ("Your 2 agents keep running. Run sot-tui to come back", "daemon")
     assert os.getsid(int(pid)) == int(pid)
     if not ancestry.not_a_person(home, os.getpid()):  # the daemon asks who this test is
-        async with seat(home) as again:
+        async with connect(home) as again:
             await until(lambda: again.fleet.stance is Stance.HOST, "a window of the daemon's")
             await until(lambda: again.fleet.operator in again.fleet.agents, "the person is back")
 
 
 async def test_leaving_when_another_window_is_open_then_that_one_takes_over_and_no_daemon_comes(
-    comm_home: Path,
+    comm_home: Path, monkeypatch
 ) -> None:
     home = put(comm_home)
     settings = Path(paths.settings_file(os.environ))
     settings.parent.mkdir()
     settings.write_text('on_leave = "always"\n')
     async with AsyncExitStack() as stack:
-        first = await stack.enter_async_context(seat(home))
-        second = seat(home)
+        first = await stack.enter_async_context(connect(home))
+        second = connect(home)
         async with second:
             await until(lambda: second.fleet.operator in second.fleet.agents, "the join")
             await stack.aclose()
-            assert not first.leaving.sentence
+            assert not first.parting_message
             await until(lambda: second.fleet.stance is Stance.HOST, "it takes over")
             assert daemon_lock.last_holder(home, environ()).what == "dashboard"
-            second.leaving.begin = _nothing  # type: ignore[assignment]  # its own end is another test's
+            monkeypatch.setattr(Leaving, "begin", _nothing)  # its own end is another test's
 
 
 async def _nothing(*_: object) -> None:

@@ -1,0 +1,224 @@
+"""A window's only way to an engine, and the boundary between the UI thread and the engine thread.
+
+The engine thread has its own event loop. It runs either the engine itself or the client of another process's engine
+(`host_or_client.py`), and it never waits for the UI thread. Only immutable values cross: commands, results and fleets.
+Use a `Connection` from the UI loop only.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from contextlib import suppress
+from typing import TYPE_CHECKING, Protocol, Self, TypeVar
+
+from sot_tui.base import config
+from sot_tui.base.errors import Refused
+from sot_tui.engine.executors import Pool
+from sot_tui.fleet import from_registry
+from sot_tui.fleet.values import Fleet
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine, Mapping
+
+    from sot_tui.comm.home import Home
+    from sot_tui.engine.client import Command, NotLive, Viewer
+
+T = TypeVar("T")
+
+TAKEOVER_SECS = 5.0
+"""How long a command waits for the next engine after one was lost."""
+REFRESH_SECS = 1.0
+"""The fleet is also copied this often, because its "last read" times change without a notification."""
+
+
+class Transport(Protocol):
+    """An engine as the engine thread sees it: the `Engine` itself, or a `SocketClient`."""
+
+    @property
+    def fleet(self) -> Fleet:
+        """Return the newest fleet. This is the only member that the UI thread reads."""
+
+    def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
+        """Call `changed` after each visible change. Return the function that unsubscribes."""
+
+    async def do(self, command: Command[T]) -> T:
+        """Run a command and return its result."""
+
+
+class Connection:
+    """Implements `engine.client.Client`. It is usable at once: commands wait until there is an engine."""
+
+    def __init__(
+        self,
+        home: Home,
+        environ: Mapping[str, str],
+        *,
+        readonly: bool = False,
+        no_person: Callable[[Home, int], str] | None = None,
+    ) -> None:
+        """Tests pass `no_person` to replace the check that a window's process belongs to the user."""
+        self._home, self._environ, self._readonly, self._no_person = home, environ, readonly, no_person
+        self.fleet = Fleet(home=home.path)
+        """The newest fleet. It is replaced only between callbacks of the UI loop, never during one."""
+        self.parting_message = ""
+        """What to tell the user after `close`, such as whether their agents keep running."""
+        self.ended: asyncio.Future[None] | None = None
+        """After `start`: done when the connection was closed, or its engine has crashed."""
+        self._ui_loop = asyncio.get_running_loop()
+        self._listeners: list[Callable[[], None]] = []
+        self._viewer_pool = Pool("viewer", 4)
+        self._refresh_timer: asyncio.TimerHandle | None = None
+        self._closed = False
+        # Written by the engine thread, read by both.
+        self._transport: Transport | None = None
+        self._first_fleet = self.fleet
+        self._notified = False
+        # Used on the engine thread only.
+        self._loop = asyncio.new_event_loop()
+        self._settled, self._available = asyncio.Event(), asyncio.Event()
+        self._closing, self._released = asyncio.Event(), asyncio.Event()
+        self._finished = False
+        self._unlisten: Callable[[], None] = lambda: None
+        self._thread = threading.Thread(target=self._run_loop, name="sot-engine", daemon=True)
+
+    # -- the UI thread -----------------------------------------------------------------------------------------------
+
+    def start(self) -> asyncio.Future[None]:
+        """Start the engine thread if it does not run yet. Return `ended`."""
+        if self.ended is None:
+            self._thread.start()
+            self.ended = self._submit(self._run())
+            self._refresh()
+        return self.ended
+
+    async def wait_ready(self) -> None:
+        """Wait until there is an engine, or none will come."""
+        await self._submit(self._settled.wait())
+
+    async def close(self) -> None:
+        """Disconnect, or stop the hosted engine and hand its work over. Raises the error that crashed it, if any."""
+        if self._closed:
+            return
+        self._closed = True
+        if self.ended is None:
+            self._loop.close()
+            return
+        self._loop.call_soon_threadsafe(self._closing.set)
+        try:
+            await self.ended
+        finally:
+            self._loop.call_soon_threadsafe(self._released.set)
+            await self._viewer_pool.run(lambda: self._thread.join(TAKEOVER_SECS))
+            self._viewer_pool.close()
+            if self._refresh_timer is not None:
+                self._refresh_timer.cancel()
+
+    async def __aenter__(self) -> Self:
+        """Start, and wait until there is an engine."""
+        self.start()
+        await self.wait_ready()
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        """Close."""
+        await self.close()
+
+    def now(self) -> float:
+        """Return the time that ages are measured against."""
+        return self._home.clock.now()
+
+    def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
+        """Call `changed` after visible changes, once for any number of them. Return the function that unsubscribes."""
+        self._listeners.append(changed)
+        return lambda: self._listeners.remove(changed)
+
+    async def do(self, command: Command[T]) -> T:
+        """Run a command and return its result."""
+        return await self._submit(self._send(command))
+
+    async def viewer(self, row: str) -> Viewer | NotLive:
+        """Open a row's terminal. The viewer talks to the row's own process, so the engine is not involved."""
+        await self.wait_ready()
+        from sot_tui.engine.rows.open_terminal import viewer_of  # noqa: PLC0415  (loaded with the engine)
+
+        return await viewer_of(self._home.disk, self._environ, row, self._viewer_pool.run)
+
+    def _submit(self, work: Coroutine[object, object, T]) -> asyncio.Future[T]:
+        try:
+            return asyncio.wrap_future(asyncio.run_coroutine_threadsafe(work, self._loop))
+        except RuntimeError:
+            work.close()
+            raise Refused("this dashboard is closing") from None
+
+    def _copy_fleet(self) -> None:
+        self.fleet = self._first_fleet if self._transport is None else self._transport.fleet
+
+    def _refresh(self) -> None:
+        self._copy_fleet()
+        self._refresh_timer = self._ui_loop.call_later(REFRESH_SECS, self._refresh)
+
+    def _call_listeners(self) -> None:
+        self._notified = False  # before the copy, so that no later change is missed
+        self._copy_fleet()
+        for changed in tuple(self._listeners):
+            changed()
+
+    # -- the engine thread -------------------------------------------------------------------------------------------
+
+    def _run_loop(self) -> None:
+        with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
+            asyncio.set_event_loop(self._loop)
+            runner.run(self._released.wait())
+
+    async def _run(self) -> None:
+        try:
+            home, environ = self._home, self._environ
+            # Importing the engine takes a third of the start, so the registry's names are listed first.
+            early = None if self._readonly else from_registry.before_engine(home, environ, config.read(environ))
+            if early is not None:
+                self._first_fleet = early
+                self._notify_ui()
+            from sot_tui.engine.window.host_or_client import HostOrClient  # noqa: PLC0415  (see above)
+
+            role = HostOrClient(
+                home, environ, self._use, self._closing, readonly=self._readonly, no_person=self._no_person
+            )
+            self.parting_message = await role.run(early)
+        finally:
+            self._use(None)
+            self._finished = True
+            self._settled.set()
+
+    def _use(self, transport: Transport | None) -> None:
+        """Send commands to `transport` from now on. With None they wait, and the last fleet stays on screen."""
+        self._unlisten()
+        if transport is None:
+            self._unlisten = lambda: None
+            self._available.clear()
+            return
+        self._transport, self._unlisten = transport, transport.listen(self._notify_ui)
+        self._notify_ui()
+        self._available.set()
+        self._settled.set()
+
+    def _notify_ui(self) -> None:
+        """Queue at most one notification, so that nothing piles up while the UI loop is blocked."""
+        if not self._notified:
+            self._notified = True
+            with suppress(RuntimeError):  # the UI loop is closed
+                self._ui_loop.call_soon_threadsafe(self._call_listeners)
+
+    async def _send(self, command: Command[T]) -> T:
+        await self._settled.wait()
+        if command.is_user_only():
+            from sot_tui.session import person  # noqa: PLC0415  (loaded with the engine)
+
+            if why := await asyncio.to_thread(person.why_not, self._home, self._environ, self._home.procs.pid()):
+                return command.failed(f"this dashboard cannot answer: {why}")
+        with suppress(TimeoutError):
+            async with asyncio.timeout(0 if self._finished else TAKEOVER_SECS):
+                await self._available.wait()
+        if self._transport is None or not self._available.is_set():
+            return command.refused("there is no engine")
+        return await self._transport.do(command)

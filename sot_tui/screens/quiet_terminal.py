@@ -1,0 +1,32 @@
+"""Keeps Python's own diagnostics off the dashboard's terminal.
+
+Log records, warnings and uncaught exceptions of threads go to stderr by default. There they would corrupt the screen,
+and block the engine thread while the terminal is not being read.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import sys
+import threading
+import warnings
+
+from sot_tui.base import crash_log
+
+
+class _ToWarningsLog(logging.Handler):
+    def emit(self, record: logging.LogRecord) -> None:
+        """Log where a record came from. Its text is left out, because it may quote a task's arguments."""
+        source = f"{record.levelname} from {record.name} at {record.pathname}:{record.lineno}"
+        crash_log.warn(os.environ, source, record.exc_info[1] if record.exc_info else None)
+
+
+def redirect_diagnostics() -> None:
+    """Send them to the warnings log for the rest of the process's life."""
+    logging.getLogger().addHandler(_ToWarningsLog(logging.WARNING))
+    warnings.showwarning = lambda message, category, filename, lineno, file=None, line=None: crash_log.warn(  # noqa: ARG005
+        os.environ, f"{category.__name__} at {filename}:{lineno}"
+    )
+    threading.excepthook = lambda args: crash_log.warn(os.environ, "a thread failed", args.exc_value)
+    sys.unraisablehook = lambda args: crash_log.warn(os.environ, "an exception was ignored", args.exc_value)

@@ -1,0 +1,58 @@
+"""A real agent's question is pushed and answered while the hosting dashboard's terminal is blocked.
+
+`BLOCK_SECS=120 pytest -s` shows the times for a longer block.
+"""
+
+import os
+import time
+
+import pytest
+
+from tests.asking.conftest import server
+from tests.asking.ntfy_server import Phone
+from tests.live.set_ups import COLOURS
+from tests.live.stand_in import Call
+from tests.machine import until
+from tests.windows.conftest import blocked, keep_drawing
+
+__all__ = ["server"]
+BLOCK_SECS = float(os.environ.get("BLOCK_SECS", "5"))
+pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
+
+
+def test_question_when_the_hosts_terminal_is_blocked_then_it_is_pushed_and_answered_elsewhere(
+    machine, server, set_up, open_dashboard, monkeypatch
+):
+    api, phone = set_up("claude", hooks=True), Phone(server.url)
+    machine.write("../config/sot/agents/claude.toml", 'start = ["--permission-mode", "default"]')
+    host = open_dashboard(120, 40)
+    until(lambda: machine.ask("ping"))
+    monkeypatch.setattr(machine, "start", lambda: None)  # the dashboard hosts, and no daemon
+    agent = machine.row("claude")
+    agent.becomes("idle")
+    second = open_dashboard(120, 40)
+
+    def ask_and_answer(word):
+        question = {**COLOURS, "question": f"Colour of {word}?", "multiSelect": False}
+        api.calls[f"paint {word}"] = Call("AskUserQuestion", {"questions": [question]})
+        agent.say(f"paint {word}")
+        prompted = time.monotonic()
+        phone.gets(f"Colour of {word}?")
+        pushed = time.monotonic()
+        second.shows("1 needs you")
+        second.press("Space")
+        second.answer(f"Colour of {word}?", "1")
+        answered = time.monotonic()
+        until(lambda: api.heard(f'{word}?\\"=\\"Red'), agent.text)
+        heard = time.monotonic()
+        print(f"{word}: pushed after {pushed - prompted:.2f} s, answer arrived after {heard - answered:.2f} s")  # noqa: T201
+        until(lambda: agent.line()["state"] in {"done", "idle"})
+
+    ask_and_answer("warmup")
+    ask_and_answer("unblocked")
+    with blocked(host):
+        keep_drawing(host)
+        time.sleep(BLOCK_SECS)
+        ask_and_answer("blocked")
+    host.press("?")
+    host.shows("Keys in")

@@ -1,0 +1,45 @@
+"""Dashboards in real terminals that can be blocked, and an agent that reports when it is woken."""
+
+import os
+import termios
+import time
+from contextlib import contextmanager
+
+import pytest
+
+from tests.e2e.terminal import Terminal
+from tests.e2e.test_many_windows import Session, until, windows
+from tests.rows.supervised import scripted
+
+__all__ = ["windows"]
+
+
+@pytest.fixture(autouse=True)
+def _scripted_agent(comm_home, monkeypatch):
+    monkeypatch.setenv("PATH", str(scripted(comm_home.parent / "bin")), prepend=":")
+    monkeypatch.setenv("SHELL", "/bin/sh")
+
+
+@contextmanager
+def blocked(terminal: Terminal):
+    """Stop a terminal's output, as Ctrl+S or a dead ssh link does: every write to it blocks."""
+    tty = os.open(terminal.flag("pane_tty"), os.O_RDWR | os.O_NOCTTY)
+    try:
+        termios.tcflow(tty, termios.TCOOFF)
+        yield
+    finally:
+        termios.tcflow(tty, termios.TCOON)
+        os.close(tty)
+
+
+def keep_drawing(terminal: Terminal):
+    """Make the dashboard write far more frames than any queue holds."""
+    for width in range(60):
+        terminal.tmux("resize-window", "-x", str(111 + width % 2))
+        time.sleep(0.03)  # resizes that come together make one frame
+
+
+def wakes(session: Session):
+    """Send the agent a message, and see the engine wake it."""
+    session.mail()
+    until(lambda: session.said("polled")[-1:] == [session.filed], "the wake")
