@@ -183,7 +183,7 @@ class Place(Screen[T]):
 
     @on(MouseDown)
     def _pressed(self, event: MouseDown) -> None:
-        self.desk.typed_at = event.time
+        self.desk.typed_at = self.desk.clicked_at = event.time
 
     @on(ScreenResume)
     def _came_back(self, event: ScreenResume) -> None:

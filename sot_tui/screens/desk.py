@@ -17,6 +17,7 @@ from sot_tui.fleet.own_marks import Marks, MarksFile
 from sot_tui.fleet.values import Stance, State
 from sot_tui.screens.messages.drafts import DraftBox
 from sot_tui.screens.prompts.sending import PromptSender
+from sot_tui.screens.requests.ticks import Ticks
 from sot_tui.screens.terminal.own_keys import OwnKeys
 
 if TYPE_CHECKING:
@@ -83,12 +84,14 @@ class Desk:
     answered: dict[str, tuple[object, float]] = field(default_factory=dict)
     """Which blocked handles the person has answered: what each said then, and when."""
     unsent_answers: dict[str, str] = field(default_factory=dict)
-    """Words that were written for a request and not sent, by its session."""
+    """Words that were written for a request and not sent, by the request's id."""
+    ticks: Ticks = field(default_factory=Ticks)
     form: Form | None = None
     """The form of a new row as it was left; once its row is started, an empty one for the same agent."""
     keys: OwnKeys = field(default_factory=OwnKeys)
     typed_at: float = 0.0
     """When the key or click that is being answered was made, by the monotonic clock."""
+    clicked_at: float | None = None
     set_theme: str = ""
     """The theme that the settings name."""
     marks: Marks = field(default_factory=Marks)
@@ -119,6 +122,11 @@ class Desk:
     def fleet(self) -> Fleet:
         """Return the newest fleet."""
         return self.client.fleet
+
+    @property
+    def was_clicked(self) -> bool:
+        """Tell whether the latest input was a click, and not a key."""
+        return self.clicked_at == self.typed_at
 
     def now(self) -> float:
         """Return the moment that ages are taken against."""

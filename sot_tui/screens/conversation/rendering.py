@@ -109,13 +109,17 @@ class Renderer:
             return self._plain(entry.text, "failed" if entry.failed else "note")
         name = Segment(self._speakers[entry.kind], self._styles["agent" if entry.kind == entries.ANSWER else "you"])
         heading = Strip([name, Segment(_clock_time(entry.at), self._styles["note"])])
-        parsed = _Markdown(_inert(entry.text)) if len(entry.text) <= MARKDOWN_CHARS else None
+        body = [Strip([Segment(INDENT), *line]) for line in self.markdown(entry.text)]
+        return [heading, *(body or self._plain(entry.text))]
+
+    def markdown(self, text: str) -> list[list[Segment]]:
+        """Render Markdown without indent. Returns no lines for a text that is too large."""
+        parsed = _Markdown(_inert(text)) if len(text) <= MARKDOWN_CHARS else None
         if parsed is None or len(parsed.parsed) > MARKDOWN_TOKENS:
-            return [heading, *self._plain(entry.text)]
+            return []
         lines = self._console.render_lines(parsed, pad=False)
-        body = [Strip([Segment(INDENT), *line]) for line in lines]
-        filled = [number for number, line in enumerate(body) if line.text.strip()]
-        return [heading, *(body[filled[0] : filled[-1] + 1] if filled else self._plain(entry.text))]
+        filled = [number for number, line in enumerate(lines) if any(segment.text.strip() for segment in line)]
+        return lines[filled[0] : filled[-1] + 1] if filled else []
 
     def summary(self, calls: Sequence[Entry], failures: int, *, is_open: bool) -> Strip:
         """Render consecutive calls as one line, such as "▸ Read 4 files · Ran pytest -q"."""

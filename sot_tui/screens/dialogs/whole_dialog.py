@@ -1,29 +1,35 @@
-"""A dialog that has no room in the pane, page by page. A number answers it only once every line was shown."""
+"""A question on the full screen, for one that does not fit the pane. It is approved only after every row was shown."""
 
 from __future__ import annotations
 
-from asyncio import get_running_loop
+from time import monotonic
 from typing import TYPE_CHECKING
 
-from textual.content import Content
+from textual import on
 
-from sot_tui.engine.client import Outcome, RowDialog
+from sot_tui.agents.doors.effects import DENY
+from sot_tui.engine.client import Outcome
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.base_screen import Place
-from sot_tui.screens.terminal import question
+from sot_tui.screens.requests import guards, rows, sending
+from sot_tui.screens.requests.questions import NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK, WORDS
+from sot_tui.screens.requests.view import RequestView
 from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, labelled
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
+    from sot_tui.fleet.glance import Line
     from sot_tui.screens.desk import Desk
+    from sot_tui.screens.requests.questions import Question
 
-_OTHER_LINES = 4
+_OTHER_ROWS = 4
+"""The top bar, the heading, the message line and the key line."""
 
 
 class WholeDialog(Place[str]):
-    """It is dismissed with the key of the answer, or with nothing."""
+    """Its result is the key of the chosen answer, `TERMINAL_KEY`, or an empty string."""
 
     WHERE = Where.WHOLE
     DEFAULT_CSS = """
@@ -32,80 +38,95 @@ class WholeDialog(Place[str]):
     WholeDialog > MessageLine { height: 1; }
     """
 
-    def __init__(self, desk: Desk, name: str, dialog: RowDialog) -> None:
+    def __init__(self, desk: Desk, line: Line, question: Question) -> None:
         super().__init__(desk)
-        self._who, self._dialog = name, dialog
-        self._lines: list[str] = []
-        self._top = self._seen = 0
-        """The first line in sight, and how many from the beginning have been."""
-        self._seen_at = 0.0
+        self._line, self._question = line, question
+        self._view = RequestView(id="whole-text")
+        self._refused_at = 0.0
 
     def compose(self) -> ComposeResult:
-        """Lay out who asks, the page, the keys that answer, and the two lines at the foot."""
+        """Lay out the heading, the question, and the two lines at the bottom."""
         yield show.Words(id="whole-head")
-        yield show.Words(id="whole-text")
+        yield self._view
         yield MessageLine(self.desk)
         yield KeyLine(Where.WHOLE)
 
     def on_mount(self) -> None:
-        """Let no toast hide a part of it."""
+        """Remove toasts, which would hide a part of the question."""
         self.app.clear_notifications()
 
     def tells_push(self, words: str, *, good: bool) -> bool:
-        """Say it at the foot."""
+        """Use the message line instead of a toast."""
         self.desk.say(Outcome(good, words))
         return True
 
-    def on_resize(self) -> None:
-        """Fold it for the width; other lines are read from the beginning."""
-        lines = question.dialog_lines(self._dialog, self.size.width)
-        if lines != self._lines:
-            self._lines, self._top, self._seen = lines, 0, 0
-        self._turn(0)
-
-    def _turn(self, pages: int, lines: int = 0) -> None:
-        room, total = max(0, self.size.height - _OTHER_LINES), len(self._lines)
-        self._top = max(0, min(self._top + pages * room + lines, total - room))
-        end = min(total, self._top + room)
-        if end > self._seen:
-            self._seen, self._seen_at = end, get_running_loop().time()
-        place = f"lines {self._top + 1}–{end} of {total}"
-        head = show.ours(" [b]$who[/] asks  [$faint]$place[/]", who=self._who, place=place)
+    @on(RequestView.Scrolled)
+    def _draw(self) -> None:
+        view, question = self._view, self._question
+        if not view.is_attached or not self.size:
+            return
+        ticks = self.desk.ticks.of(question)
+        view.present(question, self.size.width, self.size.height - _OTHER_ROWS, ticks)
+        view.mark_seen()
+        scrolls = view.total_rows > view.page_rows
+        place = f"lines {view.top + 1}–{view.top + view.page_rows} of {view.total_rows}" * scrolls
+        asks = "asks" if sending.is_waiting(self.desk, self._line, question) else "no longer asks this"
+        head = show.ours(" [b]$who[/] $asks  [$faint]$place[/]", who=self._line.name, asks=asks, place=place)
         self.put("whole-head", head)
-        self.put("whole-text", Content("\n".join(self._lines[self._top : end])))
-        keys = question.answer_keys(*((self._dialog.keys, "answer") if self._seen == total else (("1",), "read on")))
+        offered = {"page_down": scrolls, "page_up": scrolls, "open": not question.answers}
+        actions = (action for action in labelled(Where.WHOLE) if offered.get(action.name, True))
         self.piece("keys", KeyLine).show(
-            (one for one in labelled(Where.WHOLE) if total > room or "page" not in one.name), keys
+            actions, rows.key_hints(question, "" if view.all_seen else "read on", can_submit=bool(ticks))
         )
 
+    def on_resize(self) -> None:
+        """Wrap the question for the new size."""
+        self._draw()
+
+    fleet_changed = on_resize
+
     def action_answer(self, key: str) -> None:
-        """Show what was not seen yet, or answer; a key that is held down does neither."""
-        now = get_running_loop().time()
-        if not self._lines or now - self._seen_at < question.READ_SECS:
-            self._seen_at = now
-            self.desk.refuse("Read it first, then press the number again")
-        elif self._seen < len(self._lines):
-            self._turn(1)
-        else:
+        """Choose an answer, or first show the rows that were not seen yet. A key that is held down does neither."""
+        desk, view, answer = self.desk, self._view, self._question.answer(key)
+        if answer is None:
+            desk.refuse(guards.no_such_answer(self._question, key))
+        elif guards.is_too_soon(desk, max(view.seen_at, self._refused_at, view.moved_at * desk.was_clicked)):
+            self._refused_at = monotonic()
+            desk.refuse("Read it first, then press the number again")
+        elif answer.effect == TICK and (view.shows_answers or view.all_seen):
+            desk.ticks.toggle(self._question, key)
+            self._draw()
+        elif key == SUBMIT_KEY and not desk.ticks.of(self._question):
+            desk.refuse(guards.NOTHING_TICKED)
+        elif view.all_seen or key == NO_KEY or (view.shows_answers and answer.effect in {DENY, WORDS}):
             self.dismiss(key)
+        else:
+            view.read_on()
+
+    def action_open(self) -> None:
+        """Submit the ticks, or go to the terminal if only that can answer."""
+        if not self._question.answers:
+            self.dismiss(TERMINAL_KEY)
+        elif self._question.answer(SUBMIT_KEY):
+            self.action_answer(SUBMIT_KEY)
+        else:
+            self.desk.refuse("Press the number of your answer")
 
     def action_page_down(self) -> None:
         """Show the next page."""
-        self._turn(1)
+        self._view.step(self._view.page_rows)
 
     def action_page_up(self) -> None:
-        """Show the page before."""
-        self._turn(-1)
+        """Show the previous page."""
+        self._view.step(-self._view.page_rows)
 
     def action_down(self) -> None:
-        """Go one line down."""
-        self._turn(0, 1)
+        """Scroll down one line."""
+        self._view.step(1)
 
     def action_up(self) -> None:
-        """Go one line up."""
-        self._turn(0, -1)
-
-    on_mouse_scroll_down, on_mouse_scroll_up = action_down, action_up
+        """Scroll up one line."""
+        self._view.step(-1)
 
     def action_back(self) -> None:
         """Go back without an answer."""

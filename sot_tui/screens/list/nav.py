@@ -25,11 +25,13 @@ from sot_tui.screens.list.answering import Answerer
 from sot_tui.screens.list.entering import OPENING
 from sot_tui.screens.list.limits import Limits
 from sot_tui.screens.prompts.recipients import find_line, gets_mail, recipient_of
+from sot_tui.screens.requests.questions import SUBMIT_KEY
 from sot_tui.screens.terminal.pane import Pane
 from sot_tui.screens.widgets.lines import Lines
 
 if TYPE_CHECKING:
     from textual.content import Content
+    from textual.events import Key
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.glance import Line
@@ -83,6 +85,12 @@ class NavScreen(Limits):
         """Answer the selected agent's question."""
         self.answerer.answer(key)
 
+    async def key_enter(self, event: Key) -> None:
+        """Submit ticked options. Only the key does this, not a double click or the palette's "open"."""
+        if self.focused is self.lines and self.answerer.has_ticks:
+            event.stop()
+            await self.action_act("answer", SUBMIT_KEY)
+
     # -- what can be done --------------------------------------------------------------------------------------------
 
     def why_not(self, name: str) -> str:
@@ -100,7 +108,7 @@ class NavScreen(Limits):
             deaf := [line.one.handle for line in self._marked_lines() if not recipient_of(self.desk.fleet, line)]
         ):
             return f"{self.desk.names(deaf)} cannot get messages yet. Press + to unmark"
-        if name not in _ABOUT_ONE or (name == "reply" and (self._marked_lines() or self.pane.asked.request)):
+        if name not in _ABOUT_ONE or (name == "reply" and (self._marked_lines() or self.answerer.words_label)):
             return ""
         line = self.selected
         if line is None or (line.state is State.YOU and name in _NOT_YOU | _ABOUT_ROW):
@@ -141,10 +149,9 @@ class NavScreen(Limits):
     def offers(self, name: str) -> bool:
         """Tell whether the key line shows an action: Enter where it types, the wall where there is something on it."""
         fleet, outside = self.desk.fleet, self._outside()
-        if name in {"open", "type"} and outside:
-            return jumping.can_jump(self.app, outside)
-        if name == "open":
-            return self.can_type()
+        if name == "open" or (name == "type" and outside):
+            can_open = jumping.can_jump(self.app, outside) if outside else self.can_type()
+            return can_open and not (name == "open" and self.answerer.has_ticks)
         if name == "wall":
             return len(fleet.rows) + sum(bool(one.transcript and not one.row) for one in fleet.sessions.values()) > 1
         if name == "switch_view" and outside:
@@ -167,7 +174,9 @@ class NavScreen(Limits):
             return "go to pane"
         if action.name == "switch_view" and self.pane.shows_conversation:
             return "terminal"
-        return "write" if action.name == "reply" and not self._prompt_recipients() else action.label
+        if action.name == "reply" and not self._prompt_recipients():
+            return "write" if self._marked_lines() else self.answerer.words_label or "write"
+        return action.label
 
     # -- going somewhere ---------------------------------------------------------------------------------------------
 
@@ -314,7 +323,7 @@ class NavScreen(Limits):
         elif marked := self._marked_lines():
             handles = tuple(sorted(line.one.handle for line in marked))
             self.visit("write to several", handles, "They take no prompts, so this is a message")
-        elif self.pane.asked.request:
+        elif self.answerer.words_label:
             self.answerer.answer_in_words()
         elif question := self._question_by_mail(self.selection.require()):
             self.visit("answer", self.selection.require().one.handle, question)
@@ -327,7 +336,7 @@ class NavScreen(Limits):
         if marked := self._marked_lines():
             recipients = tuple(sorted(recipient_of(fleet, line) for line in marked))
             return () if all(map(gets_mail, recipients)) else recipients
-        if line is None or self.pane.asked.request or self._question_by_mail(line):
+        if line is None or self.answerer.words_label or self._question_by_mail(line):
             return ()
         return (target,) if (target := target_of(fleet, line.one)) else ()
 

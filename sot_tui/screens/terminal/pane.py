@@ -1,8 +1,8 @@
-"""The selected line beside the list: its card, its terminal, conversation or what is known instead, and what it asks.
+"""The pane beside the list: the selected agent's card, its terminal or conversation, and its question.
 
-A question stands once. A request that came through a door has numbers of its own, so it takes the place of the agent's
-dialog, except in a terminal that was entered; any other is read on the very screen that is shown. The divider is thick
-beside it only while all of it is in sight.
+A question is shown once. A request that came through a hook or server replaces the agent's own dialog, except in a
+terminal that the user has entered. Any other dialog stays as the agent drew it if it fits, and is wrapped anew if not.
+The divider is thick beside a question only once all of it has been on the screen.
 """
 
 from __future__ import annotations
@@ -18,13 +18,15 @@ from textual.widgets import Input
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.engine.client import OpenMail, RowDialog
+from sot_tui.engine.client import OpenMail
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import MAIL, State
 from sot_tui.screens import actions, show
 from sot_tui.screens.conversation.values import transcript_of
 from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
+from sot_tui.screens.requests import questions, rows
+from sot_tui.screens.requests.view import RequestView
 from sot_tui.screens.terminal import question
 from sot_tui.screens.terminal.view import TerminalView
 from sot_tui.screens.widgets.field import Field
@@ -37,6 +39,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.glance import Line
     from sot_tui.fleet.values import Request
     from sot_tui.screens.desk import Desk
+    from sot_tui.screens.requests.questions import Question
     from sot_tui.screens.terminal.question import OnScreen
     from sot_tui.wake.terminal import Screen
 
@@ -46,13 +49,16 @@ _KNOWN_ROWS = LAST_LETTERS + 6
 
 
 class Asked(NamedTuple):
-    """What the shown line asks."""
+    """The question of the shown line."""
 
-    dialog: RowDialog = RowDialog()
-    request: Request | None = None
-    """None for a dialog that keys answer."""
+    question: Question | None = None
     in_sight: bool = False
-    unfinished: frozenset[str] = frozenset()
+    """Whether it is on the screen, and every row of it has been."""
+
+    @property
+    def request(self) -> Request | None:
+        """Return its request. A dialog that keys answer has none."""
+        return self.question.request if self.question else None
 
 
 class Pane(Horizontal):
@@ -78,9 +84,13 @@ class Pane(Horizontal):
         self._watched = False
         self.searched = Field(id="row-words", compact=True, select_on_focus=False, max_length=200)
         self.searched.keys, self.searched.ending = frozenset({"escape", "enter", "up", "down"}), self.search_key
-        self._words = {name: show.Words(id=name) for name in ("divider", "card", "known", "ask", "panel", "row-found")}
+        self._words = {name: show.Words(id=name) for name in ("divider", "card", "known", "panel", "row-found")}
         self._search_line = Horizontal(self.searched, self._words["row-found"], id="row-search")
         self.searched.placeholder = "Search"
+        self.request_view = RequestView(id="ask")
+        self._further_requests = 0
+        self._keys_by_row: dict[int, str] = {}
+        """The options of the agent's own dialog, by their row in the window."""
         self.asked = Asked()
         self.asked_at = 0.0
         """Since when it is shown so, by the monotonic clock."""
@@ -97,7 +107,7 @@ class Pane(Horizontal):
         words = self._words
         yield words["divider"]
         views = (words["known"], self.view, self.conversation)
-        yield show.Covered(words["card"], *views, words["ask"], self._search_line, words["panel"])
+        yield show.Covered(words["card"], *views, self.request_view, self._search_line, words["panel"])
 
     def on_mount(self) -> None:
         """Look at what is in sight whenever something has moved."""
@@ -169,12 +179,16 @@ class Pane(Horizontal):
 
     @on(TerminalView.Changed)
     @on(ConversationView.Changed)
+    @on(RequestView.Scrolled)
     def _draw(self) -> None:
         if not self.is_attached or not self.view.is_attached:
             return
         fleet, now, line, view = self._desk.fleet, self._desk.now(), self._line, self.view
         width = max(20, self._words["card"].size.width)
+        option_rows = self._keys_by_row
         asked, marked = self._show_question(line, width)
+        if self._keys_by_row != option_rows:
+            self.request_view.moved_at = monotonic()
         known = self._instead
         has_body = self.shows_conversation or view.screen_shown or view.is_opening or view.is_live
         if line is not None and not asked.request and not has_body:
@@ -227,57 +241,72 @@ class Pane(Horizontal):
     # -- the question --------------------------------------------------------------------------------------------------
 
     def _show_question(self, line: Line | None, width: int) -> tuple[Asked, range]:
-        """Show what a line asks; return it, and the rows of the window that it stands on."""
+        """Show a line's question. Return it, and the rows of the window that it takes."""
         fleet, now, view, entered = self._desk.fleet, self._desk.now(), self.view, self.has_class("entered")
         held, found = self._questions(line)
+        self._keys_by_row = {}
         if line and self.shows_conversation:
             return self._ask_below_conversation(line, held, width)
         self.conversation.display = False
-        there = entered or view.screen_shown is not None or view.is_opening or view.is_live
-        if held.request and not entered:
-            lines = question.dialog_lines(held.dialog, width)
-            view.display = there and (found is not None or held.request.door == MAIL) and len(lines) < self._room()
+        has_terminal = entered or view.screen_shown is not None or view.is_opening or view.is_live
+        if held and not entered:
+            is_mail = held.request is not None and held.request.door == MAIL
+            view.display = has_terminal and (found is not None or is_mail) and self._leaves_room(held, width)
             view.end_at(found.rows.start if found else None)
-            return held._replace(in_sight=self._put_lines(lines)), self._words["ask"].region.line_range
-        view.display = there
-        view.end_at(None)
+            return self._present(held, width)
+        view.display = has_terminal
         if found and not view.typing:
-            dialog = found.dialog
-            in_sight = self._put_lines(question.dialog_lines(RowDialog((), dialog.keys, "", dialog.labels), width))
-            rows = view.lines_of(found.rows, found.columns)
-            return Asked(dialog, None, in_sight and bool(rows) and not dialog.cut, found.unfinished), rows
+            return self._show_dialog(found, width)
+        view.end_at(None)
         looks = view.screen_shown and not view.typing
-        self._put("ask", wording.below_terminal(fleet, line, now) if line and looks else Content(""))
+        self.request_view.note(wording.below_terminal(fleet, line, now) if line and looks else Content(""))
         # A hook may hold a request without the agent drawing anything of it.
-        return Asked() if found else held, range(0)
+        return Asked(None if found else held), range(0)
 
-    def _ask_below_conversation(self, line: Line, held: Asked, width: int) -> tuple[Asked, range]:
-        fleet, now = self._desk.fleet, self._desk.now()
-        lines = question.dialog_lines(held.dialog, width) if held.request else []
+    def _show_dialog(self, found: OnScreen, width: int) -> tuple[Asked, range]:
+        """Show a dialog that only keys can answer."""
+        view, asked = self.view, found.question
+        footer = rows.footer_rows(asked, width)
+        room = self._room() - len(footer)
+        is_cut = asked.dialog is not None and asked.dialog.cut
+        if not (is_cut or self.has_class("entered")) and (found.columns > width or len(found.rows) > room):
+            view.display = self._leaves_room(asked, width)
+            view.end_at(found.rows.start)
+            return self._present(asked, width)
+        is_taller = view.screen_shown is not None and view.screen_shown.lines > room
+        view.end_at(found.rows.stop if is_taller else None)
+        self.request_view.present_footer(footer)
+        shown = view.lines_of(found.rows, found.columns)
+        if shown:
+            self._keys_by_row = {shown.start + row - found.rows.start: key for row, key in found.keys_by_row.items()}
+        return Asked(asked, self._is_on_screen() and bool(shown) and not is_cut), shown
+
+    def _ask_below_conversation(self, line: Line, held: Question | None, width: int) -> tuple[Asked, range]:
+        fleet, now, note = self._desk.fleet, self._desk.now(), self.request_view.note
         self.view.display = False
-        self.conversation.display = self.has_class("entered") or not lines or len(lines) + 1 < self._room()
-        if lines:
-            lines = [""] * (len(lines) + 1 < self._room()) + lines
-            return held._replace(in_sight=self._put_lines(lines)), self._words["ask"].region.line_range
+        self.conversation.display = self.has_class("entered") or not held or self._leaves_room(held, width, 1)
+        if held:
+            return self._present(held, width, gap=int(self._leaves_room(held, width, 1)))
         if line.state is State.BLOCKED:
             asks = show.words(wording.summary(fleet, line, now), "$state-blocked")
-            self._put("ask", asks + "\n" + show.words(wording.how_to_answer(fleet, line, now), "$second"))
+            note(asks + "\n" + show.words(wording.how_to_answer(fleet, line, now), "$second"))
         elif rules.row_of(fleet, line.one) or line.state is not State.ENDED:
-            self._put("ask", wording.below_terminal(fleet, line, now))
+            note(wording.below_terminal(fleet, line, now))
         else:
-            self._put("ask", show.words(wording.status(fleet, line, now)))
+            note(show.words(wording.status(fleet, line, now)))
         return Asked(), range(0)
 
-    def _questions(self, line: Line | None) -> tuple[Asked, OnScreen | None]:
-        """Return the first request that a door holds for a line, and the dialog on its screen."""
+    def _questions(self, line: Line | None) -> tuple[Question | None, OnScreen | None]:
+        """Return a line's first open request, and the dialog on its screen."""
         if line is None or line.state is not State.BLOCKED:
-            return Asked(), None
+            return None, None
         waiting = rules.answerable(self._desk.fleet, line.one, self._desk.now())
+        self._further_requests = max(0, len(waiting) - 1)
         if not waiting:
-            return Asked(), None if self.view.typing else self._on_screen()
-        held = Asked(question.as_dialog(waiting[0], len(waiting) - 1), waiting[0])
-        if waiting[0].door == MAIL:  # it holds nothing up in the terminal
-            return Asked() if self.has_class("entered") else held, None
+            return None, None if self.view.typing else self._on_screen()
+        held = questions.of_request(waiting[0])
+        if waiting[0].door == MAIL:  # it blocks nothing in the terminal
+            return None if self.has_class("entered") else held, None
         return held, self._on_screen()
 
     def _room(self) -> int:
@@ -285,14 +314,27 @@ class Pane(Horizontal):
         panel = self._words["panel"]
         return self.size.height - 1 - (panel.outer_size.height if panel.display else 0)
 
-    def _put_lines(self, lines: list[str]) -> bool:
-        """Show a question's lines below the terminal, and tell whether all are in sight."""
-        ask, room = self._words["ask"], self._room()
-        fits = len(lines) <= room
-        shown = lines if fits else [*lines[: max(0, room - 1)], f"  … {len(lines) - room + 1} more lines"]
-        self._put("ask", Content("\n".join(shown)))
-        laid_out = not lines or (ask.size.height == len(lines) and self.region.contains_region(ask.region))
-        return self.display and fits and laid_out
+    def _leaves_room(self, asked: Question, width: int, gap: int = 0) -> bool:
+        return self.request_view.rows_needed(asked, width) + gap < self._room()
+
+    def _present(self, asked: Question, width: int, gap: int = 0) -> tuple[Asked, range]:
+        view = self.request_view
+        view.present(asked, width, self._room() - gap, self._desk.ticks.of(asked), self._further_requests, gap=gap)
+        if (is_on_screen := self._is_on_screen()) and self._watched and self.screen.is_active:
+            view.mark_seen()
+        return Asked(asked, is_on_screen and view.all_seen), view.region.line_range
+
+    def _is_on_screen(self) -> bool:
+        view = self.request_view
+        return self.display and view.is_laid_out and self.region.contains_region(view.region)
+
+    @on(TerminalView.Clicked)
+    def _answer_by_click(self, event: TerminalView.Clicked) -> None:
+        """A click on an option of the agent's own dialog answers. Any other click enters the terminal."""
+        key = self._keys_by_row.get(event.screen_row)
+        if key and event.on_text and not self.view.typing:
+            event.stop()
+            self.app.call_later(self.app.run_action, f"act('answer', '{key}')", self.screen)
 
     def _on_screen(self) -> OnScreen | None:
         screen = self.view.screen_shown if self.view.is_live else None
@@ -306,8 +348,8 @@ class Pane(Horizontal):
         thick = ("┃" if beside else "▌", "$state-blocked")
         if self._divided != (divided := (thin, thick, marked, self.region.line_range)):
             self._divided = divided
-            rows = (Content.styled(*(thick if row in marked else thin)) for row in self.region.line_range)
-            self._words["divider"].say(Content("\n").join(rows))
+            cells = (Content.styled(*(thick if row in marked else thin)) for row in self.region.line_range)
+            self._words["divider"].say(Content("\n").join(cells))
 
     # -- its messages --------------------------------------------------------------------------------------------------
 

@@ -44,7 +44,11 @@ class TerminalView(LiveTerminal):
     """The terminal that can be typed into."""
 
     class Clicked(Message):
-        """The person has clicked into it, and marked nothing."""
+        """The user has clicked into it, and marked nothing."""
+
+        def __init__(self, screen_row: int, *, on_text: bool) -> None:
+            super().__init__()
+            self.screen_row, self.on_text = screen_row, on_text
 
     class Refused(Message):
         """Something that the person did was not taken."""
@@ -295,7 +299,8 @@ class TerminalView(LiveTerminal):
                     self.repaint()
             else:
                 text = self.marked
-            self.post_message(self.Marked(text) if text else self.Clicked())
+            on_text = any(cell.data.strip() for cell in (self._row(event.y) or ())[max(0, event.x) :])
+            self.post_message(self.Marked(text) if text else self.Clicked(event.screen_y, on_text=on_text))
         elif self._held:
             self._told("release", event, self._held)
             self._held = ""

@@ -24,6 +24,8 @@ from sot_tui.screens.base_screen import Place
 from sot_tui.screens.conversation.values import transcript_of
 from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
+from sot_tui.screens.requests import questions, rows
+from sot_tui.screens.requests.questions import Question
 from sot_tui.screens.terminal.live import LiveTerminal
 from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
 
@@ -93,6 +95,7 @@ class WallScreen(Place[tuple[str, list[str]]]):
     WallScreen .tile { border: round $foreground 25%; border-title-color: $foreground; }
     WallScreen .tile.asks { border: round $state-blocked; }
     WallScreen .tile.here { border: heavy $primary; }
+    WallScreen .question { height: auto; text-wrap: nowrap; }
     WallScreen #none { padding: 1 2; }
     """
 
@@ -101,7 +104,9 @@ class WallScreen(Place[tuple[str, list[str]]]):
         self.here, self.shown = here, list(before)
         self._views = [_Glimpse(desk.client) for _ in range(MOST)]
         self._conversations = [_ConversationTile() for _ in range(MOST)]
-        self._tiles = [Vertical(*views, classes="tile") for views in zip(self._views, self._conversations, strict=True)]
+        self._questions = [show.Words(classes="question") for _ in range(MOST)]
+        parts = zip(self._views, self._conversations, self._questions, strict=True)
+        self._tiles = [Vertical(*children, classes="tile") for children in parts]
         self._titles = [Content("")] * MOST
         self._across = 1
 
@@ -134,6 +139,10 @@ class WallScreen(Place[tuple[str, list[str]]]):
             is_growing = line is not None and line.state is State.WORKING
             conversation.show(None if row else transcript_of(fleet, line), is_growing=is_growing)
             if line is not None:
+                tile_rows = (height - 3) // math.ceil(len(shown) / self._across) - 2
+                question = self._question(line, width // self._across - 2, tile_rows)
+                self._questions[at].display = bool(question)
+                self._questions[at].say(question)
                 tile.set_class(line.why is Why.BLOCKED, "asks").set_class(shown[at] == self.here, "here")
                 shape, part = wording.sign(line)
                 heading = show.fit(show.plain(line.label.heading), _HEADING_CELLS).rstrip()
@@ -143,6 +152,18 @@ class WallScreen(Place[tuple[str, list[str]]]):
                     self._titles[at] = tile.border_title = title
 
     on_resize = fleet_changed = time_passed
+
+    def _question(self, line: Line, width: int, height: int) -> Content:
+        """Return the start of a line's question: its terminal may show only the options, its conversation nothing."""
+        fleet, now = self.desk.fleet, self.desk.now()
+        if line.state is not State.BLOCKED:
+            return Content("")
+        waiting = rules.answerable(fleet, line.one, now)
+        asked = questions.of_request(waiting[0]) if waiting else Question((wording.summary(fleet, line, now),), ())
+        text = rows.text_rows(asked, width, tinted=not self.app.native_ansi_color)
+        shown = text[: max(1, height * 2 // 3 - 1)]
+        hidden = show.counted(len(text) - len(shown), "more line") if len(text) > len(shown) else ""
+        return Content("\n").join(row.content for row in (rows.rule(hidden, width, "$second"), *shown))
 
     def on_mount(self) -> None:
         """Show the terminals, and say which marked agents are not among them."""

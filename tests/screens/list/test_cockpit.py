@@ -133,17 +133,13 @@ async def test_cursor_when_it_passes_ten_lines_then_none_of_their_terminals_is_o
         await one.until(lambda: "busy00 says: it moves" in one.screen_text())
 
 
-@pytest.mark.parametrize(
-    ("size", "command"),
-    [((80, 24), "rm -r /\n" + "   true\n" * 12), ((120, 40), "true;" * 20 + "rm -r /")],
-    ids=["above", "right"],
-)
-async def test_question_when_a_part_lies_outside_the_view_then_the_first_key_shows_it(size, command):
+async def test_question_when_a_part_lies_outside_the_view_then_the_first_key_shows_it():
+    size, command = (80, 24), "   true\n" * 10 + "   rm -r /"
     scene = Scene(DAY)
     scene.viewers["infra"] = terminal("", (160, 40))
     scene.put("infra", f"? {command}", 9000)
     async with cockpit(scene, size) as one:
-        assert "rm -r /" not in one.nav.pane.view.text[: size[0] - 40]
+        assert "rm -r /" not in one.screen_text().partition("Asking")[2]
         assert not set("┃▌") & set(one.says("#divider"))
         await press(one, "1")
         assert not scene.asked_for(AnswerDialog)

@@ -147,6 +147,8 @@ async def test_request_in_a_row_when_a_number_is_pressed_then_it_does_what_is_sh
             scene.asked.clear()
             scene.viewers["shop"].typed.clear()
             await press(one, "2")
+            if wanted == "2":  # the agent's own 2 grants lasting rights
+                await press(one, "right", "enter")
             assert given(one) == [wanted]
 
 
@@ -170,7 +172,7 @@ async def test_request_in_a_row_when_its_agent_draws_nothing_of_it_then_an_enter
         await press(one, "enter")
         assert "its question is in the list" in one.says("#card")
         await press(one, "f12", "v")
-        assert "1 show question" in one.says("#keys")
+        assert "1 show question  0 no" in one.says("#keys")
         await press(one, "2")
         assert "make clean" in one.says("#whole-text")
         await press(one, "2")

@@ -1,0 +1,1 @@
+"""Shows what an agent asks, together with its answers."""

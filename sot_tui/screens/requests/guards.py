@@ -1,0 +1,27 @@
+"""The checks that a key or click must pass before it answers, in the list and on the full screen alike."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.screens.requests.questions import NO_KEY
+from sot_tui.screens.terminal import question as dialogs
+
+if TYPE_CHECKING:
+    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.requests.questions import Question
+
+NOTHING_TICKED = "Nothing is ticked yet. Press a number to tick an option"
+ONLY_IN_TERMINAL = "No number answers this. Press enter to go to its terminal"
+
+
+def is_too_soon(desk: Desk, shown_at: float) -> bool:
+    """Tell whether the current key or click came too soon after `shown_at` to be a reaction to what appeared."""
+    return desk.typed_at < shown_at + dialogs.READ_SECS
+
+
+def no_such_answer(question: Question, key: str) -> str:
+    """Return the refusal for a key that has no answer."""
+    if not question.answers:
+        return ONLY_IN_TERMINAL
+    return f"This question has no answer {key}. Press {', '.join(question.numbers)}, or {NO_KEY} for No"

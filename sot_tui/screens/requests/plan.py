@@ -1,0 +1,67 @@
+"""Renders a plan's Markdown, but only if the result shows every word of it.
+
+Markdown has many ways to hide text: link titles, unused link definitions, surplus table cells, words after a code
+fence, deep nesting. Instead of handling each, the letters and digits of source and result are compared.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from typing import TYPE_CHECKING
+
+from pygments.lexers import find_lexer_class_by_name
+from pygments.util import ClassNotFound
+from rich.style import Style
+from textual.content import Content
+
+from sot_tui.screens import show
+from sot_tui.screens.conversation.rendering import INDENT, Renderer
+from sot_tui.screens.conversation.values import Look
+
+if TYPE_CHECKING:
+    from rich.segment import Segment
+
+_COLOURS = {
+    "tool": "$second",
+    "note": "$faint",
+    "failed": "$state-error",
+    "added": "$state-done",
+    "literal": "$literal",
+    "keyword": "$primary",
+}
+_STYLES = {role: Style(color=f"color({number})") for number, role in enumerate(_COLOURS)}
+"""The renderer needs real colours. These stand in for the theme's variables, so the result suits every theme."""
+_VARIABLES = {_STYLES[role].color: variable for role, variable in _COLOURS.items()}
+_FENCE = re.compile(r"^ *(?:```+|~~~+)([\w+#-]+) *$", re.MULTILINE)
+_LINK_DEFINITION = re.compile(r"^[\W\d]*\[[^\]]*\]:", re.MULTILINE)
+
+
+def render(source: str, width: int) -> list[Content]:
+    """Return the rendered rows, or none if rendering would hide something."""
+    if _LINK_DEFINITION.search(source):
+        return []
+    lines = Renderer(Look(width + len(INDENT), 0, _STYLES), "").markdown(source)
+    rows = [Content.assemble(*((segment.text, _style(segment)) for segment in line)).rstrip() for line in lines]
+    languages = "".join(filter(_is_language, _FENCE.findall(source)))
+    written = _characters("".join(map(show.paragraph, source.split("\n"))))
+    hidden = written - _characters("".join(row.plain for row in rows)) - _characters(languages)
+    return [] if hidden else rows
+
+
+def _characters(text: str) -> Counter[str]:
+    return Counter(filter(str.isalnum, text))
+
+
+def _is_language(name: str) -> bool:
+    try:
+        find_lexer_class_by_name(name)
+    except ClassNotFound:
+        return False
+    return True
+
+
+def _style(segment: Segment) -> str:
+    style = segment.style or Style()
+    attributes = [name for name in ("bold", "italic", "underline", "strike") if getattr(style, name)]
+    return " ".join(filter(None, [*attributes, _VARIABLES.get(style.color)]))

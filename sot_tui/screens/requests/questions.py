@@ -1,0 +1,120 @@
+"""One model for everything that the dashboard can answer: a request at a door, or a dialog read from a screen. Pure."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.doors import effects
+from sot_tui.agents.doors.request_form import NO, QUESTION
+from sot_tui.base.light_typing import NamedTuple
+
+if TYPE_CHECKING:
+    from sot_tui.engine.client import RowDialog
+    from sot_tui.fleet.values import Request
+
+NO_KEY, SUBMIT_KEY, TERMINAL_KEY = str(effects.NO_NUMBER), "enter", "terminal"
+"""`TERMINAL_KEY` is not an answer: it stands for the line that leads to the agent's terminal."""
+WORDS, TICK = "words", "tick"
+"""Effects that exist only here: the answer opens a text field, or toggles an option. Neither sends anything."""
+_OPTION_KEYS = "123456789r"
+
+
+class Answer(NamedTuple):
+    """A key, the label shown beside it, and its effect."""
+
+    key: str
+    label: str
+    effect: str
+
+    @property
+    def warning(self) -> str:
+        """Return why this answer must be confirmed. Empty if it need not be."""
+        if not effects.needs_confirmation(self.effect):
+            return ""
+        return "changes the mode" if self.effect == effects.CHANGE_MODE else "lasting"
+
+
+class Question(NamedTuple):
+    """The text and answers of a request or a dialog. All text is untrusted."""
+
+    lines: tuple[str, ...]
+    answers: tuple[Answer, ...]
+    """Empty if only the agent's terminal can answer it."""
+    request: Request | None = None
+    dialog: RowDialog | None = None
+    unfinished: frozenset[str] = frozenset()
+    """The keys after which a dialog stays open, because they only tick a box or open a field in it."""
+
+    def answer(self, key: str) -> Answer | None:
+        """Return the answer that a key gives."""
+        return next((answer for answer in self.answers if answer.key == key), None)
+
+    @property
+    def numbers(self) -> tuple[str, ...]:
+        """Return the digits that have an answer, without 0."""
+        return tuple(answer.key for answer in self.answers if answer.key.isdecimal() and answer.key != NO_KEY)
+
+    @property
+    def words_answer(self) -> Answer | None:
+        """Return the answer that opens the text field."""
+        return next((answer for answer in self.answers if answer.effect == WORDS), None)
+
+
+def of_request(request: Request) -> Question:
+    """Return the question for a request. The key after its last option opens the text field."""
+    if not request.options and not request.words:
+        return Question(request.lines or (request.title,), (), request)
+    is_question = request.kind == QUESTION
+    answers = [
+        Answer(key, label, TICK if request.several else _effect(request, index))
+        for index, (key, label) in enumerate(zip(_OPTION_KEYS[:-1], request.options, strict=False))
+    ]
+    if request.words:
+        answers.append(Answer(_OPTION_KEYS[len(answers)], f"{request.words} …", WORDS))
+    answers.append(Answer(NO_KEY, "No, decline to answer" if is_question else NO, effects.DENY))
+    if request.several:
+        answers.append(Answer(SUBMIT_KEY, "Submit", effects.CHOICE))
+    return Question(request.lines, tuple(answers), request)
+
+
+def _effect(request: Request, index: int) -> str:
+    if index < len(request.effects):
+        return request.effects[index]
+    return effects.CHOICE if request.kind == QUESTION else effects.effect_of_label(request.options[index])
+
+
+def of_dialog(dialog: RowDialog) -> Question:
+    """Return the question for a dialog on a screen. Each of its lines ends up in the text or in a label."""
+    lines, labels = (dialog.lines, dialog.labels) if dialog.labels else _split_numbered(dialog)
+    answers = [Answer(key, label, _label_effect(label)) for key, label in zip(dialog.keys, labels, strict=False)]
+    return Question(lines, (*answers, Answer(NO_KEY, NO, effects.DENY)), None, dialog)
+
+
+def _label_effect(label: str) -> str:
+    """A Yes may be wrapped before the words that make it last. Below any other label stands its description."""
+    effect = effects.effect_of_label(label.partition("\n")[0])
+    return effects.effect_of_label(label.replace("\n", " ")) if effect == effects.ALLOW_ONCE else effect
+
+
+def option_lines(dialog: RowDialog) -> list[range]:
+    """Return which lines each option of a numbered dialog takes. Earlier numbered lines belong to its text."""
+    from sot_tui.wake.dialog import OPTION  # noqa: PLC0415  (not in the first frame)
+
+    if dialog.labels or not dialog.keys:
+        return []
+    starts = [index for index, line in enumerate(dialog.lines) if OPTION.match(line)][-len(dialog.keys) :]
+    spans = []
+    for start, limit in pairwise([*starts, len(dialog.lines)]):
+        indent, end = " " * dialog.lines[start].index("."), start + 1
+        while end < limit and dialog.lines[end].strip() and dialog.lines[end].startswith(indent):
+            end += 1
+        spans.append(range(start, end))
+    return spans
+
+
+def _split_numbered(dialog: RowDialog) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    spans = option_lines(dialog)
+    labels = ("\n".join(dialog.lines[index].strip() for index in span).partition(".")[2].strip() for span in spans)
+    text = (line for index, line in enumerate(dialog.lines) if not any(index in span for span in spans))
+    return tuple(text), tuple(labels)

@@ -1,0 +1,169 @@
+"""Renders a question to rows: its text as plain lines, a diff or Markdown, and its answers. Pure.
+
+Nothing is cut off: long lines wrap. Untrusted text is indented and never reaches the column of the answer keys.
+"""
+
+from __future__ import annotations
+
+import re
+from functools import lru_cache
+from typing import TYPE_CHECKING
+
+from rich.cells import chop_cells
+from textual.content import Content
+
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.screens import show
+from sot_tui.screens.requests.questions import NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator, Sequence
+
+    from sot_tui.screens.requests.questions import Answer, Question
+
+_INDENT = " " * 4
+_FRAME = " ─╌╭╮╰╯"
+_KEY_STYLE = "b $state-blocked"
+_DIFF_COLOURS = {"+": "$state-done", "-": "$state-error"}
+
+
+class Row(NamedTuple):
+    """One row on the screen, and the key that a click on it stands for."""
+
+    content: Content
+    key: str = ""
+    cells: int = 0
+    """How much of the row takes the click; 0 for all of its text."""
+
+
+@lru_cache(16)
+def text_rows(question: Question, width: int, *, tinted: bool = True) -> tuple[Row, ...]:
+    """Render the text. `tinted` is false for themes that have no translucent backgrounds."""
+    room, request = max(8, width - len(_INDENT) - 1), question.request
+    body_format = request.body_format if request else ""
+    start = request.body_start if request and body_format in {"diff", "markdown"} else len(question.lines)
+    rendered = []
+    if request and request.asker:
+        rendered += _plain([f"Asked by its sub-agent or teammate {request.asker}"], room, "b")
+    head, body = question.lines[:start], question.lines[start:]
+    rendered += _plain(head[:1], room, "$state-blocked") + _plain(head[1:], room)
+    if body:
+        rendered += _diff(body, room, tinted=tinted) if body_format == "diff" else _markdown(body, room)
+    while rendered and not rendered[-1].plain.strip():
+        rendered.pop()
+    return tuple(Row(Content(_INDENT) + line) for line in rendered)
+
+
+def _visible(line: str) -> str:
+    return show.paragraph(line.replace("\n", "␊"))
+
+
+def _plain(lines: Sequence[str], room: int, style: str = "") -> list[Content]:
+    """Only rules and long runs of padding are shortened."""
+    wrapped: list[str] = []
+    for line in map(_visible, lines):
+        short = re.sub(r"(?<=\S) {8,}", "    ", line.removesuffix("│")).rstrip()
+        wrapped += show.folded(short if short.strip(_FRAME) else short[:room], room)
+    return [Content.styled(line, style) if style else Content(line) for line in wrapped]
+
+
+def _diff(lines: Sequence[str], room: int, *, tinted: bool) -> Iterator[Content]:
+    """Every row of a wrapped line repeats its sign, so that no part of an added line reads as removed."""
+    file_names = {
+        index + offset
+        for index in range(len(lines) - 2)
+        if (lines[index][:4], lines[index + 1][:4], lines[index + 2][:2]) == ("--- ", "+++ ", "@@")
+        for offset in (0, 1)
+    }
+    for index, line in enumerate(map(_visible, lines)):
+        sign = line[:1]
+        if index in file_names or sign not in {"+", "-", " "}:
+            yield from (Content.styled(part, "$faint") for part in show.folded(line, room))
+            continue
+        colour = _DIFF_COLOURS.get(sign)
+        for number, part in enumerate(chop_cells(line[1:], room - 2) or [""]):
+            text = f"{sign}{show.ELLIPSIS if number else ' '}{part}"
+            if colour and tinted:
+                yield Content.styled(show.fit(text, room), f"on {colour} 11%").stylize(f"b {colour}", 0, 1)
+            else:
+                yield Content.styled(text, colour) if colour else Content(text)
+
+
+def _markdown(lines: Sequence[str], room: int) -> list[Content]:
+    from sot_tui.screens.requests import plan  # noqa: PLC0415  (the parser is slow to import)
+
+    return plan.render("\n".join(lines), room) or _plain(lines, room)
+
+
+def answer_rows(question: Question, width: int, ticks: Collection[str] = ()) -> list[Row]:
+    """Render every answer, or the way to the terminal if there is none."""
+    if not question.answers:
+        return [Row(_keyed("enter", Content("Answer it in its terminal")), TERMINAL_KEY)]
+    rows: list[Row] = []
+    for answer in question.answers:
+        if answer.key == SUBMIT_KEY:
+            label = f"Submit {len(ticks)} ticked" if ticks else "Submit, once something is ticked"
+            rows.append(Row(_keyed(SUBMIT_KEY, Content.styled(label, "b" if ticks else "$second")), SUBMIT_KEY))
+        else:
+            rows += _option_rows(answer, max(8, width - len(_INDENT) - 1), ticks, is_dialog=bool(question.dialog))
+    return rows
+
+
+def _option_rows(answer: Answer, room: int, ticks: Collection[str], *, is_dialog: bool) -> list[Row]:
+    box = "" if answer.effect != TICK else "[x] " if answer.key in ticks else "[ ] "
+    label = _visible(answer.label.replace("\n", " ") if is_dialog else answer.label)
+    first, *others = show.folded(label, room - len(box))
+    lines = [Content(box + first), *(Content(" " * len(box) + line) for line in others)]
+    if answer.warning:
+        warning = Content.styled(f"({answer.warning}: asks first)", "i $warning")
+        lines += [lines.pop() + "  " + warning] if lines[-1].cell_length + 2 + len(warning) <= room else [warning]
+    return [
+        Row(_keyed(answer.key, lines[0]), answer.key),
+        *(Row(Content(_INDENT) + it, answer.key) for it in lines[1:]),
+    ]
+
+
+def _keyed(key: str, label: Content) -> Content:
+    return Content.assemble(" ", (key, _KEY_STYLE), "  ", label)
+
+
+def footer_rows(question: Question, width: int) -> list[Row]:
+    """Render what the agent's own dialog does not show: the keys it lacks, and which answers ask first."""
+    if question.dialog and question.dialog.labels:
+        return answer_rows(question, width)
+    rows = answer_rows(question._replace(answers=question.answers[-1:]), width)
+    warnings = ", ".join(f"{answer.key} {answer.warning}" for answer in question.answers if answer.warning)
+    if not warnings:
+        return rows
+    note = Content.styled(f"({warnings}: asks first)", "i $warning")
+    joined = rows[0].content + "    " + note
+    return (
+        [Row(joined, NO_KEY, rows[0].content.cell_length)]
+        if joined.cell_length < width
+        else [*rows, Row(Content(_INDENT) + note)]
+    )
+
+
+def rule(words: str, width: int, style: str) -> Row:
+    """Render the rule between the text and the answers."""
+    label = show.fit(f" {words} ", max(1, width - 4)).rstrip() + " " if words else ""
+    line = "$foreground 30%"
+    return Row(Content.assemble((" ──", line), (label, style), ("─" * (width - 4 - show.width(label)), line)))
+
+
+def key_hints(question: Question | None, next_step: str = "", *, can_submit: bool = False) -> list[tuple[Content, str]]:
+    """Return the answer keys for the key line. `next_step` says what a number does while it cannot answer yet."""
+    if question is not None and not question.answers:
+        return []
+    if question is None or next_step:
+        groups = [(("1",), next_step)]
+    elif question.answer(SUBMIT_KEY):
+        groups = [(tuple(answer.key for answer in question.answers if answer.effect == TICK), "tick")]
+    else:
+        groups = [(question.numbers, "answer")]
+    groups += [((SUBMIT_KEY,), "submit")] * can_submit
+    hints: list[tuple[Content, str]] = []
+    for keys, words in [*groups, ((NO_KEY,), "no")]:
+        hints += [(Content.styled(f"{key} ", _KEY_STYLE), f"screen.act('answer', '{key}')") for key in keys]
+        hints.append((Content.styled(f"{words}  ", "$state-blocked"), ""))
+    return hints

@@ -1,0 +1,139 @@
+"""The widget that shows a question: its text scrolls, its answers stay visible and can be clicked."""
+
+from __future__ import annotations
+
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from textual.content import Content
+from textual.message import Message
+
+from sot_tui.screens import show
+from sot_tui.screens.requests import rows
+from sot_tui.screens.requests.questions import TERMINAL_KEY
+from sot_tui.screens.terminal.view import WHEEL_LINES
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Sequence
+
+    from textual.events import Click, MouseScrollDown, MouseScrollUp
+
+    from sot_tui.screens.requests.questions import Question
+    from sot_tui.screens.requests.rows import Row
+
+_LEAST_TEXT_ROWS = 2
+"""With less room for the text than this, the answers scroll with it."""
+
+
+class RequestView(show.Words):
+    """Shows one question, and tracks how much of it has been on the screen."""
+
+    ALLOW_SELECT = False
+
+    class Scrolled(Message):
+        """The user has scrolled. The owner should call `present` again."""
+
+    def __init__(self, *, id: str) -> None:  # noqa: A002  (Textual's own name)
+        super().__init__(id=id)
+        self._question: Question | None = None
+        self._visible: Sequence[Row] = ()
+        self._width = 0
+        self.top = self.page_rows = self.total_rows = 0
+        """The first visible row, the number of visible rows, and the number of all rows that scroll."""
+        self._seen_rows = 0
+        self.all_seen = False
+        self.seen_at = 0.0
+        """When rows last became visible for the first time, by the monotonic clock."""
+        self._placement: object = None
+        self.moved_at = 0.0
+        """When an answer last appeared or moved on the screen."""
+
+    def note(self, content: Content) -> None:
+        """Show a remark instead of a question."""
+        self._question, self._visible, self._placement, self.all_seen = None, (), None, False
+        self.display = bool(content)
+        self.say(content)
+
+    def present_footer(self, footer: Sequence[Row]) -> None:
+        """Show only these rows, below a dialog that the agent has drawn itself."""
+        self._question, self.all_seen = None, False
+        self._show(footer)
+
+    def rows_needed(self, question: Question, width: int) -> int:
+        """Return the height at which nothing has to scroll."""
+        return len(self._text(question, width)) + 1 + len(rows.answer_rows(question, width))
+
+    def present(
+        self, question: Question, width: int, room: int, ticks: Collection[str] = (), waiting: int = 0, *, gap: int = 0
+    ) -> None:
+        """Show a question in at most `room` rows, below `gap` empty ones. `waiting` counts further requests."""
+        text, answers = self._text(question, width), rows.answer_rows(question, width, ticks)
+        if room - 1 - len(answers) < min(len(text), _LEAST_TEXT_ROWS):
+            text, answers = (*text, rows.rule("", width, ""), *answers), []
+        if question != self._question:
+            self.all_seen = False
+        if (question, width, len(text)) != (self._question, self._width, self.total_rows):
+            self.top = self._seen_rows = 0
+        self._question, self._width, self.total_rows = question, width, len(text)
+        self.page_rows = max(0, min(len(text), room - 1 - len(answers)))
+        self.top = max(0, min(self.top, len(text) - self.page_rows))
+        end = self.top + self.page_rows
+        remarks = [f"↓ {show.counted(len(text) - end, 'more line')}"] * (end < len(text))
+        remarks += [f"↑ {self.top:,} above"] * bool(self.top) + [f"{waiting} more waiting"] * bool(waiting)
+        rule = rows.rule(" · ".join(remarks), width, "b $state-blocked" if end < len(text) else "$second")
+        self._show([*[rows.Row(Content(""))] * gap, *text[self.top : end], rule, *answers])
+
+    def _text(self, question: Question, width: int) -> Sequence[Row]:
+        return rows.text_rows(question, width, tinted=not self.app.native_ansi_color)
+
+    def _show(self, visible: Sequence[Row]) -> None:
+        self._visible, self.display = visible, True
+        self.say(Content("\n").join(row.content for row in visible))
+        placement = (self._question, self.region.offset, [row.key for row in visible])
+        if placement != self._placement:
+            self._placement, self.moved_at = placement, monotonic()
+
+    @property
+    def is_laid_out(self) -> bool:
+        """Tell whether the widget has the height of what it shows."""
+        return self.size.height == len(self._visible)
+
+    @property
+    def shows_answers(self) -> bool:
+        """Tell whether all answers are on the screen."""
+        shown = {row.key for row in self._visible}
+        return self._question is not None and all(answer.key in shown for answer in self._question.answers)
+
+    def mark_seen(self) -> None:
+        """Count the visible rows as seen, unless rows above them were skipped. Call it once they are on screen."""
+        end = self.top + self.page_rows
+        if self._question and self.top <= self._seen_rows < end and not self.all_seen:
+            self._seen_rows, self.seen_at = end, monotonic()
+        self.all_seen |= self._question is not None and self._seen_rows >= self.total_rows
+
+    def step(self, lines: int) -> None:
+        """Scroll down, or up for a negative number, by at most a page."""
+        self.top += max(-self.page_rows, min(lines, self.page_rows))
+        self.post_message(self.Scrolled())
+
+    def read_on(self) -> None:
+        """Scroll to the first row that has not been seen."""
+        self.top = self._seen_rows
+        self.post_message(self.Scrolled())
+
+    def on_mouse_scroll_down(self, event: MouseScrollDown) -> None:
+        """Scroll the text."""
+        event.stop()
+        self.step(WHEEL_LINES)
+
+    def on_mouse_scroll_up(self, event: MouseScrollUp) -> None:
+        """Scroll the text."""
+        event.stop()
+        self.step(-WHEEL_LINES)
+
+    def on_click(self, event: Click) -> None:
+        """Press the key of the clicked answer, so that a click passes the same checks as a key."""
+        row = self._visible[event.y] if 0 <= event.y < len(self._visible) else None
+        if row and row.key and event.button == 1 and event.x < (row.cells or row.content.cell_length):
+            action = "act('open')" if row.key == TERMINAL_KEY else f"act('answer', '{row.key}')"
+            self.app.call_later(self.app.run_action, action, self.screen)
