@@ -12,7 +12,6 @@ import os
 import signal
 import sys
 from contextlib import suppress
-from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
 from textual.app import App
@@ -30,7 +29,7 @@ from sot_tui.engine.client import What
 from sot_tui.engine.window.connection import Connection
 from sot_tui.fleet import glance
 from sot_tui.fleet.own_marks import MarksFile
-from sot_tui.screens import alerts, places, show, themes
+from sot_tui.screens import alerts, opener, show, themes
 from sot_tui.screens.actions import Where, bindings
 from sot_tui.screens.base_screen import Place, fault_words
 from sot_tui.screens.desk import Desk
@@ -60,7 +59,6 @@ _SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 """What ends the dashboard; Ctrl+C is a key like any other while it runs."""
 _GONE_SECS = 1.0
 """Seconds between two looks at whether there still is a terminal."""
-_FIRST_SHEETS = ("app", "list/nav")
 _FURTHER_AFTER_SECS = 0.5
 """Seconds after the engine has come; by then the handles are drawn."""
 _USED_TICKS = 11
@@ -88,7 +86,7 @@ class SotApp(App[None]):
     """The dashboard, on top of one client."""
 
     TITLE = "sot"
-    CSS_PATH = [f"{name}.tcss" for name in _FIRST_SHEETS]  # noqa: RUF012  (as Textual declares it)
+    CSS_PATH = [*opener.FIRST_SHEETS]  # noqa: RUF012  (as Textual declares it)
     BINDINGS: ClassVar[list[BindingType]] = [*bindings(Where.EVERYWHERE)]
     COMMAND_PALETTE_BINDING = "ctrl+p"
 
@@ -113,7 +111,8 @@ class SotApp(App[None]):
         theme = themes.MONO if no_colour else theme
         self._filters.append(UnderlineKinds(lambda: self.console, colours=not no_colour))
         self.desk = Desk(client, editor, on_said=self._said, on_marks=self._changed)
-        self._keys = KeyQueue(self, self._give, lambda: self.nav.holds_keys)
+        self.desk.open = opener.Opener(self, self.desk)
+        self._keys = KeyQueue(self, self._give, lambda: self.nav.router.blockers())  # noqa: PLW0108  (no nav yet)
         self._loaded_as: Stance | None = None
         """How this dashboard stood when it took up the drafts."""
         for ours in themes.OURS:
@@ -175,9 +174,7 @@ class SotApp(App[None]):
 
     def on_ready(self) -> None:
         """Take up the style sheets that the first frame did not need."""
-        names = ("widgets.buttons", *dict(places.PLACES.values()))
-        sheets = (Path(__file__).parent / f"{name.replace('.', '/')}.tcss" for name in names)
-        self.stylesheet.read_all([sheet for sheet in sheets if sheet.exists()])
+        self.stylesheet.read_all([*opener.later_sheets()])
         self.set_timer(_UNPAINTED_SECS, self.shown.set)
 
     def post_display_hook(self) -> None:
@@ -237,7 +234,7 @@ class SotApp(App[None]):
         if not isinstance(event, InputEvent | Paste) or event.is_forwarded:
             await super().on_event(event)
         elif self.screen_stack:  # else it was typed while the dashboard closed
-            at_once = isinstance(event, MouseEvent) or (self.nav.takes_keys and not self.nav.holds_keys)
+            at_once = isinstance(event, MouseEvent) or (self.nav.takes_keys and not self.nav.router.blockers())
             if at_once and self._keys.is_empty:
                 await self._give(event)
             else:
@@ -249,7 +246,7 @@ class SotApp(App[None]):
         if isinstance(event, Key | Paste):
             self.desk.typed_at, self.app_focus = event.time, True
             what = event.text if isinstance(event, Paste) else key_for_row(event)
-            if self.nav.take(what):
+            if self.nav.router.route(what):
                 return
         await super().on_event(event)
 
@@ -354,7 +351,7 @@ class SotApp(App[None]):
 
     def action_next_need(self) -> None:
         """Go to the next agent who needs the person, from any screen."""
-        self.nav.go_to_next_need()
+        self.nav.terminal.go_to_next_need()
 
     def action_show(self, what: str) -> None:
         """Show what a count of the top bar counts."""
@@ -362,15 +359,19 @@ class SotApp(App[None]):
 
     def action_change_theme(self) -> None:
         """Choose a theme."""
+        from sot_tui.screens.dialogs.theme import ThemePicker
+
         if self.no_color:
             self.desk.refuse("NO_COLOR is set, so there are no themes to choose from")
         else:
-            self.push_screen(places.make("theme", self.desk))
+            self.push_screen(ThemePicker(self.desk))
 
     def action_command_palette(self) -> None:
         """Open the palette, and say what it finds."""
+        from sot_tui.screens.dialogs.palette import Palette
+
         if not self.screen.has_class("--textual-command-palette"):
-            self.push_screen(places.make("palette", self.desk))
+            self.push_screen(Palette(self.desk))
 
     def action_help_quit(self) -> None:
         """Answer Ctrl+C, which ends other programs: name the key that ends this one."""
@@ -378,11 +379,11 @@ class SotApp(App[None]):
 
     def action_keys(self) -> None:
         """Show the keys that work here."""
+        from sot_tui.screens.dialogs.help import HelpScreen
+
         screen = self.screen
         if isinstance(screen, Place) and screen.WHERE is not Where.HELP:
-            self.push_screen(
-                places.make("help", self.desk, screen.where, screen.signs(), states=screen.shows_handles())
-            )
+            self.push_screen(HelpScreen(self.desk, screen.where, screen.signs(), states=screen.shows_handles()))
 
 
 def main(*, readonly: bool = False) -> int:
@@ -449,9 +450,7 @@ async def _finish_start(app: SotApp, connection: Connection, home: Home) -> None
     await connection.wait_ready()
     await asyncio.sleep(_FURTHER_AFTER_SECS)
     try:
-        for name in places.PLACES:
-            places.load(name)  # now rather than on first use, so that an upgrade cannot mix two versions
-            await asyncio.sleep(0)
+        await opener.import_all()
         from sot_tui.screens.dialogs import set_up
 
         app.call_later(app.follow_git, home)

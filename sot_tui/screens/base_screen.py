@@ -7,9 +7,9 @@ or every five while the list is left alone. It changes only what says something 
 from __future__ import annotations
 
 from inspect import isawaitable
-from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
+from typing import TYPE_CHECKING, ClassVar, TypeVar
 
-from textual import on
+from textual import on, work
 from textual._styles_cache import StylesCache
 from textual.events import MouseDown, ScreenResume
 from textual.screen import ModalScreen, Screen
@@ -17,7 +17,7 @@ from textual.widget import Widget
 from textual.worker import Worker, WorkerState, get_current_worker
 
 from sot_tui.fleet.values import LockPhase, Stance
-from sot_tui.screens import actions, places, show
+from sot_tui.screens import actions, show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.widgets.filter import FILTER_WORDS, FilterLine
 from sot_tui.screens.widgets.lines import Lines
@@ -25,6 +25,8 @@ from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLin
 from sot_tui.screens.widgets.top_bar import TopBar
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
     from textual.content import Content
     from textual.geometry import Size
     from textual.widget import AwaitMount
@@ -34,6 +36,9 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 R = TypeVar("R")
 W = TypeVar("W", bound=Widget)
+
+OPENING = "opening"
+"""The group of workers that lead to another screen. Keys wait for them."""
 
 NARROW, MEDIUM, WIDE = "-narrow", "-medium", "-wide"
 MEDIUM_FROM, WIDE_FROM = 60, 100
@@ -80,13 +85,10 @@ class Place(Screen[T]):
         """Show content in the words with an id."""
         self.piece(name, show.Words).say(content)
 
-    def visit(self, name: str, *given: object, **named: object) -> AwaitMount:
-        """Open another place over this one."""
-        return self.app.push_screen(places.make(name, self.desk, *given, **named))
-
-    async def ask(self, name: str, *given: object, **named: object) -> Any:
-        """Open another place, from a worker, and return what it is dismissed with."""
-        return await self.wait_for(places.make(name, self.desk, *given, **named))
+    @work(exit_on_error=False)
+    async def start_worker(self, job: Callable[[], Awaitable[None]]) -> None:
+        """Run a job in the background. An error in it is shown on the message line, and ends nothing."""
+        await job()
 
     async def wait_for(self, screen: Screen[R]) -> R:
         """Open a screen from a worker, and return its result."""
@@ -163,19 +165,19 @@ class Place(Screen[T]):
 
     def action_recover(self) -> None:
         """Look at the registry lock, to recover it."""
-        self.visit("recover", self.desk.fleet.lock)
+        self.desk.open.recover()
 
     def action_compose(self) -> AwaitMount:
         """Write to anybody."""
-        return self.visit("write")
+        return self.desk.open.new_message()
 
     def action_broadcast(self) -> AwaitMount:
         """Write to everybody."""
-        return self.visit("write to all")
+        return self.desk.open.new_message(to_all=True)
 
     def action_unsent(self) -> None:
         """Show what is not sent."""
-        self.visit("unsent")
+        self.desk.open.drafts()
 
     def action_back(self) -> None:
         """Go back."""

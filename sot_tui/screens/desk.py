@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.changes.git_watch import GitWatch
     from sot_tui.screens.dialogs.spawn_form import Form
     from sot_tui.screens.messages.drafts import Draft
+    from sot_tui.screens.opener import Opener
 
 SAID_FOR_SECS = 8.0
 """Seconds that an outcome stays on the message line: read twice over, and gone before it is taken for news."""
@@ -79,6 +80,7 @@ class Desk:
     said: Outcome | None = None
     said_at: float = 0.0
     on_said: Callable[[], None] | None = None
+    open: Opener = field(init=False)
     drafts: DraftBox = field(init=False)
     prompts: PromptSender = field(init=False)
     answered: dict[str, tuple[object, float]] = field(default_factory=dict)

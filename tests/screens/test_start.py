@@ -25,6 +25,22 @@ def test_app_when_loaded_then_neither_the_engine_nor_another_screen_is() -> None
     assert done.stdout.split() == []
 
 
+def test_screens_when_all_are_imported_then_none_is_read_from_disk_later() -> None:
+    """An upgrade may replace the files under a running dashboard."""
+    code = """
+import asyncio, pathlib, sys
+from sot_tui.screens import app, opener
+def missing():
+    files = {str(path) for path in pathlib.Path(app.__file__).parent.rglob("*.py")}
+    return files - {vars(module).get("__file__") for module in list(sys.modules.values())}
+early = [path for path in missing() if "/dialogs/" in path]
+assert len(early) == len(list(pathlib.Path(app.__file__).parent.glob("dialogs/*.py"))), "a dialog delays the start"
+asyncio.run(opener.import_all())
+assert not missing(), missing()
+"""
+    subprocess.run([sys.executable, "-c", code], check=True)
+
+
 def test_textual_when_loaded_lean_then_what_was_left_out_still_works() -> None:
     code = """
 import sys

@@ -19,13 +19,14 @@ from sot_tui.base.errors import SotError, told_by
 from sot_tui.fleet.values import Stance
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.base_screen import MEDIUM_FROM, WIDE_FROM, Place
+from sot_tui.screens.base_screen import MEDIUM_FROM, OPENING, WIDE_FROM, Place
 from sot_tui.screens.changes import editor_command
 from sot_tui.screens.changes.comments import Comments
 from sot_tui.screens.changes.diff_view import HEAD, DiffView
 from sot_tui.screens.changes.file_list import FileList
 from sot_tui.screens.changes.git_watch import off_loop
-from sot_tui.screens.list.entering import OPENING
+from sot_tui.screens.dialogs.confirm import Confirm
+from sot_tui.screens.dialogs.merge import MergeDialog
 from sot_tui.screens.messages import editor
 from sot_tui.screens.prompts.field import SubmitField
 from sot_tui.screens.prompts.recipients import recipient_of
@@ -366,7 +367,7 @@ class ChangesScreen(Place[None]):
 
     def action_merge(self) -> None:
         """Open the dialog that merges this work."""
-        self.visit("merge", self._key)
+        self.app.push_screen(MergeDialog(self.desk, self._key))
 
     # -- comments ------------------------------------------------------------------------------------------------------
 
@@ -433,7 +434,9 @@ class ChangesScreen(Place[None]):
     async def action_delete(self) -> None:
         """Delete the selected comment, after a question."""
         one = self._comment()
-        if one and await self.ask("confirm", "Delete this comment?", (("Comment", one.text),), "Delete"):
+        if one is None:
+            return
+        if await self.wait_for(Confirm(self.desk, "Delete this comment?", (("Comment", one.text),), "Delete")):
             self.comments.drop(one)
             self._show_comments()
 

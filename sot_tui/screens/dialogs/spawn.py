@@ -20,9 +20,8 @@ from sot_tui.engine.client import CreateRow, Folders, ListFolders
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.base_screen import Dialog
+from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.dialogs.spawn_form import HERE, TAKEN, WORKTREE, Form, Missing, full_path, refusal
-from sot_tui.screens.list.entering import OPENING
 from sot_tui.screens.messages.compose import Writing
 from sot_tui.screens.widgets.field import Field
 from sot_tui.screens.widgets.lines import Lines, Piece

@@ -20,11 +20,10 @@ from sot_tui.history import search, wording
 from sot_tui.history.files import Archive
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.base_screen import Place
+from sot_tui.screens.base_screen import OPENING, Place
 from sot_tui.screens.conversation.values import Transcript
 from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.history import resuming
-from sot_tui.screens.list.entering import OPENING
 from sot_tui.screens.widgets.field import Field
 from sot_tui.screens.widgets.lines import Lines, Piece
 from sot_tui.screens.widgets.split_view import Split
@@ -194,7 +193,7 @@ class Browser(Place[None]):
     def action_finished(self) -> None:
         """Change to the other of the two screens."""
         self.dismiss()
-        self.visit("conversations" if self.NAME == "finished" else "finished", self.terminal, self.go_to)
+        self.desk.open.history(self.terminal, self.go_to, finished=self.NAME != "finished")
 
     action_conversations = action_finished
 

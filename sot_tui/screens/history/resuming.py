@@ -11,6 +11,7 @@ from sot_tui.agents.conversations import Past
 from sot_tui.engine.client import CreateRow, ListFolders
 from sot_tui.fleet import explanation, state as rules
 from sot_tui.history import in_git, stand_in_folder, wording
+from sot_tui.screens.dialogs.confirm import Confirm
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
@@ -39,7 +40,9 @@ async def start(place: Place[None], hit: Hit, size: tuple[int, int], *, fork: bo
             ("Fork", "Continues here in a copy."),
             ("Resume", "Close it there first, or two agents will write to one conversation."),
         )
-        said = await place.ask("confirm", "It is still open elsewhere", lines, "Fork", "Resume", ends_nothing=True)
+        said = await place.wait_for(
+            Confirm(place.desk, "It is still open elsewhere", lines, "Fork", "Resume", ends_nothing=True)
+        )
         if not said:
             return ""
         fork = said == 1
@@ -68,7 +71,9 @@ async def _placed(place: Place[None], wish: CreateRow) -> CreateRow | None:
     desk = place.desk
     if repository := (await to_thread(in_git.removed_worktree, wish.root))[1]:
         lines = (("Was in", wording.path(wish.root)), ("Continue in", wording.path(repository)))
-        if not await place.ask("confirm", "Its worktree was removed", lines, "Continue", ends_nothing=True):
+        if not await place.wait_for(
+            Confirm(place.desk, "Its worktree was removed", lines, "Continue", ends_nothing=True)
+        ):
             return None
         wish = replace(wish, root=repository)
     folders = await desk.client.do(ListFolders(wish.root))
@@ -92,7 +97,9 @@ async def _ask_for_folder(place: Place[None], was: str, past: Past) -> str:
     """Return a folder of the conversation's own, made with the person's consent; else nothing."""
     folder = stand_in_folder.path_for(past)
     lines = (("Was in", f"{wording.path(was)}, which holds sot-tui's own files"), ("Continue in", wording.path(folder)))
-    if not await place.ask("confirm", "It needs a folder of its own", lines, "Continue", ends_nothing=True):
+    if not await place.wait_for(
+        Confirm(place.desk, "It needs a folder of its own", lines, "Continue", ends_nothing=True)
+    ):
         return ""
     if why := await to_thread(stand_in_folder.make, folder):
         place.desk.refuse(why)
@@ -107,5 +114,7 @@ async def _ask_for_room(place: Place[None], row: RowSeen, *, can_branch: bool) -
         ("Replace", f"Ends {name} and any shell beside it, and continues in its place. No conversation is deleted."),
     )[not can_branch :]
     question = f"{name} is already running in this folder"
-    said: int = await place.ask("confirm", question, ways, *(verb for verb, _ in ways), ends_nothing=can_branch)
-    return said and said + (not can_branch)
+    said = await place.wait_for(
+        Confirm(place.desk, question, ways, *(verb for verb, _ in ways), ends_nothing=can_branch)
+    )
+    return said + (not can_branch) if said else 0

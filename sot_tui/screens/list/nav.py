@@ -1,7 +1,7 @@
-"""The first screen: what each of its keys does to the selected line, and why it cannot.
+"""The main screen: the agent list, and the pane beside it.
 
-It stands on `list_and_pane`, `entering` (its terminal), `answering` and `limits`. A click means that a person
-viewed a line, so it clears `done`; moving by keys clears nothing.
+It passes Textual's events and the keys' actions to the objects that it owns. An unreadable registry is shown as a
+banner above the last good list, never as an empty list. Other screens are imported late, to keep the first frame fast.
 """
 
 from __future__ import annotations
@@ -9,180 +9,197 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from textual import on, work
+from textual.containers import Vertical
+from textual.content import Content
+from textual.events import DescendantFocus, Key, TextSelected
 
-from sot_tui.comm.names import is_handle
-from sot_tui.engine.client import EndRow, Leave, OpenShell, Outcome, ResumeLine, ResumeRow, SetAside, SetAway
-from sot_tui.fleet import glance, state as rules
-from sot_tui.fleet.prompts import queue_of, takes_prompts, target_of
-from sot_tui.fleet.state import Why
+from sot_tui.engine.client import Outcome, SetAside, SetAway
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.prompts import target_of
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.conversation.values import transcript_of
-from sot_tui.screens.list import jumping, wording
+from sot_tui.screens.base_screen import OPENING, Place
+from sot_tui.screens.list import jumping, replying, wording
 from sot_tui.screens.list.agent_list import AgentList
 from sot_tui.screens.list.answering import Answerer
-from sot_tui.screens.list.entering import OPENING
-from sot_tui.screens.list.limits import Limits
-from sot_tui.screens.prompts.recipients import find_line, gets_mail, recipient_of
+from sot_tui.screens.list.availability import Availability
+from sot_tui.screens.list.cockpit import Cockpit
+from sot_tui.screens.list.key_router import KeyRouter
+from sot_tui.screens.list.seen import SeenMarks
+from sot_tui.screens.list.selection import Selection
+from sot_tui.screens.list.terminal_focus import TerminalFocus
+from sot_tui.screens.prompts.bar import PromptBar
+from sot_tui.screens.prompts.recipients import find_line
 from sot_tui.screens.requests.questions import SUBMIT_KEY
+from sot_tui.screens.terminal import own_keys
 from sot_tui.screens.terminal.pane import Pane
+from sot_tui.screens.terminal.view import TerminalView
+from sot_tui.screens.widgets.filter import FilterLine
 from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.widgets.status_lines import GAP, KeyLine, LockBanner, MessageLine, key_words
 
 if TYPE_CHECKING:
-    from textual.content import Content
-    from textual.events import Key
+    from textual.app import ComposeResult
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.glance import Line
-    from sot_tui.fleet.values import RowSeen
     from sot_tui.screens.actions import Action
     from sot_tui.screens.desk import Desk
     from sot_tui.screens.messages.drafts import Draft
 
-_READING = frozenset({"look", "to_terminal", "zoom", "switch_view"})
-_ABOUT_ROW = frozenset({"end", "run_again", "type"}) | _READING
-_ABOUT_MAIL = frozenset({"open_mail", "copy"})
-_NOT_YOU = frozenset({"reply", "queue", "end", "shell", "mark", "rename", "pin", "changes", "merge", "clear_done"})
-_ABOUT_ONE = frozenset({"open", "clear_done", "aside", "answer", "details"}) | _ABOUT_ROW | _ABOUT_MAIL | _NOT_YOU
 
-
-class NavScreen(Limits):
-    """The first screen."""
+class NavScreen(Place[None]):
+    """The screen at the bottom of the stack. Its actions are described in `actions.TABLE`."""
 
     WHERE = Where.NAV
+    OFFERS = BLANK = True
+    AUTO_FOCUS = "#fleet"
 
     def __init__(self, desk: Desk) -> None:
         super().__init__(desk)
-        desk.on_open_prompt = self._go_to_prompt
+        self.selection = Selection(desk, on_move=self._show_pane, in_use=self._line_in_use)
+        self.pane, self.prompt_bar = Pane(desk), PromptBar(desk, self._prompt_box_toggled)
+        self._cockpit = Cockpit(self, self.selection, self.pane, self.prompt_bar)
+        self._seen = SeenMarks(self)
+        self.terminal = TerminalFocus(self, self.selection, self._cockpit, self._seen, self._show_pane)
+        self.router = KeyRouter(self, self.terminal, self._cockpit)
         self.answerer = Answerer(self, self.selection, self.pane, self._is_typing)
-        desk.on_answered = self.answerer.advance
+        self._availability = Availability(desk, self.selection, self.pane, self._seen, self.answerer)
+        self.select, self.go_to = self.selection.select, self.terminal.go_to
+        self.terminal_size = self._cockpit.terminal_size
+        desk.on_answered, desk.on_open_prompt = self.answerer.advance, self._go_to_prompt
+
+    def compose(self) -> ComposeResult:
+        with Vertical(id="banners"):
+            yield show.Words(id="stance-banner", classes="banner")
+            yield show.Words(id="registry-banner", classes="banner")
+            yield LockBanner(self.desk)
+        yield self.selection.filter
+        yield self._cockpit.compose()
+        yield MessageLine(self.desk)
+        yield KeyLine(Where.NAV)
+
+    # -- state -------------------------------------------------------------------------------------------------------
+
+    @property
+    def selected(self) -> Line | None:
+        return self.selection.line
+
+    @property
+    def takes_keys(self) -> bool:
+        return self.terminal.is_typing
+
+    @property
+    def where(self) -> Where:
+        return Where.ROW if self.terminal.agent else Where.NAV
+
+    @property
+    def is_current(self) -> bool:
+        """Return whether it is visible. Textual also says so below an opaque screen, and repaints it in vain."""
+        return super().is_current and all(screen.is_modal for screen in self.app.screen_stack[1:])
+
+    def has_list(self) -> bool:
+        return not self.terminal.agent and not self.prompt_bar.draft
+
+    def typing(self) -> Where | None:
+        if self.prompt_bar.draft:
+            return Where.PROMPT
+        return Where.HITS if self.focused is self.pane.searched else super().typing()
 
     def _is_typing(self) -> bool:
-        return self.takes_keys or self.prompt_bar.draft is not None
+        return self.terminal.is_typing or self.prompt_bar.draft is not None
+
+    def _line_in_use(self) -> Line | None:
+        return None if self.has_list() else self.prompt_bar.line or self.selection.line
+
+    # -- drawing -----------------------------------------------------------------------------------------------------
+
+    def time_passed(self) -> None:
+        if self not in self.app.screen_stack or not self.pane.is_attached:
+            return
+        fleet, now = self.desk.fleet, self.desk.now()
+        for name, text in (("stance", wording.stance(fleet)), ("registry", wording.registry_trouble(fleet, now))):
+            self.piece(f"{name}-banner", show.Words).display = bool(text)
+            self.put(f"{name}-banner", text)
+        self.selection.refresh()
+        self._show_pane()
+
+    def fleet_changed(self) -> None:
+        self.time_passed()
+
+    on_mount = on_resize = on_screen_resume = on_screen_suspend = fleet_changed
 
     def _show_pane(self) -> None:
-        super()._show_pane()
+        self._cockpit.full_screen |= bool(self.terminal.agent) and not self._cockpit.shape.roomy
+        self._cockpit.refresh()
+        self.piece("message", show.Words).set_class(self.pane.view.typing, "one-line")
+        self.terminal.pane_updated()
         self.answerer.pane_updated()
 
-    @on(Pane.Changed)
-    def _keep_question_in_sight(self) -> None:
-        if self.pane.asked.in_sight:
-            self.app.clear_notifications()
-
     def tells_push(self, words: str, *, good: bool) -> bool:
-        """Use the message line while a toast would hide a question, or what is typed."""
-        hides = self.pane.asked.in_sight or self._is_typing()
-        if hides:
+        """Use the message line while a toast would hide a question or the user's typing."""
+        would_hide = self.pane.asked.in_sight or self._is_typing()
+        if would_hide:
             self.desk.say(Outcome(good, words))
-        return hides
+        return would_hide
 
-    def leading_keys(self) -> list[tuple[Content, str]]:
-        """Return the keys that answer."""
-        return self.answerer.key_hints()
-
-    def action_answer(self, key: str) -> None:
-        """Answer the selected agent's question."""
-        self.answerer.answer(key)
-
-    async def key_enter(self, event: Key) -> None:
-        """Submit ticked options. Only the key does this, not a double click or the palette's "open"."""
-        if self.focused is self.lines and self.answerer.has_ticks:
-            event.stop()
-            await self.action_act("answer", SUBMIT_KEY)
-
-    # -- what can be done --------------------------------------------------------------------------------------------
+    # -- the key line and the help -----------------------------------------------------------------------------------
 
     def why_not(self, name: str) -> str:
-        """Return why an action can do nothing now."""
-        if why := super().why_not(name):
-            return why
-        if name == "next_need" and not self.selection.next_need(shown_only=True):
-            hidden = self.selection.next_need(shown_only=False)
-            return "The filter hides those who need you; esc shows all" if hidden else glance.needs_words(0)
-        if name == "tool_calls" and not self.pane.shows_conversation:
-            return "No conversation is shown. Press t to see it"
-        if name == "unclear" and not (self._cleared and self.desk.line(self._cleared[-1])):
-            return "There is nothing to undo"
-        if name == "reply" and (
-            deaf := [line.one.handle for line in self._marked_lines() if not recipient_of(self.desk.fleet, line)]
-        ):
-            return f"{self.desk.names(deaf)} cannot get messages yet. Press + to unmark"
-        if name not in _ABOUT_ONE or (name == "reply" and (self._marked_lines() or self.answerer.words_label)):
-            return ""
-        line = self.selected
-        if line is None or (line.state is State.YOU and name in _NOT_YOU | _ABOUT_ROW):
-            return "Select an agent first"
-        return self._why_not_row(name, line) if name in _ABOUT_ROW else self._why_not_this(name, line)
-
-    def _why_not_this(self, name: str, line: Line) -> str:
-        fleet, one = self.desk.fleet, line.one
-        if name == "answer":
-            return self.answerer.why_not(line)
-        if name == "queue":
-            return "" if queue_of(fleet, one).prompts else f"No prompts are queued for {line.name}"
-        if (one.label and name in _ABOUT_MAIL) or (name == "reply" and not recipient_of(fleet, line)):
-            return f"{line.name} cannot get messages until it runs sot-tui join"
-        if name == "clear_done" and not self.has_done(line):
-            return f"{line.name} has no finished work to mark as seen"
-        if name == "aside" and not rules.need_or_aside(fleet, one, self.desk.now()):
-            return "Press d to mark it as seen" if line.why else "There is nothing to snooze"
-        if name in {"shell", "changes"} and not (rules.is_here(fleet, one) and (one.root or rules.row_of(fleet, one))):
-            return f"{line.name} has no folder on this machine"
-        return "That is not a valid address" if name == "copy" and not is_handle(one.handle) else ""
-
-    def _why_not_row(self, name: str, line: Line) -> str:
-        fleet, one = self.desk.fleet, line.one
-        row = rules.row_of(fleet, one)
-        if name == "switch_view" and not transcript_of(fleet, line):
-            return f"{line.name} has no conversation to show"
-        if row is None and ((name == "type" and self._outside()) or (name in _READING and transcript_of(fleet, line))):
-            return ""
-        if row is None:
-            removable = name == "end" and not one.label and not rules.is_live(fleet, one, self.desk.now())
-            far = name in {"look", "to_terminal"} and rules.is_row_elsewhere(fleet, one)
-            return "" if removable or far else wording.where_it_runs(fleet, line)
-        if name == "run_again" and not rules.end_of(row):
-            return f"{line.name} is still running"
-        return f"{line.name} has ended. Press a to run it again" if name == "type" and rules.end_of(row) else ""
+        return super().why_not(name) or self._availability.why_not(name)
 
     def offers(self, name: str) -> bool:
-        """Tell whether the key line shows an action: Enter where it types, the wall where there is something on it."""
-        fleet, outside = self.desk.fleet, self._outside()
-        if name == "open" or (name == "type" and outside):
-            can_open = jumping.can_jump(self.app, outside) if outside else self.can_type()
-            return can_open and not (name == "open" and self.answerer.has_ticks)
-        if name == "wall":
-            return len(fleet.rows) + sum(bool(one.transcript and not one.row) for one in fleet.sessions.values()) > 1
-        if name == "switch_view" and outside:
-            return False
-        if name == "unsent":
-            return bool(self.desk.drafts.unsent())
-        if name == "unclear" and self.desk.said is not self._said_cleared:
-            return False  # after other news, "undo" would read as undoing that
-        if name == "clear_done" and self.selected and self.selected.state is State.BLOCKED:
-            return False
-        if name in {"changes", "merge"}:
-            facts = self.desk.git.of(self.selected) if self.desk.git and self.selected else None
-            worth_it = facts and (facts.where.top if name == "changes" else facts.where.base and facts.ahead)
-            return bool(worth_it) and super().offers(name)
-        return super().offers(name)
+        return self._availability.is_suggested(name) and super().offers(name)
 
     def label_of(self, action: Action) -> str:
-        """Name an action after what it does to the selected line."""
-        if action.name in {"open", "type"} and self._outside():
-            return "go to pane"
-        if action.name == "switch_view" and self.pane.shows_conversation:
-            return "terminal"
-        if action.name == "reply" and not self._prompt_recipients():
-            return "write" if self._marked_lines() else self.answerer.words_label or "write"
-        return action.label
+        return self._availability.label(action)
 
-    # -- going somewhere ---------------------------------------------------------------------------------------------
+    def leading_keys(self) -> list[tuple[Content, str]]:
+        return self.answerer.key_hints()
+
+    def show_keys(self) -> None:
+        """While keys go to an agent, show only the way back."""
+        if not self.pane.view.typing or not self.is_open:
+            super().show_keys()
+            return
+        keys = " or ".join(map(own_keys.spoken, self.desk.keys.leaving)) or "click here:"
+        back = key_words(keys, f"back to the {'wall' if self.terminal.origin.wall else 'list'}")
+        rest = Content.styled(f"every other key goes to the {rules.kind_of(self.pane.view.row)}", "$faint")
+        fits = back.cell_length + rest.cell_length + 4 <= self.app.size.width
+        self.piece("keys", KeyLine).show((), [(back, "screen.leave"), GAP, *[(rest, ""), GAP] * fits])
+
+    def shows_handles(self) -> bool:
+        return True
+
+    def signs(self) -> tuple[tuple[str, str], ...]:
+        return (("┃", "The whole question is visible: the numbers answer it."), ("+", "Marked."), ("*", "Pinned."))
+
+    # -- events ------------------------------------------------------------------------------------------------------
+
+    def on_key(self) -> None:
+        if self.selection.key not in {None, self.desk.fleet.operator}:
+            self.selection.stop_following_top()
+
+    on_mouse_scroll_down = on_key
+
+    def on_mouse_down(self) -> None:
+        self.router.clicked()
+        self.on_key()
+
+    @on(FilterLine.Changed)
+    def _filter_changed(self) -> None:
+        self.time_passed()
+        self.selection.select_exact_match()
+
+    @on(Lines.Moved, "#fleet")
+    def _cursor_moved(self) -> None:
+        self.selection.cursor_moved()
 
     @on(Lines.Clicked, "#fleet")
     def _line_clicked(self, event: Lines.Clicked) -> None:
-        self.viewed(self.desk.line(event.key))
+        """A click marks finished work as seen. Moving by keys does not."""
+        self._seen.mark(self.desk.line(event.key))
 
     @on(Lines.Opened, "#fleet")
     async def _line_opened(self, event: Lines.Opened) -> None:
@@ -194,35 +211,82 @@ class NavScreen(Limits):
         self.show_counted(event.section.name.lower())
 
     def show_counted(self, what: str) -> None:
-        """Show what a count counts: the person's messages, their drafts, or one section alone."""
+        """Show the items behind a count: the user's messages, the drafts, or one section of the list."""
         self.go_to("")
         if what == "messages":
-            self.visit("mail", self.desk.fleet.operator)
+            self._open_mail(self.desk.fleet.operator)
         elif what == "unsent":
             self.action_unsent()
         else:
-            self._filter.toggle(f"is:{what}")
+            self.selection.filter.toggle(f"is:{what}")
+
+    @on(DescendantFocus)
+    def _focus_moved(self, event: DescendantFocus) -> None:
+        """A click outside the prompt box closes it, and one outside the pane leaves the terminal."""
+        if event.widget is self.focused and self.prompt_bar not in event.widget.ancestors:
+            self.prompt_bar.act("back")
+        if event.widget is self.focused and self.pane not in event.widget.ancestors:
+            self.terminal.to_list()
+
+    def _prompt_box_toggled(self) -> None:
+        if not self.prompt_bar.draft and (self.focused is None or self.prompt_bar in self.focused.ancestors):
+            self.set_focus(self.selection.lines)
+        self.time_passed()
+        self.said()
+
+    @on(Pane.Changed)
+    def _keep_question_in_sight(self) -> None:
+        if self.pane.asked.in_sight:
+            self.app.clear_notifications()
+
+    @on(Pane.Changed)
+    @on(TerminalView.Resized)
+    def _pane_changed(self) -> None:
+        if self.is_open:
+            self._show_pane()
+            self.show_keys()
+
+    @on(TerminalView.Clicked)
+    def _terminal_clicked(self) -> None:
+        if not self.pane.view.typing:
+            self.terminal.enter()
+
+    @on(TerminalView.Refused)
+    def _terminal_refused(self, event: TerminalView.Refused) -> None:
+        self.desk.refuse(event.why)
+
+    @on(TerminalView.Marked)
+    def _terminal_text_selected(self, event: TerminalView.Marked) -> None:
+        self._copy(event.text)
+
+    @on(TextSelected)
+    def _conversation_text_selected(self) -> None:
+        if text := self.pane.conversation.selected_text:
+            self._copy(text)
+
+    def _copy(self, text: str) -> None:
+        self.app.copy_to_clipboard(text)
+        self.desk.tell(show.copied(show.counted(len(text), "character")))
+
+    # -- actions: terminal and conversation --------------------------------------------------------------------------
 
     def action_open(self, *, types: bool = True) -> None:
-        """Go to the selected agent's terminal, here or in tmux. For a line without any, open its mail."""
+        from sot_tui.screens.terminal.remote_row import RemoteRowScreen
+
         fleet, line = self.desk.fleet, self.selection.require()
         if rules.is_row_elsewhere(fleet, line.one):
-            self.visit("remote row", line.one.handle)
+            self.app.push_screen(RemoteRowScreen(self.desk, line.one.handle))
         elif rules.row_of(fleet, line.one) or not types:
-            self.enter(types=types)
-        elif session := self._outside():
+            self.terminal.enter(types=types)
+        elif session := self.selection.outside_session:
             self._jump(line, session)
         elif not line.one.label:
             self.action_open_mail()
 
-    def action_type(self) -> None:
-        """Go from reading to the agent itself."""
-        self.action_open()
+    def action_look(self) -> None:
+        self.action_open(types=False)
 
-    def _outside(self) -> Session | None:
-        """Return the selected session if it runs in a terminal that is not ours."""
-        fleet, line = self.desk.fleet, self.selected
-        return rules.session_of(fleet, line.one) if line and not rules.row_of(fleet, line.one) else None
+    action_type, action_to_terminal = action_open, action_look
 
     @work(group="jump", exit_on_error=False)
     async def _jump(self, line: Line, session: Session) -> None:
@@ -230,122 +294,120 @@ class NavScreen(Limits):
             self.desk.refuse(f"{line.name} has ended. Press h to resume its conversation")
         elif not jumping.can_jump(self.app, session):
             if not self.pane.display and self.pane.shows_conversation:
-                self.enter()
+                self.terminal.enter()
             self.desk.tell(jumping.directions(line.name, session))
         elif (outcome := await jumping.jump(self.app, line.name, session)).good:
-            self.viewed(line, asked=False)
+            self._seen.mark(line, explicit=False)
         else:
             self.desk.say(outcome)
 
+    def action_leave(self) -> None:
+        self.terminal.leave()
+
+    def action_to_list(self) -> None:
+        self.terminal.to_list()
+
+    def action_zoom(self) -> None:
+        self.terminal.toggle_full_screen()
+
+    def action_wall(self) -> None:
+        self.terminal.open_wall()
+
     def action_switch_view(self) -> None:
-        """Switch between terminal and conversation. Where only the conversation exists, go into it."""
-        is_outside = self._outside() is not None
+        """An agent in another terminal has only its conversation here, so that gets the focus instead."""
+        is_outside = self.selection.outside_session is not None
         if not is_outside:
             self.pane.switch_view(to_conversation=not (self.pane.shows_conversation and self.pane.display))
         if is_outside or not self.pane.display:
-            self.enter(types=False)
+            self.terminal.enter(types=False)
         self._show_pane()
         self.show_keys()
 
     def action_tool_calls(self) -> None:
-        """Unfold or fold the tool calls in the conversation."""
         self.pane.conversation.toggle_tool_calls()
 
-    def action_look(self) -> None:
-        """Look at the terminal of the selected row, and type nothing."""
-        self.action_open(types=False)
+    def action_search(self) -> None:
+        self.pane.open_search()
 
-    action_to_terminal = action_look
+    def action_copy_text(self) -> None:
+        """Textual also runs an action of this name for Ctrl+C."""
+        if not self.terminal.agent:
+            super().action_copy_text()
+        elif self.pane.shows_conversation:
+            self._copy(self.pane.conversation.text_to_copy)
+        else:
+            self._copy(self.pane.view.marked or self.pane.view.written)
 
-    def action_open_mail(self) -> None:
-        """Open the mail of the selected handle."""
-        self.viewed(self.selection.require(), asked=False)
-        self.visit("mail", self.selection.require().one.handle)
+    def action_typed(self, name: str) -> None:
+        if self.typing() is Where.PROMPT:
+            self.prompt_bar.act(name)
+        elif self.typing() is Where.HITS:
+            self.pane.search_key({"further_up": "up", "further_down": "down", "back": "escape"}[name])
+        else:
+            super().action_typed(name)
 
-    def action_changes(self) -> None:
-        """Show what the selected agent has changed."""
-        line = self.selection.require()
-        self.viewed(line, asked=False)
-        self.visit("changes", self.selection.identity, line.name, line.one.root)
+    # -- actions: the list -------------------------------------------------------------------------------------------
 
     def action_next_need(self) -> None:
-        """Select the next line that needs the person."""
         self.go_to(self.selection.next_need(shown_only=True))
 
     def action_filter(self) -> None:
-        """Take the words of a filter."""
-        self._filter.open()
+        self.selection.filter.open()
         self.time_passed()
 
     def action_back(self) -> None:
-        """Take one step back: to the end of a terminal, to the list, to all lines, to no marks."""
         if self.pane.is_scrolled:
             self.pane.go_to_end()
         elif not self.has_list():
-            self.action_leave()
-        elif self._filter.display:
-            self._filter.clear()
+            self.terminal.leave()
         else:
-            self.desk.marked.clear()
-            self.lines.repaint()
+            self.selection.clear_filter_or_marks()
 
-    def action_details(self) -> None:
-        """Show why the selected line says what it says."""
-        self.visit("details", self.selection.identity)
+    def action_mark(self) -> None:
+        self.selection.toggle_mark()
 
-    def action_locks(self) -> None:
-        """Look at every lock."""
-        self.visit("locks")
+    def action_pin(self) -> None:
+        line = self.selection.require()
+        self.selection.lines.let_go()
+        self.desk.mark(self.selection.identity, pinned=not line.mark.pinned)
+        self.desk.tell(f"{'Unpinned' if line.mark.pinned else 'Pinned'} {line.name}")
 
-    def action_merge(self) -> None:
-        """Show what merging the selected agent's branch would do."""
-        self.visit("merge", self.selection.identity)
+    def action_clear_done(self) -> None:
+        self._seen.mark(self.selection.require())
 
-    def action_events(self) -> None:
-        """Read what the engine did."""
-        self.visit("events")
+    def action_unclear(self) -> None:
+        identity = self._seen.undo()
+        self.selection.lines.let_go()
+        self.go_to(identity)
+        self.desk.tell(f"Marked {self.selection.require().name} as not seen")
 
-    def action_conversations(self) -> None:
-        """Search past conversations."""
-        self.visit("conversations", self.terminal_size(), self.go_to)
+    def action_copy(self) -> None:
+        handle = self.selection.require().one.handle
+        self.app.copy_to_clipboard(handle)
+        self.desk.tell(show.copied(handle))
 
-    def action_finished(self) -> None:
-        """Show finished work."""
-        self.visit("finished", self.terminal_size(), self.go_to)
+    # -- actions: commands to agents ---------------------------------------------------------------------------------
+
+    def action_answer(self, key: str) -> None:
+        self.answerer.answer(key)
+
+    async def key_enter(self, event: Key) -> None:
+        """Submit ticked options. Only the key does this, not a double click or the palette's "open"."""
+        if self.focused is self.selection.lines and self.answerer.has_ticks:
+            event.stop()
+            await self.action_act("answer", SUBMIT_KEY)
 
     async def action_reply(self) -> None:
-        """Write to the marked agents, else to the selected one: a prompt, an answer or a message."""
-        if recipients := self._prompt_recipients():
+        takes_words = bool(self.answerer.words_label)
+        if recipients := replying.prompt_recipients(self.desk, self.selection, takes_words=takes_words):
             self.selection.stop_following_top()
             self.prompt_bar.act("back")
-            self.action_to_list()
+            self.terminal.to_list()
             await self.prompt_bar.open(self.desk.drafts.open_prompt(recipients))
-        elif marked := self._marked_lines():
-            handles = tuple(sorted(line.one.handle for line in marked))
-            self.visit("write to several", handles, "They take no prompts, so this is a message")
-        elif self.answerer.words_label:
+        elif takes_words and not self.selection.marked:
             self.answerer.answer_in_words()
-        elif question := self._question_by_mail(self.selection.require()):
-            self.visit("answer", self.selection.require().one.handle, question)
         else:
-            self.visit("write to", self.selection.require().one.handle, "It takes no prompts, so this is a message")
-
-    def _prompt_recipients(self) -> tuple[str, ...]:
-        """Return whom `r` opens the prompt box for; nobody where it writes a message or an answer."""
-        fleet, line = self.desk.fleet, self.selected
-        if marked := self._marked_lines():
-            recipients = tuple(sorted(recipient_of(fleet, line) for line in marked))
-            return () if all(map(gets_mail, recipients)) else recipients
-        if line is None or self.answerer.words_label or self._question_by_mail(line):
-            return ()
-        return (target,) if (target := target_of(fleet, line.one)) else ()
-
-    def _question_by_mail(self, line: Line) -> str:
-        """Return the question that a message to this line would answer. No message answers a dialog in a terminal."""
-        if line.why is not Why.BLOCKED or line.one.label:
-            return ""
-        verdict = rules.verdict(self.desk.fleet, line.one, self.desk.now())
-        return verdict.summary if verdict.fact == "question" or not takes_prompts(self.desk.fleet, line.one) else ""
+            self.app.push_screen(replying.message_dialog(self.desk, self.selection))
 
     @work(group=OPENING, exit_on_error=False)
     async def _go_to_prompt(self, draft: Draft) -> None:
@@ -353,139 +415,120 @@ class NavScreen(Limits):
         self.go_to(line.one.handle if line else "")
         await self.prompt_bar.open(draft)
 
-    def action_queue(self) -> None:
-        """Show the prompts that wait for the selected agent."""
-        line = self.selection.require()
-        self.visit("queue", target_of(self.desk.fleet, line.one), line.name)
-
-    def action_copy(self) -> None:
-        """Copy the selected handle."""
-        handle = self.selection.require().one.handle
-        self.app.copy_to_clipboard(handle)
-        self.desk.tell(show.copied(handle))
-
-    # -- the person's marks ------------------------------------------------------------------------------------------
-
-    def action_clear_done(self) -> None:
-        """Clear the `done` of the selected line."""
-        self.viewed(self.selection.require())
-
-    def action_unclear(self) -> None:
-        """Take the last clearing back, by a mark of the person's own: the registry's `done` is never set again."""
-        identity = self._cleared.pop()
-        self.desk.mark(identity, unseen=True)
-        self.lines.let_go()
-        self.go_to(identity)
-        self.desk.tell(f"Marked {self.selection.require().name} as not seen")
-
-    def action_mark(self) -> None:
-        """Mark the selected line, or no longer."""
-        self.desk.marked ^= {self.selection.identity}
-        self.lines.repaint()
-        count = len(self.desk.marked)
-        self.desk.tell(f"{count} marked: r writes to them, w shows them, esc unmarks" if count else "Nothing is marked")
-
-    def _marked_lines(self) -> list[Line]:
-        return [line for line in map(self.desk.line, self.desk.marked) if line]
-
-    def action_pin(self) -> None:
-        """Pin the selected line, or no longer."""
-        line = self.selection.require()
-        self.lines.let_go()
-        self.desk.mark(self.selection.identity, pinned=not line.mark.pinned)
-        self.desk.tell(f"{'Unpinned' if line.mark.pinned else 'Pinned'} {line.name}")
-
-    def action_rename(self) -> None:
-        """Edit the person's own name and note of the selected line."""
-        self.visit("name and note", self.selection.identity, self.selection.require().name)
-
     @work(group="aside", exit_on_error=False)
     async def action_aside(self) -> None:
-        """Set the need of the selected line aside until it changes, or take that back."""
         line = self.selection.require()
-        aside = not rules.is_set_aside(self.desk.fleet, line.one)
-        done = await self.desk.client.do(SetAside(line.one.handle, aside))
-        self.desk.report(
-            done, f"Snoozed {line.name} until something changes" if aside else f"{line.name} needs you again"
-        )
+        snooze = not rules.is_set_aside(self.desk.fleet, line.one)
+        success = f"Snoozed {line.name} until something changes" if snooze else f"{line.name} needs you again"
+        self.desk.report(await self.desk.client.do(SetAside(line.one.handle, snooze)), success)
 
     @work(group="away", exit_on_error=False)
     async def action_away(self) -> None:
-        """Say that the person is away, or back."""
         self.desk.say(await self.desk.client.do(SetAway(not self.desk.fleet.away)))
 
+    @work(group="new", exit_on_error=False)
+    async def action_new(self) -> None:
+        from sot_tui.screens.list import lifecycle
+
+        self.terminal.to_list()
+        await lifecycle.start_agent(self, self.selection, self.terminal_size())
+
+    @work(group=OPENING, exit_on_error=False)
+    async def action_shell(self) -> None:
+        from sot_tui.screens.list import lifecycle
+
+        await lifecycle.open_shell(self.desk, self.selection, self.terminal, self.terminal_size())
+
+    @work(group="leave", exit_on_error=False)
+    async def action_end(self) -> None:
+        from sot_tui.screens.list import lifecycle
+
+        await lifecycle.end(self, self.selection.require())
+
+    @work(group=OPENING, exit_on_error=False)
+    async def action_run_again(self) -> None:
+        from sot_tui.screens.list import lifecycle
+
+        await lifecycle.run_again(self, self.selection.require(), self.terminal_size)
+
+    def action_go_on(self) -> None:
+        from sot_tui.screens.list import limits
+
+        line, identity = self.selection.line, self.selection.identity
+        self.start_worker(lambda: limits.continue_agents(self, line, identity))
+
+    @work(group=OPENING, exit_on_error=False)
+    async def action_account(self) -> None:
+        from sot_tui.screens.list import limits
+
+        await limits.change_account(self, self.selection.require(), self.selection.identity)
+
+    # -- actions: other screens --------------------------------------------------------------------------------------
+
+    def action_open_mail(self) -> None:
+        self._seen.mark(self.selection.require(), explicit=False)
+        self._open_mail(self.selection.require().one.handle)
+
+    def _open_mail(self, handle: str) -> None:
+        from sot_tui.screens.messages.mail import MailScreen
+
+        self.app.push_screen(MailScreen(self.desk, handle))
+
+    def action_changes(self) -> None:
+        from sot_tui.screens.changes.screen import ChangesScreen
+
+        line = self.selection.require()
+        self._seen.mark(line, explicit=False)
+        self.app.push_screen(ChangesScreen(self.desk, self.selection.identity, line.name, line.one.root))
+
+    def action_merge(self) -> None:
+        from sot_tui.screens.dialogs.merge import MergeDialog
+
+        self.app.push_screen(MergeDialog(self.desk, self.selection.identity))
+
+    def action_details(self) -> None:
+        from sot_tui.screens.dialogs.details import Details
+
+        self.app.push_screen(Details(self.desk, self.selection.identity))
+
+    def action_rename(self) -> None:
+        from sot_tui.screens.dialogs.name_and_note import NameAndNote
+
+        self.app.push_screen(NameAndNote(self.desk, self.selection.identity, self.selection.require().name))
+
+    def action_queue(self) -> None:
+        from sot_tui.screens.prompts.queue_dialog import QueueDialog
+
+        line = self.selection.require()
+        self.app.push_screen(QueueDialog(self.desk, target_of(self.desk.fleet, line.one), line.name))
+
+    def action_locks(self) -> None:
+        from sot_tui.screens.locks import LocksScreen
+
+        self.app.push_screen(LocksScreen(self.desk))
+
+    def action_events(self) -> None:
+        from sot_tui.screens.events import EventsScreen
+
+        self.app.push_screen(EventsScreen(self.desk))
+
+    def action_conversations(self) -> None:
+        self.desk.open.history(self.terminal_size(), self.go_to, finished=False)
+
+    def action_finished(self) -> None:
+        self.desk.open.history(self.terminal_size(), self.go_to, finished=True)
+
     def action_hooks(self) -> None:
-        """Set up the user's other terminals, after a question."""
         self._set_up(hooks=True)
 
     def action_pushes(self) -> None:
-        """Set up pushes, after a question."""
         self._set_up(hooks=False)
 
     @work(group=OPENING, exit_on_error=False)
     async def _set_up(self, *, hooks: bool) -> None:
-        from sot_tui.screens.dialogs import set_up  # noqa: PLC0415  (behind the first frame)
+        from sot_tui.screens.dialogs import set_up
 
         if self.desk.home is None:
             self.desk.refuse("Nothing can be set up from this window")
         else:
             await (set_up.hooks if hooks else set_up.pushes)(self.app, self.desk, self.desk.home)
-
-    # -- starting and ending -----------------------------------------------------------------------------------------
-
-    @work(group="new", exit_on_error=False)
-    async def action_new(self) -> None:
-        """Start an agent."""
-        self.action_to_list()
-        line = self.selected
-        here = line and line.state is not State.YOU and rules.is_here(self.desk.fleet, line.one)
-        if row := await self.ask("new row", line.one.root if line and here else "", self.terminal_size()):
-            self.select(rules.row_key(row))
-
-    @work(group=OPENING, exit_on_error=False)
-    async def action_shell(self) -> None:
-        """Type in a shell beside the selected agent."""
-        line, came_from = self.selection.require(), self.selection.identity
-        row = rules.row_of(self.desk.fleet, line.one)
-        done = await self.desk.client.do(
-            OpenShell((row.beside or row.id) if row else line.one.root, self.terminal_size())
-        )
-        if done.good and await self.desk.listed(done.row):
-            self.go_to(rules.row_key(done.row))
-            self.enter()
-            self._came_from = came_from
-        else:
-            self.drop_typing()
-            self.desk.refuse(done.sentence)
-
-    @work(group="leave", exit_on_error=False)
-    async def action_end(self) -> None:
-        """End the selected row, or remove one that has ended, or a stale handle's entry, after a question."""
-        desk, line = self.desk, self.selection.require()
-        row = rules.row_of(desk.fleet, line.one)
-        runs = row is not None and not rules.end_of(row)
-        verbs = ("End", "End and remove") if runs else ("Remove",)
-        said = await self.ask(
-            "confirm", f"{verbs[0]} {line.label.heading}?", wording.ending(desk.fleet, line, desk.now()), *verbs
-        )
-        if said:
-            remove = said == len(verbs)
-            done = await desk.client.do(EndRow(row.id, remove) if row else Leave(line.one.handle))
-            desk.report(done, f"Removed {line.name}" if remove else f"Ended {line.name}. Press a to run it again")
-
-    @work(group=OPENING, exit_on_error=False)
-    async def action_run_again(self) -> None:
-        """Run the selected row again, after a look at the command."""
-        line = self.selection.require()
-        if row := rules.row_of(self.desk.fleet, line.one):
-            command = await self.desk.client.do(ResumeLine(row.id))
-            if command.fault:
-                self.desk.refuse(f"{line.name}: {command.fault}")
-            else:
-                await self._ask_to_run(line, row, command.text)
-
-    async def _ask_to_run(self, line: Line, row: RowSeen, command: str) -> None:
-        lines = (("Command", command), ("Folder", row.folder or row.root), ("Last run", wording.ended(row)))
-        if await self.ask("confirm", f"Run {line.name} again?", lines, "Run", ends_nothing=True):
-            done = await self.desk.client.do(ResumeRow(row.id, self.terminal_size()))
-            self.desk.report(done, f"{line.name} is running again")

@@ -5,7 +5,8 @@ from __future__ import annotations
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from sot_tui.fleet import filters, glance
+from sot_tui.fleet import filters, glance, state as rules
+from sot_tui.fleet.values import Stance
 from sot_tui.screens import show
 from sot_tui.screens.list import layout
 from sot_tui.screens.list.agent_list import AgentList
@@ -14,6 +15,7 @@ from sot_tui.screens.widgets.filter import FilterLine
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.glance import Line
     from sot_tui.screens.desk import Desk
 
@@ -52,6 +54,39 @@ class Selection:
         if self.line is None:
             raise LookupError("nothing is selected")
         return self.line
+
+    @property
+    def outside_session(self) -> Session | None:
+        """Return the selected agent's session if it runs in a terminal that is not ours."""
+        fleet, line = self._desk.fleet, self.line
+        return rules.session_of(fleet, line.one) if line and not rules.row_of(fleet, line.one) else None
+
+    def can_type(self) -> bool:
+        """Return whether the selected agent has a terminal that this window may type into."""
+        row = self.line and rules.row_of(self._desk.fleet, self.line.one)
+        return row is not None and not rules.end_of(row) and self._desk.fleet.stance is Stance.HOST
+
+    @property
+    def marked(self) -> list[Line]:
+        """Return the lines that the user has marked with `+`."""
+        return [line for line in map(self._desk.line, self._desk.marked) if line]
+
+    def toggle_mark(self) -> None:
+        """Mark or unmark the selected line."""
+        self._desk.marked ^= {self.identity}
+        self.lines.repaint()
+        count = len(self._desk.marked)
+        self._desk.tell(
+            f"{count} marked: r writes to them, w shows them, esc unmarks" if count else "Nothing is marked"
+        )
+
+    def clear_filter_or_marks(self) -> None:
+        """Clear the filter if there is one, else the marks."""
+        if self.filter.display:
+            self.filter.clear()
+        else:
+            self._desk.marked.clear()
+            self.lines.repaint()
 
     def sync(self) -> Line | None:
         """Take the identity of the line under the cursor, and return that line."""

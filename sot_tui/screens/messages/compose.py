@@ -21,6 +21,7 @@ from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.base_screen import Dialog
+from sot_tui.screens.dialogs.confirm import Confirm
 from sot_tui.screens.list import wording
 from sot_tui.screens.messages import editor
 from sot_tui.screens.messages.drafts import TO_ALL, Draft, slot_of_handle, slot_of_reply, slot_of_several
@@ -372,7 +373,7 @@ class ComposeScreen(Dialog[None]):
         lines = [("Online", f"{len(wanted) - len(refused)} will get it")]
         if refused:
             lines.append(("Offline", f"{len(refused)} will not ({', '.join(refused)})"))
-        if await self.ask("confirm", question, tuple(lines), "Send to all"):
+        if await self.wait_for(Confirm(self.desk, question, tuple(lines), "Send to all")):
             self.app.run_worker(self._send(), group="send", exit_on_error=False)
 
     async def _send(self) -> None:

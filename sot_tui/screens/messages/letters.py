@@ -23,7 +23,7 @@ from sot_tui.fleet import explanation
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.base_screen import MEDIUM_FROM, Place
-from sot_tui.screens.messages import editor
+from sot_tui.screens.messages import compose, editor
 from sot_tui.screens.widgets.lines import Lines, Piece
 from sot_tui.screens.widgets.reader import Reader
 from sot_tui.screens.widgets.split_view import Split
@@ -317,24 +317,22 @@ class LettersScreen(Place[None]):
         if letter is None:
             return None
         self.mark(letter)
-        return self.visit("reply", letter)
+        return self.app.push_screen(compose.reply(self.desk, letter))
 
     def action_next_need(self) -> None:
         """Go to the next message to the person that they have not opened: an inbox has them."""
 
-    # The screens below are lists of messages too, so they can be known only when one is opened.
-
     def action_search(self) -> AwaitMount | None:
         """Search in all inboxes."""
-        return self.visit("search")
+        return self.desk.open.mail_search()
 
     def action_threads(self) -> None:
         """Show what was said with each peer."""
-        self.visit("threads", self.owner())
+        self.desk.open.threads(self.owner())
 
     def action_sent(self) -> None:
         """Show what was sent."""
-        self.visit("sent", self.owner())
+        self.desk.open.sent(self.owner())
 
     def owner(self) -> str:
         """Return whose mail this is: the person's, unless it is somebody's inbox."""

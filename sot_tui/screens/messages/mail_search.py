@@ -18,6 +18,7 @@ from sot_tui.engine.client import Kind, Search
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.messages.letters import LettersScreen
+from sot_tui.screens.messages.mail import MailScreen
 from sot_tui.screens.widgets.field import Field
 from sot_tui.screens.widgets.lines import Lines, Piece
 
@@ -254,7 +255,7 @@ class SearchScreen(FoundScreen):
         letter = self.letter()
         if letter is not None:
             self.mark(letter)
-            self.visit("mail", letter.inbox, at=letter.line)
+            self.app.push_screen(MailScreen(self.desk, letter.inbox, at=letter.line))
 
     def action_search(self) -> AwaitMount | None:
         """Type other words."""

@@ -14,9 +14,10 @@ from sot_tui.base.clock import seconds_of
 from sot_tui.fleet.prompts import takes_prompts
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.base_screen import Place
-from sot_tui.screens.list.entering import OPENING
+from sot_tui.screens.base_screen import OPENING, Place
+from sot_tui.screens.dialogs.confirm import Confirm
 from sot_tui.screens.messages import compose, letters
+from sot_tui.screens.prompts.agent_picker import AgentPicker
 from sot_tui.screens.prompts.recipients import names_of
 from sot_tui.screens.widgets.lines import Lines, Piece
 from sot_tui.screens.widgets.reader import Reader
@@ -174,7 +175,7 @@ class UnsentScreen(Place[None]):
         elif draft.is_prompt:
             self._open_prompt(draft)
         else:
-            self.visit("draft", draft)
+            self.app.push_screen(compose.ComposeScreen(self.desk, draft))
 
     def action_reply(self) -> None:
         """Make the selected draft a prompt for an agent of the user's choice."""
@@ -183,7 +184,7 @@ class UnsentScreen(Place[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def _choose_agent(self, draft: Draft) -> None:
-        if recipient := await self.ask("pick agent"):
+        if recipient := await self.wait_for(AgentPicker(self.desk)):
             self._open_prompt(await self.desk.drafts.readdress(draft, recipient))
 
     def _open_prompt(self, draft: Draft) -> None:
@@ -224,8 +225,8 @@ class UnsentScreen(Place[None]):
             ("Text", f"“{first}”"),
             ("Size", f"{len(draft.text):,} characters; this cannot be undone"),
         )
-        if await self.ask(
-            "confirm", f"Delete this unsent {'prompt' if draft.is_prompt else 'message'}?", lines, "Delete"
+        if await self.wait_for(
+            Confirm(self.desk, f"Delete this unsent {'prompt' if draft.is_prompt else 'message'}?", lines, "Delete")
         ):
             await self.desk.drafts.drop(draft)
             self._show()

@@ -11,8 +11,8 @@ from sot_tui.engine.client import EditPrompt, MovePrompt, PauseQueue, RemoveProm
 from sot_tui.fleet.prompts import NO_QUEUE
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
-from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.list.entering import OPENING
+from sot_tui.screens.base_screen import OPENING, Dialog
+from sot_tui.screens.dialogs.confirm import Confirm
 from sot_tui.screens.prompts import wording
 from sot_tui.screens.prompts.box import PromptBox
 from sot_tui.screens.prompts.recipients import find_line
@@ -220,7 +220,7 @@ class QueueDialog(Dialog[None]):
     @work(group="delete", exit_on_error=False)
     async def _remove(self, prompt: QueuedPrompt) -> None:
         lines = (("For", self._agent_name), ("Text", " ".join(prompt.text.split())))
-        if await self.ask("confirm", "Remove this prompt from the queue?", lines, "Remove"):
+        if await self.wait_for(Confirm(self.desk, "Remove this prompt from the queue?", lines, "Remove")):
             self.desk.report(await self.desk.client.do(RemovePrompt(prompt.id)), "Removed the prompt")
 
     @work(group=OPENING, exit_on_error=False)

@@ -17,6 +17,7 @@ from sot_tui.fleet.values import Stance
 from sot_tui.screens import show
 from sot_tui.screens.actions import Where
 from sot_tui.screens.base_screen import Place
+from sot_tui.screens.messages.mail import MailScreen
 from sot_tui.screens.widgets.reader import Reader
 from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
 
@@ -90,4 +91,4 @@ class RemoteRowScreen(Place[None]):
 
     def action_open_mail(self) -> None:
         """Read the mail of the handle."""
-        self.visit("mail", self.handle)
+        self.app.push_screen(MailScreen(self.desk, self.handle))

@@ -8,7 +8,7 @@ from textual._xterm_parser import XTermParser
 from sot_tui.base import config
 from sot_tui.engine.client import AnswerDialog, Folders, Key, ListFolders, OpenShell, SendPrompt
 from sot_tui.screens import key_queue
-from sot_tui.screens.list import entering
+from sot_tui.screens.list import terminal_focus
 from sot_tui.screens.terminal import own_keys, question
 from tests.screens.list.scenes import Scene, cockpit, press
 
@@ -85,7 +85,7 @@ async def test_keys_when_what_they_wait_for_hangs_then_they_are_no_commands_and_
     async def hangs(_):
         await asyncio.Event().wait()
 
-    monkeypatch.setattr(entering, "PAUSE_SECS", 0)
+    monkeypatch.setattr(terminal_focus, "PAUSE_SECS", 0)
     async with cockpit(TWO) as one:
         one.engine.answers[OpenShell] = hangs
         await burst(one, "!")
@@ -143,7 +143,7 @@ async def test_leave_key_when_its_agent_is_gone_before_the_second_then_no_other_
 
 
 async def test_keys_when_the_terminal_ends_under_them_then_they_are_no_commands(monkeypatch):
-    monkeypatch.setattr(entering, "PAUSE_SECS", 600)
+    monkeypatch.setattr(terminal_focus, "PAUSE_SECS", 600)
     async with cockpit(TWO) as one:
         await burst(one, "\rab")
         one.engine.put("a", "x")

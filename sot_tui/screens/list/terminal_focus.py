@@ -1,0 +1,154 @@
+"""Moves the focus between the list and the selected agent's terminal, for typing or for reading."""
+
+from __future__ import annotations
+
+import os
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.fleet import glance
+from sot_tui.fleet.values import State
+from sot_tui.screens.base_screen import Dialog
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.screens.base_screen import Place
+    from sot_tui.screens.list.cockpit import Cockpit
+    from sot_tui.screens.list.seen import SeenMarks
+    from sot_tui.screens.list.selection import Selection
+
+PAUSE_SECS = 0.7
+"""After a pause in typing this long, the user has noticed that the terminal is gone."""
+
+
+class Origin(NamedTuple):
+    """Where leaving a terminal returns to: the line that a shell was opened from, or the wall with these agents."""
+
+    line: str = ""
+    wall: tuple[str, ...] = ()
+
+
+class TerminalFocus:
+    """Tracks which terminal has the focus. `redraw` updates the pane."""
+
+    def __init__(
+        self, screen: Place[None], selection: Selection, cockpit: Cockpit, seen: SeenMarks, redraw: Callable[[], None]
+    ) -> None:
+        self._screen, self._desk, self._selection = screen, screen.desk, selection
+        self._cockpit, self._pane, self._seen, self._redraw = cockpit, cockpit.pane, seen, redraw
+        self.agent = ""
+        """The identity of the agent whose terminal has the focus. Empty while the list has it."""
+        self.origin = Origin()
+        self.ignores_keys_until = 0.0
+        self._was_done = False
+
+    @property
+    def is_typing(self) -> bool:
+        """Return whether keys go to an agent."""
+        return self._pane.view.typing and self._screen.is_active
+
+    def drop_typing(self) -> None:
+        """Ignore keys until the user pauses. Their terminal is gone, and in the list they would be commands."""
+        self.ignores_keys_until = monotonic() + PAUSE_SECS
+
+    def enter(self, *, types: bool = True, full_screen: bool = False, origin: Origin | None = None) -> None:
+        """Focus the selected terminal. If it cannot be typed into, focus it for reading."""
+        cockpit, pane, view = self._cockpit, self._pane, self._pane.view
+        cockpit.prompt_bar.act("back")
+        self._selection.stop_following_top()
+        cockpit.full_screen = full_screen or cockpit.full_screen or not cockpit.shape.roomy
+        self.agent, self._was_done = self._selection.identity, True
+        self._seen.mark(self._selection.line, explicit=False)
+        view.try_again()
+        pane.close_search()
+        pane.add_class("entered")
+        view.can_focus = pane.conversation.can_focus = True
+        view.typing = types and self._selection.can_type()
+        self._redraw()
+        if self.agent:
+            self._screen.set_focus(pane.body)
+        self._screen.said()
+        self.origin = origin or self.origin
+
+    def toggle_full_screen(self) -> None:
+        """Give the terminal the full screen, or only its pane again."""
+        full_screen, self._cockpit.full_screen = not self._cockpit.full_screen, False
+        self.enter(types=self._pane.view.typing or not self.agent, full_screen=full_screen)
+
+    def to_list(self) -> None:
+        """Take the focus from the terminal, if one has it, and give it to the list."""
+        if self.agent:
+            pane = self._pane
+            self.agent, self.origin, self._cockpit.full_screen = "", Origin(), False
+            pane.close_search()
+            pane.remove_class("entered")
+            pane.view.can_focus = pane.conversation.can_focus = pane.view.typing = False
+            pane.view.action_last()
+            self._redraw()
+            self._screen.set_focus(self._selection.lines)
+            self._screen.said()
+
+    def leave(self) -> None:
+        """Go back to where the user came from."""
+        origin = self.origin
+        self.to_list()
+        self._selection.select(origin.line)
+        if origin.wall:
+            self.open_wall(origin.wall)
+
+    def go_to(self, key: str) -> None:
+        """Close every screen above the list, and select a line. Drafts and forms are kept."""
+        for screen in self._screen.app.screen_stack[:0:-1]:
+            (screen.action_back if isinstance(screen, Dialog) else screen.dismiss)()
+        self._cockpit.prompt_bar.act("back")
+        self.to_list()
+        self._screen.set_focus(self._selection.lines)
+        self._selection.select(key)
+
+    def go_to_next_need(self) -> None:
+        """Go to the next agent that needs the user, from any screen. If there is none, stay."""
+        if key := self._selection.next_need(shown_only=False, after_this=self._screen.is_active):
+            self.go_to(key)
+        else:
+            self._desk.tell(glance.needs_words(0))
+
+    def open_wall(self, previous: tuple[str, ...] = ()) -> None:
+        """Show several terminals side by side, and enter the one that the user picks."""
+        from sot_tui.screens.terminal.wall import WallScreen  # noqa: PLC0415  (not in the first frame)
+
+        def enter_picked(picked: tuple[str, list[str]] | None) -> None:
+            if picked and self._desk.line(picked[0]):
+                self._selection.select(picked[0])
+                self.enter(origin=Origin(wall=tuple(picked[1])))
+
+        self.to_list()
+        self._screen.app.push_screen(WallScreen(self._desk, self._selection.identity, list(previous)), enter_picked)
+
+    def pane_updated(self) -> None:
+        """Leave a terminal that is gone, else keep it focused and sized to the pane."""
+        if not self.agent:
+            return
+        screen, selection, pane, view = self._screen, self._selection, self._pane, self._pane.view
+        has_moved = selection.identity != self.agent
+        if has_moved or (view.typing and not (selection.can_type() and (view.is_live or view.is_opening))):
+            if view.typing and not (has_moved and selection.by_user):
+                self.drop_typing()
+                is_silent = not has_moved and selection.can_type()
+                self._desk.tell(
+                    "That terminal does not answer. Press enter to try again"
+                    if is_silent
+                    else "That terminal has closed"
+                )
+            self.leave()
+            return
+        if screen.focused in {None, view, pane.conversation} - {pane.body}:
+            screen.set_focus(pane.body)
+        if view.typing:
+            owner = f"{self._desk.fleet.operator or 'a dashboard'} (window {os.getpid()})"
+            view.claim(self._cockpit.terminal_size(filtered=selection.filter.display), owner)
+        is_done = selection.require().state is State.DONE
+        if is_done and not self._was_done and screen.is_active and screen.app.app_focus:
+            self._seen.mark(selection.line, explicit=False)  # the user watched the turn end
+        self._was_done = is_done
