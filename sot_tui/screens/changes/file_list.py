@@ -47,11 +47,11 @@ class FileList(Lines):
         name = show.fit(show.plain(text), width - 2 - sum(len(piece.text) for piece in tail))
         return Piece("▌" if selected and self.has_focus else " ", "bar"), Piece(name, part), *tail
 
-    def _step(self, by: int) -> None:
+    def step(self, lines: int) -> None:
         """Stop at files and comments only."""
         stops = [at for at, key in enumerate(self.keys) if key.startswith(("file:", "comment:"))][
-            :: 1 if by > 0 else -1
+            :: 1 if lines > 0 else -1
         ]
-        aim = self._rank.get(self.selected or "", 0) + by
+        aim = self._rank.get(self.selected or "", 0) + lines
         if stops:
-            self.select(self.keys[next((at for at in stops if (at - aim) * by >= 0), stops[-1])])
+            self.select(self.keys[next((at for at in stops if (at - aim) * lines >= 0), stops[-1])])

@@ -18,6 +18,7 @@ from textual.widget import Widget
 
 from sot_tui.screens import actions, show
 from sot_tui.screens.conversation.values import Frame, Look
+from sot_tui.screens.widgets.step_keys import StepKeys
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -60,7 +61,7 @@ def _load_renderer() -> None:
     rendering.warm_up()
 
 
-class ConversationView(Widget, can_focus=True):
+class ConversationView(StepKeys, Widget, can_focus=True):
     """A conversation, newest at the bottom. It follows new messages unless the user has scrolled up."""
 
     BINDINGS: ClassVar[list[BindingType]] = [*actions.bindings(actions.Where.LINES)]
@@ -225,22 +226,6 @@ class ConversationView(Widget, can_focus=True):
         if lines > 0 and self.frame.at_end and not self._commands:
             self.post_message(self.ScrolledPastEnd())
         self._request(lambda document: document.scroll(lines))
-
-    def action_up(self) -> None:
-        """Scroll up one line."""
-        self.step(-1)
-
-    def action_down(self) -> None:
-        """Scroll down one line."""
-        self.step(1)
-
-    def action_page_up(self) -> None:
-        """Scroll up one page."""
-        self.step(-max(1, self.size.height - 1))
-
-    def action_page_down(self) -> None:
-        """Scroll down one page."""
-        self.step(max(1, self.size.height - 1))
 
     def action_first(self) -> None:
         """Go to the first message."""

@@ -258,9 +258,10 @@ class AgentList(Lines):
 
     # -- hands ---------------------------------------------------------------------------------------------------------
 
-    def _step(self, by: int) -> None:
+    def step(self, lines: int) -> None:
+        """Move the selection down, or up for a negative number."""
         self._stepped_at = monotonic()
-        super()._step(by)
+        super().step(lines)
 
     @on(events.MouseMove)
     @on(events.MouseDown)
@@ -276,11 +277,11 @@ class AgentList(Lines):
 
     def on_mouse_scroll_down(self) -> None:
         """Select the line below."""
-        self._step(1)
+        self.step(1)
 
     def on_mouse_scroll_up(self) -> None:
         """Select the line above."""
-        self._step(-1)
+        self.step(-1)
 
     def on_click(self, event: events.Click) -> None:
         """Filter by a heading, or open a fold."""

@@ -19,6 +19,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import actions, themes
 from sot_tui.screens.terminal import cells
+from sot_tui.screens.widgets.step_keys import StepKeys
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -62,7 +63,7 @@ class Hit(NamedTuple):
     end: int
 
 
-class TerminalPicture(Widget, can_focus=True):
+class TerminalPicture(StepKeys, Widget, can_focus=True):
     """The terminal. `attach` shows a live one, `show` what one showed last."""
 
     ALLOW_SELECT = False
@@ -363,22 +364,6 @@ class TerminalPicture(Widget, can_focus=True):
         return "\n".join("".join(cell.data for cell in row).rstrip() for row in rows).rstrip("\n")
 
     # -- looking back ------------------------------------------------------------------------------------------------
-
-    def action_up(self) -> None:
-        """Look one line further up."""
-        self.step(-1)
-
-    def action_down(self) -> None:
-        """Look one line further down."""
-        self.step(1)
-
-    def action_page_up(self) -> None:
-        """Look one page further up."""
-        self.step(-max(1, self.size.height - 1))
-
-    def action_page_down(self) -> None:
-        """Look one page further down."""
-        self.step(max(1, self.size.height - 1))
 
     def action_first(self) -> None:
         """Look at the first line that is kept."""

@@ -22,6 +22,7 @@ from textual.strip import Strip
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import actions
 from sot_tui.screens.show import width as cells
+from sot_tui.screens.widgets.step_keys import StepKeys
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -108,7 +109,7 @@ class _Painted(NamedTuple):
     width: int
 
 
-class Lines(ScrollView, can_focus=True):
+class Lines(StepKeys, ScrollView, can_focus=True):
     """The list. `paint` is asked for the pieces of a line: its key, the width, whether it is selected."""
 
     ALLOW_SELECT = False
@@ -337,35 +338,20 @@ class Lines(ScrollView, can_focus=True):
         elif line >= top + height:
             self.scroll_to(y=line - height + 1, animate=False, immediate=True, force=True)
 
-    def _step(self, by: int) -> None:
+    def step(self, lines: int) -> None:
+        """Move the selection down, or up for a negative number."""
         if not self._keys:
             return
         at = self._rank.get(self._selected or "", 0)
-        self.select(self._keys[max(0, min(len(self._keys) - 1, at + by))])
-
-    def action_up(self) -> None:
-        """Select the line above."""
-        self._step(-1)
-
-    def action_down(self) -> None:
-        """Select the line below."""
-        self._step(1)
-
-    def action_page_up(self) -> None:
-        """Select the line one page above."""
-        self._step(-max(1, self.size.height - 1))
-
-    def action_page_down(self) -> None:
-        """Select the line one page below."""
-        self._step(max(1, self.size.height - 1))
+        self.select(self._keys[max(0, min(len(self._keys) - 1, at + lines))])
 
     def action_first(self) -> None:
         """Select the first line."""
-        self._step(-len(self._keys))
+        self.step(-len(self._keys))
 
     def action_last(self) -> None:
         """Select the last line."""
-        self._step(len(self._keys))
+        self.step(len(self._keys))
 
     # -- what happens to it -----------------------------------------------------------------------------------------
 

@@ -14,6 +14,7 @@ from textual.scroll_view import ScrollView
 from textual.strip import Strip
 
 from sot_tui.screens import actions, show
+from sot_tui.screens.widgets.step_keys import StepKeys
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -26,7 +27,7 @@ PART_CHARS = 8000
 """Characters that are wrapped in one turn of the loop: a few milliseconds."""
 
 
-class Reader(ScrollView, can_focus=True):
+class Reader(StepKeys, ScrollView, can_focus=True):
     """The text; keys scroll it while it has them."""
 
     BINDINGS: ClassVar[list[BindingType]] = [*actions.bindings(actions.Where.LINES)]
@@ -133,31 +134,16 @@ class Reader(ScrollView, can_focus=True):
 
     # -- what a person does --------------------------------------------------------------------------------------------
 
-    def action_up(self) -> None:
-        """Scroll up by one line."""
-        self._scroll_by(-1)
-
-    def action_down(self) -> None:
-        """Scroll down by one line."""
-        self._scroll_by(1)
-
-    def action_page_up(self) -> None:
-        """Scroll up by one page."""
-        self._scroll_by(1 - self.size.height)
-
-    def action_page_down(self) -> None:
-        """Scroll down by one page."""
-        self._scroll_by(self.size.height - 1)
-
     def action_first(self) -> None:
         """Scroll to the beginning."""
-        self._scroll_by(-len(self._lines))
+        self.step(-len(self._lines))
 
     def action_last(self) -> None:
         """Scroll to the end."""
-        self._scroll_by(len(self._lines))
+        self.step(len(self._lines))
 
-    def _scroll_by(self, lines: int) -> None:
+    def step(self, lines: int) -> None:
+        """Scroll down, or up for a negative number."""
         self.scroll_to(y=self.scroll_offset.y + lines, animate=False, immediate=True)
 
 

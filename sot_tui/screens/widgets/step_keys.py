@@ -1,0 +1,34 @@
+"""The arrow and page keys that lists, readers, terminals and conversations share."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from textual.widget import Widget as _Base
+else:
+    _Base = object  # Textual inherits styles from the first base that is a widget, which must stay the subclass's own
+
+
+class StepKeys(_Base):
+    """Implements four actions of `Where.LINES` for a widget that defines `step`."""
+
+    def step(self, lines: int) -> None:
+        """Move down, or up for a negative number."""
+        raise NotImplementedError
+
+    def action_up(self) -> None:
+        """Move up one line."""
+        self.step(-1)
+
+    def action_down(self) -> None:
+        """Move down one line."""
+        self.step(1)
+
+    def action_page_up(self) -> None:
+        """Move up one page, less one line of overlap."""
+        self.step(-max(1, self.size.height - 1))
+
+    def action_page_down(self) -> None:
+        """Move down one page, less one line of overlap."""
+        self.step(max(1, self.size.height - 1))
