@@ -115,11 +115,15 @@ class Terminal:
         time.sleep(MOVED_SECS)
         self.until(is_taken, then)
 
-    def answer(self, words: str, key: str, *, mouse: bool = False) -> None:
+    def answer(self, words: str, key: str, *, mouse: bool = False, confirm: bool = False) -> None:
         """Answer the question with these words, after the time that the dashboard allows for reading it."""
         self.until(lambda: self.says(words) and re.search(r"^ (\d )+answer", self.text(), re.MULTILINE), words)
         time.sleep(READ_SECS)
         self.click(f" {key} ", beside="answer  ") if mouse else self.press(key)
+        if confirm:
+            self.shows("esc cancel")
+            self.press("Right")
+            self.press("Enter")
 
     def send(self, data: str) -> None:
         """Send bytes in one piece, as a slow link does."""

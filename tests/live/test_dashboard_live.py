@@ -34,9 +34,9 @@ def test_agent_when_started_answered_watched_ended_and_run_again_by_keys(machine
         terminal.shows("● Codex")
     terminal.press("C-s")
     terminal.shows("1 needs you")
-    terminal.answer("Trust this folder?", "2" if agent == "claude" else "1")
+    terminal.answer("Trust this folder?", "2" if agent == "claude" else "1", confirm=True)
     if agent == "codex":
-        terminal.answer("Trust all and continue", "2")
+        terminal.answer("Trust all and continue", "2", confirm=True)
     terminal.shows("Api Idle")
 
     terminal.press("Enter")

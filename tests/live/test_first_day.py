@@ -35,7 +35,7 @@ def test_first_day(user, machine, agent):
 
     user.open_dashboard()
     user.start_agent(TASK)
-    user.answer("Trust this folder?", TRUST[agent])
+    user.answer("Trust this folder?", TRUST[agent], confirm=True)
     user.answer("touch one", "1")
     screen.shows("Finished")
     assert (machine.project / "one").exists()

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.doors.effects import CHANGE_MODE, DENY
 from sot_tui.agents.doors.request_form import PERMISSION
-from sot_tui.engine.client import ReadWholeDialog
+from sot_tui.engine.client import ReadDialog, ReadWholeDialog
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import Stance, State
 from sot_tui.screens.list import wording
@@ -152,8 +152,8 @@ class Answerer:
     async def _answer(self, line: Line, question: Question | None, key: str) -> None:
         """Without a key, the question opens on the full screen and the user chooses there."""
         try:
-            if question is None or (question.dialog and question.dialog.cut):
-                question = await self._read_whole_dialog(line)
+            if question is None or (question.dialog and question.dialog.cut and key != NO_KEY):
+                question = await self._read_dialog(line, whole=key != NO_KEY)
             if question is None:
                 return
             key = key or await self._choose_on_full_screen(line, question)
@@ -165,12 +165,12 @@ class Answerer:
             self._in_flight.discard(line.one.handle)
             self._screen.show_keys()
 
-    async def _read_whole_dialog(self, line: Line) -> Question | None:
+    async def _read_dialog(self, line: Line, *, whole: bool) -> Question | None:
         row = rules.row_of(self._desk.fleet, line.one)
         if row is None:
             self._desk.say(sending.too_late(line))
             return None
-        dialog = await self._desk.client.do(ReadWholeDialog(row.id))
+        dialog = await self._desk.client.do(ReadWholeDialog(row.id) if whole else ReadDialog(row.id))
         if dialog.fault:
             self._desk.refuse(f"{line.name}: {dialog.fault}")
             return None

@@ -87,14 +87,9 @@ def _effect(request: Request, index: int) -> str:
 def of_dialog(dialog: RowDialog) -> Question:
     """Return the question for a dialog on a screen. Each of its lines ends up in the text or in a label."""
     lines, labels = (dialog.lines, dialog.labels) if dialog.labels else _split_numbered(dialog)
-    answers = [Answer(key, label, _label_effect(label)) for key, label in zip(dialog.keys, labels, strict=False)]
+    known = dialog.effects or [effects.effect_of_label(label.partition("\n")[0]) for label in labels]
+    answers = map(Answer, dialog.keys, labels, known)
     return Question(lines, (*answers, Answer(NO_KEY, NO, effects.DENY)), None, dialog)
-
-
-def _label_effect(label: str) -> str:
-    """A Yes may be wrapped before the words that make it last. Below any other label stands its description."""
-    effect = effects.effect_of_label(label.partition("\n")[0])
-    return effects.effect_of_label(label.replace("\n", " ")) if effect == effects.ALLOW_ONCE else effect
 
 
 def option_lines(dialog: RowDialog) -> list[range]:

@@ -38,7 +38,7 @@ def on_screen(screen: Screen) -> OnScreen | None:
     offer = choices.offered(screen)
     if offer is None:
         return None
-    dialog = RowDialog(offer.lines, offer.keys, "", () if offer.numbered else offer.labels, offer.cut)
+    dialog = RowDialog(offer.lines, offer.keys, "", () if offer.numbered else offer.labels, offer.cut, offer.effects)
     unfinished = frozenset(key for key in offer.keys if offer.needs_more(int(key) - 1))
     texts = prompt.text_of(screen)
     row_of_line = _locate(offer.lines, texts)
