@@ -8,7 +8,6 @@ said in one line. Nothing here ends a row, and a dashboard that cannot start a d
 from __future__ import annotations
 
 import asyncio
-import os
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -110,5 +109,5 @@ class Leaving:
 
     def _holds(self, pid: int) -> bool:
         """Tell whether the daemon has the lock and listens: the person's next command may need it."""
-        listens = os.path.exists(endpoints.own_socket(self._home, self._environ))
+        listens = bool(endpoints.of_running_engine(self._home, self._environ))
         return listens and daemon_lock.last_holder(self._home, self._environ).pid == str(pid)

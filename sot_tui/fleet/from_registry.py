@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from types import MappingProxyType
 
 from sot_tui.base.errors import Refused, SotError
@@ -68,7 +67,7 @@ def fleet(home: Home, environ: Mapping[str, str], settings: Config, book: Regist
 def before_engine(home: Home, environ: Mapping[str, str], settings: Config) -> Fleet | None:
     """Return what a new engine would show first; None where one runs and knows more, or has a fault to tell."""
     try:
-        if os.path.exists(endpoints.own_socket(home, environ)):
+        if endpoints.of_running_engine(home, environ):
             return None
         book = registry.read(home)
         if isinstance(book, registry.Unread):

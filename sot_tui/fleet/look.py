@@ -136,7 +136,7 @@ def states(home: Home, environ: Mapping[str, str], settings: Config, book: Regis
 
 def rows(home: Home, environ: Mapping[str, str], host: str) -> tuple[RowSeen, ...] | None:
     """Ask this box's daemon for its rows; None when it did not say them, which is not that it has none."""
-    endpoint = endpoints.of_this_box(home, {**environ, "SOT_SPAWN_ENDPOINT": ""}).endpoint
+    endpoint = endpoints.of_running_engine(home, environ)
     if not endpoint:
         return ()
     from sot_tui.wire import client as wire  # noqa: PLC0415  (only where a daemon listens)

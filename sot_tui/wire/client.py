@@ -33,6 +33,7 @@ FRAME_LIMIT = 1 << 20
 """Bytes of one frame, its newline not counted (docs/wire.md)."""
 WINDOW_SECS = 10.0
 """Seconds in which an answer is read; `$SOT_SEND_TIMEOUT`, else `$SEND_TIMEOUT`, sets others (docs/wire.md)."""
+NOT_LISTENING = "no daemon is listening (`sotd run` starts one)"
 
 _CHUNK = 1 << 16
 _NUMBER_LIMIT = (1 << 64) - 1
@@ -354,6 +355,8 @@ def connected(clock: Clock, path: str, deadline: float) -> socket | str:
         peers.require_own(connection)
     except (OSError, ValueError) as error:
         connection.close()
+        if isinstance(error, FileNotFoundError | ConnectionRefusedError):  # it was stopped, or killed
+            return f"{path}: {NOT_LISTENING}"
         said = _said(error) if isinstance(error, OSError) else str(error)
         return f"{path}: {said}" if said else ""
     return connection

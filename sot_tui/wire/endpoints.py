@@ -8,6 +8,7 @@ in its place. The search for the hub never falls back to this box's own daemon.
 
 from __future__ import annotations
 
+import errno
 import os
 import stat
 import sys
@@ -70,9 +71,14 @@ def of_this_box(home: Home, environ: Mapping[str, str], explicit: str = "") -> F
     if said:
         return Found(said) if parsed(said) else Found("", (_discarding(said),))
     path = own_socket(home, environ)
-    # What a row is told is taken at its word; by the label alone, there is a daemon only where a socket is.
-    is_there = path and (environ.get("SOT_SOCKET") or _is_socket(home, path))
-    return Found(f"unix:{path}" if is_there else "")
+    # What a row is told is taken at its word; by the label alone, there is a daemon only where one listens.
+    return Found(f"unix:{path}" if path and environ.get("SOT_SOCKET") else of_running_engine(home, environ))
+
+
+def of_running_engine(home: Home, environ: Mapping[str, str]) -> str:
+    """Return the endpoint of this machine's engine; empty if none runs, even if a killed one left its socket."""
+    path = own_socket(home, environ)
+    return f"unix:{path}" if _is_socket(home, path) and not _is_stale(path) else ""
 
 
 def of_the_hub(home: Home, environ: Mapping[str, str], host: str) -> Found:
@@ -156,6 +162,17 @@ def _is_socket(home: Home, path: str) -> bool:
         return stat.S_ISSOCK(home.disk.stat(path).st_mode)
     except (OSError, ValueError):
         return False
+
+
+def _is_stale(path: str) -> bool:
+    """Tell whether no process has a socket open. A datagram probe shows that without making a connection."""
+    import _socket  # noqa: PLC0415  (only needed where a socket exists)
+
+    probe = _socket.socket(_socket.AF_UNIX, _socket.SOCK_DGRAM)
+    try:
+        return probe.connect_ex(path) == errno.ECONNREFUSED  # a live stream socket gives EPROTOTYPE
+    finally:
+        probe.close()
 
 
 def _discarding(value: str) -> str:

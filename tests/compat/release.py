@@ -50,7 +50,17 @@ def released(machine, monkeypatch):
     return machine
 
 
-def run(line, project="Work", given="", **variables):
+def archive(commit, folder):
+    """Extract the package of a released commit into a folder, or skip the test where git does not have it."""
+    made = subprocess.run(["git", "archive", commit], cwd=Path(__file__).parents[2], capture_output=True, check=False)
+    if made.returncode:
+        pytest.skip(f"{commit} is not in this copy of the repository: it is a shallow clone or an archive")
+    folder.mkdir(exist_ok=True)
+    subprocess.run(["tar", "-x", "--exclude=tests", "--exclude=snapshots"], input=made.stdout, cwd=folder, check=True)
+    return folder
+
+
+def run(line, project="Work", given="", *, both=False, **variables):
     """Run a command line as the session of a project; return its exit code and output."""
     home = Path.home()
     slot = home / "self" / f"{project}.txt"
@@ -65,7 +75,7 @@ def run(line, project="Work", given="", **variables):
         done = subprocess.run(words, input=given.encode(), cwd=folder, env=env, capture_output=True, check=False)
         code, out, err = done.returncode, done.stdout, done.stderr
     assert b"Traceback" not in err, err
-    return code, (out or err).decode()
+    return code, (out + err if both else out or err).decode()
 
 
 def document(words, project="Work"):

@@ -21,6 +21,7 @@ from sot_tui.engine.control import admission
 from sot_tui.engine.mail.filer import Filed, Filer, NotFiled, Request
 from sot_tui.engine.rows.row import Phase, Refused
 from sot_tui.wire import client as wire
+from sot_tui.wire.client import NOT_LISTENING
 from tests.caller import Caller, burst, hello, request
 from tests.daemons import Daemon, daemon
 from tests.mailbox import NAMELESS, Machine, mail_home
@@ -417,7 +418,7 @@ async def test_file_when_a_guest_may_not_append_then_it_forwards_once_and_passes
     async with daemon(home) as one:
         unheard = await file(one)
         assert unheard["code"] == "file_failed"
-        assert unheard["error"] == f"the hub did not answer at unix:{path}: {path}: No such file or directory"
+        assert unheard["error"] == f"the hub did not answer at unix:{path}: {path}: {NOT_LISTENING}"
         with Peer(path, {"comm.file": {"ok": True}}) as hub:
             assert await file(one) == {"ok": True}
             assert hub.asked == [("comm.file", {**MAIL, "forwarded": True})]

@@ -13,6 +13,7 @@ from sot_tui import cli
 from sot_tui.base.clock import SystemClock, stamp
 from sot_tui.session import routes
 from sot_tui.session.routes import NO_DAEMON, NO_LOCK_HERE, Failed, Filed
+from sot_tui.wire.client import NOT_LISTENING
 from tests.mailbox import NAMELESS, mail_home
 from tests.peer import EVENT, MISMATCH, TWO_ACCOUNTS, Peer, line
 
@@ -220,7 +221,7 @@ def test_result_when_nothing_answers_then_the_endpoint_and_what_the_transport_sa
     home = home_with(comm_home)
     path = comm_home.parent / "gone.sock"
     monkeypatch.setenv("SOT_RELAY_ENDPOINT", f"unix:{path}")
-    why = f"the daemon did not answer at unix:{path}: {path}: No such file or directory"
+    why = f"the daemon did not answer at unix:{path}: {path}: {NOT_LISTENING}"
     assert send(home) == Failed(f"FAILED -> @h: {why}")
 
 

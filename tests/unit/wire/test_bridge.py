@@ -12,6 +12,7 @@ import pytest
 
 from sot_tui.comm.home import Home
 from sot_tui.wire import bridge
+from sot_tui.wire.client import NOT_LISTENING
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -154,7 +155,7 @@ def test_bridge_when_it_is_over_then_its_connection_was_closed_and_not_left_to_b
 
 def test_bridge_when_nobody_listens_or_a_side_breaks_then_says_so(comm_home: Path) -> None:
     path = str(comm_home.parent / "s")
-    assert bridge.run(Home("/nowhere"), path) == f"{path}: No such file or directory"
+    assert bridge.run(Home("/nowhere"), path) == f"{path}: {NOT_LISTENING}"
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(path)
         listener.listen()

@@ -15,7 +15,7 @@ import pytest
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.errors import Misuse
 from sot_tui.wire import client as wire
-from sot_tui.wire.client import Answer, Caller, NoAnswer
+from sot_tui.wire.client import NOT_LISTENING, Answer, Caller, NoAnswer
 from sot_tui.wire.endpoints import Remote
 from tests.peer import EVENT, MISMATCH, TWO_ACCOUNTS, Peer, line
 from tests.seams import JumpingClock
@@ -168,11 +168,11 @@ def test_ask_when_nobody_listens_then_it_says_where_and_why(comm_home: Path) -> 
     path = comm_home.parent / "d.sock"
     gone = wire.ask(SystemClock(), f"unix:{path}", ME, "ping", {}, 60.0)
     why = f"the daemon did not answer at unix:{path}: {path}"
-    assert gone == NoAnswer(f"{why}: No such file or directory", unsent=True)
+    assert gone == NoAnswer(f"{why}: {NOT_LISTENING}", unsent=True)
     with socket.socket(socket.AF_UNIX) as dead:
         dead.bind(str(path))
     refused = wire.ask(SystemClock(), f"unix:{path}", ME, "ping", {}, 60.0)
-    assert refused == NoAnswer(f"{why}: Connection refused", unsent=True)
+    assert refused == NoAnswer(f"{why}: {NOT_LISTENING}", unsent=True)
     long = wire.ask(SystemClock(), f"unix:/{'x' * 200}", ME, "ping", {}, 60.0)
     assert isinstance(long, NoAnswer)
     assert "too long" in long.why
