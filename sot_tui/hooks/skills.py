@@ -29,7 +29,6 @@ SKILLS = ("sot-comm", "sot-session-start")
 
 _SEAL = b"<!-- written by sot-tui hooks install; sha256 "
 _END = b" -->"
-_PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 _LIMIT = 1 << 20
 
 
@@ -53,11 +52,11 @@ def text(name: str) -> bytes:
     In the latter, `PATHS` stands for a list of this program's paths. JSON has no comments, so there `SEAL` marks a
     string for the seal, and `PROGRAM` stands for this program in a command.
     """
+    from sot_tui.hooks.package_files import CONTENTS  # noqa: PLC0415  (most hooks need none of them)
+
+    source = CONTENTS[os.path.basename(name)]
     if name in SKILLS:
-        with open(f"{_PACKAGE}/skills/{name}/SKILL.md", "rb") as file:
-            return _sealed(file.read())
-    with open(f"{_PACKAGE}/agents/files/{os.path.basename(name)}", "rb") as file:
-        source = file.read()
+        return _sealed(source)
     own = program.lasting_path(os.environ)
     if name.endswith(".json"):
         word = os.fsencode(json.dumps(program.shell_word(own), ensure_ascii=False)[1:-1])

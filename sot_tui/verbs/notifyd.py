@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base import preload
 from sot_tui.base.errors import Exit, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import Home, home_here
@@ -67,6 +68,7 @@ def _serve(home: Home, base: str, target: Target | None) -> int:
     from sot_tui.notify import delivery, quiet_queue, running_senders as records, server  # noqa: PLC0415
     from sot_tui.notify.sender import Sender  # noqa: PLC0415
 
+    preload.load(__name__)
     host = settings.host(home)
     send = None if target is None else Sender.sharing(home, base, target, host).send
     gate = quiet_queue.gate_of(home, os.environ, base)

@@ -11,7 +11,7 @@ import os
 import select
 from contextlib import suppress
 
-from sot_tui.base import options
+from sot_tui.base import options, preload
 from sot_tui.base.errors import Exit
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import home_here
@@ -39,6 +39,7 @@ def main(argv: list[str]) -> int:
     """Relay until the plugin closes its end; the exit code is 0, or 2 (usage)."""
     if stray := options.read(argv, USAGE).stray:
         return misused(USAGE, f"sot-tui prompt-channel: {stray}")
+    preload.load(__name__)
     gc.enable()  # commands run without it, as most end at once
     home, plugin = home_here(), _Plugin()
     state = hook_to_engine.state_of(home.procs.pid(), os.environ)

@@ -166,8 +166,10 @@ def _width(char: str) -> int:
         return 0
     if (kind[0] in "LNPS" or kind in {"Zs", "Co"}) and not any(low <= ord(char) <= high for low, high in _DISPUTED):
         return 2 if unicodedata.east_asian_width(char) in {"W", "F"} else 1
-    from wcwidth import wcwidth  # noqa: PLC0415
-
+    try:
+        from wcwidth import wcwidth  # noqa: PLC0415
+    except ImportError:  # an upgrade has removed it under a running row, which must not end for one character
+        return 0 if kind[0] in "MC" else 1
     return wcwidth(char)
 
 

@@ -1,0 +1,39 @@
+"""Loads the code that a long-running process may need later, so that an upgrade can replace its files at any time."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+# Parsing the package with `ast` would take longer than importing it.
+_IMPORT = re.compile(r"from (sot_tui[\w.]*) import (\([^)]*\)|[\w, ]*)")
+_TYPES_ONLY = re.compile(r"\nif TYPE_CHECKING:\n(?:(?: .*)?\n)*")
+
+
+def load(root: str) -> None:
+    """Import every module of this package that `root` can reach, including by imports inside functions."""
+    for _ in steps(root):
+        pass
+
+
+def steps(root: str) -> Iterator[None]:
+    """Like `load`, but yield after each import, so that an event loop can run in between."""
+    __import__(root)
+    pending, seen = [root], {root}
+    while pending:
+        with open(sys.modules[pending.pop()].__file__ or os.devnull, encoding="utf-8") as file:
+            source = _TYPES_ONLY.sub("\n", file.read())
+        for module, listed in _IMPORT.findall(source):
+            names, loaded = re.findall(r"\w+", listed), len(sys.modules)
+            __import__(module, fromlist=names)
+            new = {one for one in (module, *(f"{module}.{name}" for name in names)) if one in sys.modules} - seen
+            seen |= new
+            pending += sorted(new)
+            if len(sys.modules) > loaded:
+                yield

@@ -1,0 +1,19 @@
+"""The skills and agent files that ship in the package. They are read on import, so `base.preload` covers them too."""
+
+from __future__ import annotations
+
+import os
+
+_PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+
+
+def _read_folder(folder: str, inner: str = "") -> dict[str, bytes]:
+    contents = {}
+    for name in os.listdir(f"{_PACKAGE}/{folder}"):
+        if os.path.isfile(path := f"{_PACKAGE}/{folder}/{name}{inner}"):
+            with open(path, "rb") as file:
+                contents[name] = file.read()
+    return contents
+
+
+CONTENTS = _read_folder("skills", "/SKILL.md") | _read_folder("agents/files")
