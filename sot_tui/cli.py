@@ -79,6 +79,10 @@ ELSEWHERE = {
 }
 """The verbs that no session calls, and that load what no session's may."""
 
+NEVER_UPGRADE = {"hook", "notify", "notifyd", "prompt-channel", "session-start", "session-metadata", "status"}
+NEVER_UPGRADE |= {"completion", "man", "doctor", "info", "service", "screen"}
+"""The verbs that leave an older daemon alone: those that hooks and shells run, and those that only inspect."""
+
 READ_ONLY = "--readonly"
 """What opens a dashboard that only looks."""
 INTERRUPTED = 130
@@ -179,6 +183,8 @@ def _run(words: list[str]) -> int:
 
             tell(*sandbox_notes(home_here(), os.environ, verb))
             before_verb(home_here(), os.environ, verb)
+        if verb not in NEVER_UPGRADE and (news := _upgrade_daemon()):
+            tell(f"sot-tui: {news}")
         return int(module.main(words[1:]))
     if verb in {"-h", "--help", "help"}:
         say(_HELP.format(verbs="\n".join(f"  {name:<16} {what}" for name, what in VERBS.items())))
@@ -191,6 +197,31 @@ def _run(words: list[str]) -> int:
     else:
         tell(f"sot-tui: there is no verb '{verb}'{_meant(verb)}; sot-tui --help lists them")
     return 2
+
+
+def _upgrade_daemon() -> str | None:
+    """Replace an older daemon, and return what to say. The usual case costs one small read."""
+    if os.environ.get("SOT_WORKSPACE_ID"):
+        return None
+    from sot_tui.base import about, paths
+    from sot_tui.base.errors import SotError
+
+    try:
+        with open(paths.daemon_lock(os.environ), "rb") as lock:
+            is_current = lock.read(4096).split(b"\n")[3:4] == [about.version().encode()]
+        if is_current and not os.path.exists(paths.upgrade_marker(os.environ)):
+            return None
+        from sot_tui.comm.home import home_here
+        from sot_tui.wire import daemon_lock
+
+        home = home_here()
+        if not (daemon_lock.holder(home, os.environ).pid or os.path.exists(paths.upgrade_marker(os.environ))):
+            return None
+    except (OSError, SotError):
+        return None  # no engine has run yet, or the verb reports what is wrong
+    from sot_tui.engine.upkeep import restart
+
+    return restart.upgrade(home, os.environ)
 
 
 def module_of(verb: str) -> str:

@@ -18,22 +18,19 @@ from sot_tui.comm.home import home_here
 from sot_tui.verbs.shared.console import say, tell
 from sot_tui.wire import endpoints, topology
 
-_CONNECT_SECS, _END_SECS, _POLL_SECS = 2.0, 15.0, 0.05
-"""How long `stop` waits for a daemon to take the call, and for its end: its drain takes ten seconds at most."""
-
 USAGE = """\
 The background daemon of sot-tui: it runs your agents and delivers their messages.
 
 Examples:
   sotd run                        run it in this terminal until Ctrl-C or SIGTERM
   sotd stop                       stop the daemon; your agents keep running
-  sotd restart                    switch to the installed version after an upgrade
+  sotd restart                    restart it with this shell's environment
   sotd moved /home/old            find your projects again after your home folder has moved
   sotd session-socket-path sot    print the path of its socket
   sotd stdio-bridge               talk to it over stdin and stdout
   sotd topology relay-endpoint    print how this machine reaches the hub
   sotd comm poll                  do what comm-poll.sh does
-Usage: sotd run [--socket PATH] [--while-rows]
+Usage: sotd run [--socket PATH] [--while-rows] [--replace]
        sotd stop
        sotd restart
        sotd moved OLD [NEW]
@@ -52,10 +49,11 @@ _USAGES = {
     "run": """\
 Run the daemon in this terminal until Ctrl-C or SIGTERM. Your agents keep running after it stops.
 
-Usage: sotd run [--socket PATH] [--while-rows]
+Usage: sotd run [--socket PATH] [--while-rows] [--replace]
 
   --socket PATH    listen on this absolute path (default: $SOT_SOCKET, or what sotd session-socket-path prints)
   --while-rows     exit a minute after the last agent and the last dashboard have closed
+  --replace        take over from a daemon of an older version
 """,
     "stop": """\
 Stop the daemon and wait for it to exit. Your agents keep running; `sotd run` or the dashboard picks them up again.
@@ -153,7 +151,7 @@ def _run(words: list[str]) -> int:
 
 
 def _command(words: list[str], values: dict[str, str]) -> int:
-    asked = {("stop",): _stop, ("topology", "relay-endpoint"): _relay_endpoint, ("--version",): _version}
+    asked = {("topology", "relay-endpoint"): _relay_endpoint, ("--version",): _version}
     if tuple(words) in asked and not values:
         say(f"{asked[tuple(words)]()}\n")
         return 0
@@ -165,7 +163,7 @@ def _command(words: list[str], values: dict[str, str]) -> int:
         case ["session-socket-path", *more] if len(more) <= 1:
             say(endpoints.session_socket(home_here(), os.environ, (more or [endpoints.DEFAULT_LABEL])[0]) + "\n")
             return 0
-        case ["restart" | "moved", *_]:
+        case ["stop" | "restart" | "moved", *_]:
             return _upkeep(words)
         case ["stdio-bridge", *more]:
             return _bridge(more, values)
@@ -196,50 +194,23 @@ def _daemon(left: list[str], values: dict[str, str]) -> int:
         raise Misuse(f"unexpected word {left[0]}" if left else "the path of a socket is absolute")
     from sot_tui.engine import daemon  # noqa: PLC0415  (the light commands load none of it)
 
-    return daemon.main(home_here(), socket, while_rows="--while-rows" in values)
+    return daemon.main(home_here(), socket, while_rows="--while-rows" in values, replace="--replace" in values)
 
 
 def _upkeep(words: list[str]) -> int:
     from sot_tui.engine.upkeep import moving, restart  # noqa: PLC0415  (the light commands load none of it)
 
     match words:
+        case ["stop"]:
+            say(f"{restart.stop(home_here(), os.environ)}\n")
         case ["restart"]:
-            say(f"{restart.restart(home_here(), os.environ, _stop)}\n")
+            say(f"{restart.restart(home_here(), os.environ)}\n")
         case ["moved", *folders] if len(folders) in {1, 2} and all(one[:1] not in {"", "-"} for one in folders):
             say(f"{moving.moved(home_here(), os.environ, *folders)}\n")
         case _:
-            raise Misuse("moved takes OLD [NEW], two folders" if words[0] == "moved" else "restart takes no arguments")
+            takes = "OLD [NEW], two folders" if words[0] == "moved" else "no arguments"
+            raise Misuse(f"{words[0]} takes {takes}")
     return 0
-
-
-def _stop() -> str:
-    """End the daemon at this box's socket; return what to say. Raises SotError where it is none, or does not end."""
-    import signal  # noqa: PLC0415  (no other light command needs them)
-
-    from sot_tui.base import peers  # noqa: PLC0415
-    from sot_tui.wire import client as wire, daemon_lock  # noqa: PLC0415
-
-    home = home_here()
-    path = endpoints.own_socket(home, os.environ)
-    connection = wire.connected(home.clock, path, home.clock.monotonic() + _CONNECT_SECS)
-    if isinstance(connection, str):
-        raise SotError(f"no daemon runs here: {connection or path}")
-    try:
-        pid = peers.process_of(connection)  # whom to end is the kernel's word, never that of a file
-    finally:
-        connection.close()
-    held = daemon_lock.last_holder(home, os.environ)
-    if held.pid != str(pid) or not daemon_lock.is_held(home, os.environ):
-        raise SotError(f"whoever listens at {path} is no daemon of this program and account: nothing was ended")
-    if held.what != "daemon":
-        raise SotError(f"a dashboard does the duties, pid {pid}: q closes it")
-    os.kill(pid, signal.SIGTERM)
-    deadline = home.clock.monotonic() + _END_SECS
-    while daemon_lock.is_held(home, os.environ) and daemon_lock.last_holder(home, os.environ).pid == held.pid:
-        if home.clock.monotonic() >= deadline:
-            raise SotError(f"sotd, pid {pid}, was told to end and has not within {_END_SECS:g} s: kill -KILL {pid}")
-        home.clock.sleep(_POLL_SECS)
-    return f"sotd, pid {pid}, has ended; its rows run on"
 
 
 def _bridge(left: list[str], values: dict[str, str]) -> int:

@@ -6,6 +6,7 @@ import os
 import re
 import sys
 import tempfile
+import time
 from hashlib import sha256
 from pathlib import Path
 from typing import Any
@@ -51,7 +52,12 @@ class Files(BuildHookInterface):
         self._folder = tempfile.TemporaryDirectory()
         if version == "editable":
             return
-        build_data["force_include"].update(self._written({"sot_tui/COMMIT": f"{commit(self.root)}\n"}))
+        name = commit(self.root)
+        # Uncommitted changes are newer than their commit. A source distribution already has its time.
+        is_edited = name != about.commit(self.root)
+        built = int(time.time()) if is_edited else about.build_time(self.root)
+        stamps = {"sot_tui/COMMIT": f"{name}\n", "sot_tui/COMMIT_TIME": f"{built}\n"}
+        build_data["force_include"].update(self._written(stamps))
         if self.target_name == "wheel":
             shared, page = {"share/zsh/site-functions/_sot-tui": completion.script("zsh")}, man.page()
             for name in ("sot-tui", "sotd"):

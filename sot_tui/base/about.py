@@ -39,6 +39,15 @@ def commit(root: str = _ROOT) -> str:
     return f"{name[:7]}{dot}{changes}" if name and not name.strip("0123456789abcdef") else ""
 
 
+@cache
+def build_time(root: str = _ROOT) -> str:
+    """Return the commit's time in epoch seconds, which orders the builds of one release; empty if unknown."""
+    stamp = _text(f"{root}/sot_tui/COMMIT_TIME")
+    if stamp.startswith("$"):
+        stamp = git(root, "log", "-1", "--no-show-signature", "--format=%ct")
+    return stamp if stamp.isdecimal() else ""
+
+
 def _head(root: str) -> str:
     """Return the commit that a clone or a worktree has checked out."""
     own = os.path.join(root, _text(f"{root}/.git").removeprefix("gitdir: ") or ".git")

@@ -73,6 +73,11 @@ def daemon_lock(environ: Mapping[str, str]) -> str:
     return f"{state_root(environ)}/daemon.lock"
 
 
+def upgrade_marker(environ: Mapping[str, str]) -> str:
+    """Return the file that exists while a command replaces the daemon."""
+    return f"{state_root(environ)}/upgrade.lock"
+
+
 def daemon_log(environ: Mapping[str, str]) -> str:
     """Return the path of the log of a daemon without a window."""
     return f"{state_root(environ)}/sotd.log"

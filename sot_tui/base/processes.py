@@ -32,8 +32,13 @@ def words_of(pid: int) -> list[str]:
 
 def variables_of(pid: int, names: Collection[str]) -> dict[str, str]:
     """Return some variables of a process, and never the others: they hold its secrets."""
-    pairs = (pair.partition("=") for pair in _read(pid, "environ").split("\0"))
-    return {name: value for name, _, value in pairs if name and name in names}
+    return {name: value for name, value in environment_of(pid, "replace").items() if name in names}
+
+
+def environment_of(pid: int, errors: str = "surrogateescape") -> dict[str, str]:
+    """Return the whole environment that a process started with, secrets included."""
+    pairs = (pair.partition("=") for pair in _read(pid, "environ", errors).split("\0"))
+    return {name: value for name, _, value in pairs if name}
 
 
 def folder_of(pid: int) -> str:
@@ -100,10 +105,10 @@ def _status(pid: int) -> tuple[str, int | None]:
     return head.partition("(")[2], int(fields[1]) if len(fields) > 1 else None
 
 
-def _read(pid: int, name: str) -> str:
+def _read(pid: int, name: str, errors: str = "replace") -> str:
     try:
         with open(f"/proc/{pid}/{name}", "rb") as file:
-            return file.read(_MOST_BYTES).decode("utf-8", "replace")
+            return file.read(_MOST_BYTES).decode("utf-8", errors)
     except OSError:
         return ""
 

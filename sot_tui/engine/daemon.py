@@ -16,7 +16,7 @@ import sys
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.base import paths
+from sot_tui.base import paths, preload
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import visible
 from sot_tui.engine import event_log
@@ -27,7 +27,9 @@ from sot_tui.engine.executors import Executor
 from sot_tui.engine.hand_over import running_rows
 from sot_tui.engine.hosting import Hosting
 from sot_tui.engine.service import Engine
+from sot_tui.engine.upkeep.restart import END_SECS
 from sot_tui.fleet.values import Stance
+from sot_tui.wire import daemon_lock, versions
 
 if TYPE_CHECKING:
     from collections.abc import MutableMapping
@@ -42,15 +44,17 @@ NEEDLESS_SECS = 60.0
 """Seconds without a row or a window after which a daemon ends that was started for the rows."""
 LOCK_SECS = 5.0
 """Seconds between two looks at whether the lock still keeps others out."""
+_TAKE_OVER_POLL_SECS = 0.002
 _SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
-_LOADED_SECS = 2.0
-"""Seconds in which the duties load their modules. Looking for garbage in those would be a seventh of the start."""
 
 
-def main(home: Home, socket: str = "", *, while_rows: bool = False) -> int:
-    """Run the daemon of this environment, if asked only for as long as rows run; return its exit code."""
+def main(home: Home, socket: str = "", *, while_rows: bool = False, replace: bool = False) -> int:
+    """Run the daemon and return its exit code. With `replace`, an older daemon is stopped once this one has loaded."""
+    preload.load(__name__)
     manager = Manager(os.environ)
     hosting = Hosting(home, os.environ, "", socket, what="daemon")
+    if replace:
+        _take_over(home, hosting)
     why = _waited_for(home, hosting)
     if not why:
         try:
@@ -60,6 +64,19 @@ def main(home: Home, socket: str = "", *, while_rows: bool = False) -> int:
     if why:
         print(f"sotd: {visible(why)}", file=sys.stderr)  # noqa: T201  (the one line a person reads)
     return 1 if why else 0
+
+
+def _take_over(home: Home, hosting: Hosting) -> None:
+    """Stop an older daemon and take its lock, polling fast enough to beat an older dashboard to it."""
+    old = daemon_lock.holder(home, os.environ)
+    for number in (signal.SIGTERM, signal.SIGKILL):
+        if old.what != "daemon" or not versions.is_older(old) or daemon_lock.holder(home, os.environ) != old:
+            return
+        with suppress(ProcessLookupError):
+            os.kill(int(old.pid), number)
+        deadline = home.clock.monotonic() + END_SECS
+        while hosting.settle().stance is not Stance.HOST and home.clock.monotonic() < deadline:
+            home.clock.sleep(_TAKE_OVER_POLL_SECS)
 
 
 def _waited_for(home: Home, hosting: Hosting) -> str:
@@ -84,8 +101,8 @@ async def _serve(home: Home, hosting: Hosting, manager: Manager, *, while_rows: 
     loop = asyncio.get_running_loop()
     for number in _SIGNALS:
         loop.add_signal_handler(number, told.set)
-    loop.call_later(_LOADED_SECS, gc.freeze)
-    loop.call_later(_LOADED_SECS, gc.enable)
+    gc.freeze()  # modules stay, so the collector need never scan them
+    gc.enable()
     engine = Engine(home, dict(os.environ), hosting=hosting, window=False)
     log = _Log(home, engine)
     async with engine:

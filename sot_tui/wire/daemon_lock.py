@@ -1,7 +1,7 @@
 """The lock that says that an engine runs for this person on this box: one per state root (docs/wire.md).
 
 A kernel lock decides, never a process id: it goes with the process that holds it, however that ends. The file also says
-who took it, for the sentence a second dashboard shows; nothing else goes by that. On a mount that other machines share
+who took it and in which version, which can be read even if that engine is broken. On a mount that other machines share
 a kernel lock says nothing certain, so there no engine runs at all, and a person is told what to change.
 """
 
@@ -11,7 +11,7 @@ import os
 import sys
 from contextlib import suppress
 
-from sot_tui.base import lock_table, paths
+from sot_tui.base import about, lock_table, paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.mounts import NETWORK_KINDS, mount_under
 
@@ -40,6 +40,10 @@ class HeldBy(NamedTuple):
     """The comm home it works on; empty when it is not known. Foreign text."""
     what: str = ""
     """What it is, `dashboard` or `daemon`; empty when it is not known. Foreign text."""
+    version: str = ""
+    """Empty for the releases up to 6117d3b6."""
+    built: str = ""
+    """Its `about.build_time`."""
 
 
 class NotHere(NamedTuple):
@@ -58,6 +62,7 @@ def take(home: Home, environ: Mapping[str, str], what: str = "dashboard") -> Hel
             f"{paths.state_root(environ)} is on {kind}, where no lock shows whether another dashboard runs; "
             "set XDG_STATE_HOME to a folder on this machine's own disk"
         )
+    record = f"{home.procs.pid()}\n{home.path}\n{what}\n{about.version()}\n{about.build_time()}\n"
     try:
         paths.make_state_root(home.disk, environ)
         descriptor = home.disk.open(path, os.O_RDWR | os.O_CREAT)
@@ -74,7 +79,7 @@ def take(home: Home, environ: Mapping[str, str], what: str = "dashboard") -> Hel
         return NotHere(f"{path} could not be locked: {error.strerror}")
     with suppress(OSError):  # the lock counts, whatever the file says
         home.disk.truncate(descriptor, 0)
-        home.disk.write(descriptor, os.fsencode(f"{home.procs.pid()}\n{home.path}\n{what}\n"))
+        home.disk.write(descriptor, os.fsencode(record))
     return Held(descriptor)
 
 
@@ -152,7 +157,7 @@ def _said(home: Home, descriptor: int) -> HeldBy:
     except OSError:
         return HeldBy("", "")
     pid = lines[0] if lines[0].isdecimal() else ""
-    said = lines[1:3] if pid else []
+    said = lines[1:5] if pid else []
     return HeldBy(pid, *said)  # a daemon that is not ours writes what it likes
 
 

@@ -14,22 +14,21 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 NO_ENGINE = "no daemon runs; open sot-tui, or start one with: sotd run"
-_SECS = 35.0
 
 
 class OwnEngine:
     """The way to it; without an `endpoint` none runs."""
 
-    def __init__(self, home: Home, environ: Mapping[str, str]) -> None:
-        self._home, self._environ = home, environ
-        self.endpoint = endpoints.of_this_box(home, {**environ, "SOT_SPAWN_ENDPOINT": ""}).endpoint
+    def __init__(self, home: Home, environ: Mapping[str, str], seconds: float = 35.0) -> None:
+        self._home, self._environ, self._seconds = home, environ, seconds
+        self.endpoint = endpoints.of_running_engine(home, environ)
         self._asker = client.caller(environ, names.declared_host(environ, home.procs), "", home.path)
 
     def ask(self, op: str, **payload: object) -> Mapping[str, Any]:
         """Return the answer to an op."""
         if not self.endpoint:
             raise Refused(NO_ENGINE)
-        answer = client.ask(self._home.clock, self.endpoint, self._asker, op, payload, _SECS)
+        answer = client.ask(self._home.clock, self.endpoint, self._asker, op, payload, self._seconds)
         if isinstance(answer, client.NoAnswer):
             raise Refused(answer.why)
         if answer.error.startswith("unknown op") or str(answer.payload.get("code")) in versions.NOT_UNDERSTOOD:

@@ -1,7 +1,10 @@
-"""What to tell the person when two versions of this program meet (decision 0046)."""
+"""Which of two running versions of this program is older, and what to tell the user (decision 0067)."""
 
 from __future__ import annotations
 
+import re
+
+from sot_tui.base import about
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.wire import client, daemon_lock
 
@@ -16,12 +19,26 @@ NOT_UNDERSTOOD = frozenset({"unknown_command", "bad_command"})
 """The codes with which an engine refuses a command of a newer version."""
 
 
+def is_older(engine: daemon_lock.HeldBy) -> bool:
+    """Tell whether an engine is known to be older than this program. Early releases recorded no version."""
+    if engine.what not in {"daemon", "dashboard"} or engine.version == about.version():
+        return False
+    if not engine.version:
+        return True
+    theirs, ours = _rank(engine.version, engine.built), _rank(about.version(), about.build_time())
+    return bool(theirs and ours) and theirs < ours
+
+
+def _rank(version: str, built: str) -> tuple[int, ...]:
+    """Return the release number and the build time in sortable form; empty if either is unknown."""
+    match = re.fullmatch(r"(\d+)\.(\d+)\.(\d+)(?:\+\S+)? (\d+)", f"{version} {built}")
+    return tuple(map(int, match.groups())) if match else ()
+
+
 def advice(home: Home, environ: Mapping[str, str]) -> str:
-    """Return how to replace the engine or this process, whichever has run longer and so missed the upgrade."""
+    """Return how to replace the engine or this process, whichever has missed the upgrade."""
     engine = daemon_lock.last_holder(home, environ)
-    theirs = (engine.pid and home.procs.start_of(int(engine.pid))) or ""
-    ours = home.procs.start_of(home.procs.pid()) or ""
-    if ours.isdecimal() and theirs.isdecimal() and int(ours) < int(theirs):
+    if _rank(engine.version, engine.built) > _rank(about.version(), about.build_time()):
         return REOPEN
     if engine.what == "dashboard":
         return f"close the dashboard with pid {engine.pid} (q) and open it again"

@@ -3,7 +3,6 @@
 import asyncio
 import os
 import re
-import subprocess
 from collections import defaultdict
 from contextlib import closing, suppress
 
@@ -131,15 +130,6 @@ def test_restart_when_a_row_runs_then_the_new_daemon_adopts_it(machine):
         assert (
             "close this dashboard" in ask("hello", **HELLO | {"client_id": "sot-tui", "name": "dashboard-1"})["error"]
         )
-
-
-def test_restart_when_systemd_runs_the_daemon_then_systemd_is_asked(machine):
-    (machine.home / "src/Work").mkdir(parents=True)
-    machine.write(".local/bin/systemctl", '#!/bin/sh\necho "$@"\n').chmod(0o700)
-    machine.daemon = subprocess.Popen(["sh", "-c", "export SYSTEMD_EXEC_PID=$$; exec sotd run"])
-    wait(lambda: machine.ask("ping"))
-    assert run("sotd restart")[1].startswith("--user restart sotd.service\n")
-    assert machine.daemon.poll() is None
 
 
 class Laptop(SystemProcs):

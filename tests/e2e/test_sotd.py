@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.wire.client import NOT_LISTENING
 from tests.caller import hello, request
 from tests.test_imports import HEAVY
 
@@ -138,10 +139,10 @@ def test_run_when_it_serves_then_verbs_find_it_and_sigterm_ends_it_cleanly(daemo
 
 
 def test_stop_when_a_daemon_runs_then_it_has_ended_and_nobody_else_is_touched(daemons: Daemons) -> None:
-    box, nobody = daemons.box, f"sotd: no daemon runs here: {daemons.socket}: No such file or directory\n"
+    box, nobody = daemons.box, "sotd: no daemon is running\n"
     assert sotd(box, "stop") == (1, "", nobody)
     one = daemons.serve()
-    assert sotd(box, "stop") == (0, f"sotd, pid {one.pid}, has ended; its rows run on\n", "")
+    assert sotd(box, "stop") == (0, "Daemon stopped\n", "")
     assert one.wait(DEADLINE_S) == 0
     assert sotd(box, "stop") == (1, "", nobody)
     with socket.socket(socket.AF_UNIX) as other:
@@ -150,7 +151,7 @@ def test_stop_when_a_daemon_runs_then_it_has_ended_and_nobody_else_is_touched(da
         code, out, err = sotd(box, "stop")
     assert (code, out) == (1, "")
     assert err == (
-        f"sotd: whoever listens at {daemons.socket} is no daemon of this program and account: nothing was ended\n"
+        f"sotd: the process that listens at {daemons.socket} is not this sot-tui's daemon; nothing was stopped\n"
     )
 
 
@@ -164,7 +165,11 @@ def test_stop_when_a_dashboard_has_the_duties_then_says_how_it_is_closed(daemons
             fcntl.flock(held, fcntl.LOCK_EX)
             print(os.getpid(), daemons.box.comm, "dashboard", sep="\n", file=held, flush=True)
             found = sotd(daemons.box, "stop")
-    assert found == (1, "", f"sotd: a dashboard does the duties, pid {os.getpid()}: q closes it\n")
+    assert found == (
+        1,
+        "",
+        f"sotd: there is no daemon to stop: the dashboard (pid {os.getpid()}) runs your agents. Close it with q\n",
+    )
 
 
 def test_run_when_another_engine_runs_then_waited_for_and_the_duties_are_taken_over(daemons: Daemons) -> None:
@@ -546,8 +551,8 @@ def test_bridge_when_the_daemon_ends_then_so_does_the_bridge(daemons: Daemons) -
 
 def test_bridge_when_nobody_listens_then_one_line_and_status_1(box: Box) -> None:
     path = Path(box.env["XDG_RUNTIME_DIR"], "sot", "sessions", "sot.sock")
-    assert sotd(box, "stdio-bridge") == (1, "", f"{path}: No such file or directory\n")
-    assert sotd(box, "stdio-bridge", "--endpoint", "unix:/nowhere") == (1, "", "/nowhere: No such file or directory\n")
+    assert sotd(box, "stdio-bridge") == (1, "", f"{path}: {NOT_LISTENING}\n")
+    assert sotd(box, "stdio-bridge", "--endpoint", "unix:/nowhere") == (1, "", f"/nowhere: {NOT_LISTENING}\n")
     assert sotd(box, "stdio-bridge", "--host", "lab")[2].startswith(f"/run/user/{os.geteuid()}/sot-host-lab.sock: ")
     for words in (["--endpoint", "ssh:hub"], ["--endpoint", "tcp:1"], ["--host", "../x"]):
         code, out, err = sotd(box, "stdio-bridge", *words)
@@ -608,6 +613,7 @@ def test_command_when_asked_for_its_usage_then_says_it_and_does_nothing(
 
 _ENDS_WHEN_IT_COLLECTS = """
 import gc, os, signal, sys, threading, time
+from sot_tui.wire.client import NOT_LISTENING
 from sot_tui import sotd
 
 def watch():

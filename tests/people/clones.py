@@ -23,6 +23,7 @@ def clone(folder):
         shutil.copytree(ROOT / name, folder / name, ignore=shutil.ignore_patterns("__pycache__"))
     for name in ("pyproject.toml", "README.md", "LICENSE", ".gitignore", ".gitattributes"):
         shutil.copy(ROOT / name, folder)
+    (folder / "sot_tui/COMMIT_TIME").write_text("$Format:%ct$\n")
     (folder / "sot_tui/COMMIT").write_text("$Format:%H$\n")  # filled in if the tests run in an archive
     git(folder, "init", "-q")
     return folder

@@ -9,11 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base import paths
+from sot_tui.base import about, paths
 from sot_tui.comm.home import Home
 from sot_tui.wire import daemon_lock
 from sot_tui.wire.daemon_lock import Held, HeldBy, NotHere
 from tests.seams import FRESH_MOUNT, MountedDisk
+
+BUILD = (about.version(), about.build_time())
 
 _HOLDER = (
     "import os, sys; from sot_tui.wire import daemon_lock; from sot_tui.comm.home import home_here; "
@@ -34,7 +36,7 @@ def test_lock_when_free_then_is_taken_and_says_who_has_it(home: Home) -> None:
     path = paths.daemon_lock(os.environ)
     assert os.stat(path).st_mode & 0o777 == 0o600
     assert os.stat(paths.state_root(os.environ)).st_mode & 0o777 == 0o700
-    assert daemon_lock.take(home, os.environ) == HeldBy(str(os.getpid()), home.path, "dashboard")
+    assert daemon_lock.take(home, os.environ) == HeldBy(str(os.getpid()), home.path, "dashboard", *BUILD)
     daemon_lock.release(home, held)
     assert not daemon_lock.is_held(home, os.environ)
     again = daemon_lock.take(home, os.environ)
@@ -46,7 +48,7 @@ def test_lock_when_its_process_was_killed_then_is_free_at_once(home: Home) -> No
     holder = subprocess.Popen([sys.executable, "-c", _HOLDER], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     assert holder.stdout is not None
     assert holder.stdout.readline().strip() == "Held"
-    assert daemon_lock.take(home, os.environ) == HeldBy(str(holder.pid), home.path, "dashboard")
+    assert daemon_lock.take(home, os.environ) == HeldBy(str(holder.pid), home.path, "dashboard", *BUILD)
     holder.kill()
     holder.communicate()
     held = daemon_lock.take(home, os.environ)
@@ -123,7 +125,7 @@ def test_lock_when_an_earlier_holder_said_more_then_nothing_of_it_stands(home: H
     path.write_text("7\n/a/much/longer/home/than/this/one\n" + "daemon\n" * 99)
     held = daemon_lock.take(home, os.environ)
     assert isinstance(held, Held)
-    assert path.read_text() == f"{os.getpid()}\n{home.path}\ndashboard\n"
+    assert path.read_text() == f"{os.getpid()}\n{home.path}\ndashboard\n{BUILD[0]}\n{BUILD[1]}\n"
     daemon_lock.release(home, held)
 
 

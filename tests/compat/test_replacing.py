@@ -1,0 +1,195 @@
+"""The user's commands replace an older daemon, and nothing else does."""
+
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import sot_tui
+from sot_tui.base import about, paths, processes
+from sot_tui.comm.home import home_here
+from sot_tui.wire import daemon_lock, versions
+from sot_tui.wire.daemon_lock import HeldBy
+from tests.compat.release import archive
+from tests.doors.conftest import claude
+from tests.e2e.box import COMMAND
+from tests.machine import until
+
+__all__ = ["claude"]
+
+SOTD = str(Path(sys.executable).with_name("sotd"))
+UPGRADED = "Upgraded the background daemon"
+
+
+@pytest.fixture(scope="module")
+def install(tmp_path_factory):
+    """Return a function that gives the folder of a release, or of today's code built at another time."""
+
+    def folder_of(build):
+        folder = tmp_path_factory.getbasetemp() / f"install-{build}"
+        if folder.exists():
+            return folder
+        if isinstance(build, str):
+            return archive(build, folder)
+        shutil.copytree(sot_tui.__path__[0], folder / "sot_tui")
+        (folder / "sot_tui/COMMIT").write_text(f"{build:07x}"[-7:])
+        (folder / "sot_tui/COMMIT_TIME").write_text(str(build))
+        return folder
+
+    return folder_of
+
+
+def engine():
+    return daemon_lock.holder(home_here(), os.environ)
+
+
+def start(machine, folder, command=f"exec {SOTD} run", **variables):
+    """Run a daemon from a folder, through a link that `machine.site.unlink()` takes away like an upgrade."""
+    machine.site = machine.folder / "site"
+    machine.site.symlink_to(folder)
+    environ = os.environ | {"PYTHONPATH": str(machine.site), **variables}
+    machine.daemon = subprocess.Popen(["sh", "-c", command], env=environ, cwd=machine.project)
+    until(lambda: machine.ask("ping"))
+
+
+def run(*words, **variables):
+    return subprocess.run([COMMAND, *words], env=os.environ | variables, capture_output=True, text=True, check=False)
+
+
+@pytest.mark.parametrize("release", ["59f187a", "6117d3b6"])
+def test_command_when_a_released_daemon_has_lost_its_files_then_it_is_replaced(machine, install, claude, release):
+    start(machine, install(release), f"exec {SOTD} run --while-rows", ONLY_THE_DAEMON_HAS="\udcff")
+    row = machine.row("none", "sh", "-c", "echo pid$$.; exec cat")
+    agent = until(lambda: re.search(r"pid\d+\.", row.text()))[0]
+    hook = claude.ask()
+    (request,) = until(machine.asked)
+    machine.site.unlink()
+
+    assert claude.start(COMMAND, "list").result()[0] == 0
+    run("hook", "stop")
+    assert engine().pid == str(machine.daemon.pid)
+
+    listed = run("needs", "--json")
+    assert re.fullmatch(f"sot-tui: {UPGRADED}.*\n", listed.stderr)
+    assert [(need["id"], need["door"]) for need in json.loads(listed.stdout)["needs"]] == [(request["id"], "hook")]
+    assert machine.daemon.wait() == 0
+    assert run("answer", request["id"], "1").returncode == 0
+    assert hook.decision()["behavior"] == "allow"
+    assert agent in row.text()
+    new = int(engine().pid)
+    assert processes.environment_of(new)["ONLY_THE_DAEMON_HAS"] == "\udcff"
+    assert "--while-rows" in processes.words_of(new)
+    assert processes.folder_of(new) == str(machine.project)
+    assert subprocess.check_output([SOTD, "stop"], text=True) == "Daemon stopped. 1 agent is still running\n"
+
+
+def test_commands_when_they_race_then_one_replaces_the_daemon_and_all_reach_the_new_one(machine, install):
+    start(machine, install(1))
+    command = {"args": [COMMAND, "away", "on"], "stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
+    racers = [subprocess.Popen(**command) for _ in range(2)]
+    machine.daemon.wait()
+    racers.append(subprocess.Popen(**command))
+    errors = sorted(racer.communicate()[1][:39] for racer in racers)
+    assert errors == ["", "", f"sot-tui: {UPGRADED}"]
+    assert [racer.returncode for racer in racers] == [0, 0, 0]
+
+
+def test_installs_when_two_are_used_in_turn_then_the_newer_daemon_stays(machine, install):
+    older, newer = str(install(1)), str(install(2))
+    start(machine, older)
+    assert UPGRADED in run("list", PYTHONPATH=newer).stderr
+    first = engine()
+    assert [run("list", PYTHONPATH=folder).stderr for folder in (older, newer)] == ["", ""]
+    assert (engine(), first.built) == (first, "2")
+
+
+def test_command_when_the_daemon_serves_another_home_or_socket_then_it_is_left_alone(machine, install):
+    start(machine, install(1))
+    for variables in ({"SOT_COMM_HOME": f"{machine.folder}/other"}, {"SOT_BACKEND_LABEL": "other"}):
+        assert "pgrade" not in run("list", **variables).stderr
+    assert engine().pid == str(machine.daemon.pid)
+
+
+def test_command_when_the_new_daemon_cannot_load_then_the_old_one_keeps_running(machine, install):
+    start(machine, install(1))
+    broken = machine.write("broken/pyte.py", "raise ImportError('broken')").parent
+    result = run("list", PYTHONPATH=str(broken))
+    assert (result.returncode, "not upgraded" in result.stderr, "sotd.log" in result.stderr) == (0, True, True)
+    assert engine().pid == str(machine.daemon.pid)
+
+
+@pytest.mark.torture
+@pytest.mark.daemon
+def test_command_when_the_old_daemon_is_frozen_then_it_is_killed_and_replaced(machine, install):
+    start(machine, install(1))
+    machine.daemon.send_signal(signal.SIGSTOP)
+    assert UPGRADED in run("list").stderr
+    assert machine.daemon.wait() == -signal.SIGKILL
+
+
+def test_command_when_an_older_dashboard_hosts_then_it_only_says_what_to_do(machine, install):
+    terminal = machine.plain(f"PYTHONPATH={install(1)} {COMMAND}")
+    until(lambda: machine.ask("ping"), terminal.text)
+    dashboard = engine()
+    assert f"close the dashboard with pid {dashboard.pid}" in run("list").stderr
+    assert engine() == dashboard
+
+
+@pytest.fixture
+def systemctl(machine):
+    """Put a `systemctl` on the path that restarts the daemon as systemd would, and return its log."""
+    script = f'#!/bin/sh\necho "$@" >>~/asked; {SOTD} stop; setsid {SOTD} run >/dev/null 2>&1 &\n'
+    machine.write(".local/bin/systemctl", script).chmod(0o700)
+    return machine.write("asked", "")
+
+
+@pytest.mark.parametrize("command", [[COMMAND, "list"], [SOTD, "restart"]])
+def test_daemon_when_systemd_runs_it_then_systemd_restarts_it(machine, install, systemctl, command):
+    start(machine, install(1), f"export SYSTEMD_EXEC_PID=$$; exec {SOTD} run")
+    subprocess.run(command, check=True)
+    assert systemctl.read_text() == "--user restart sotd.service\n"
+    until(lambda: engine().version == about.version())
+
+
+@pytest.mark.parametrize("fault", ["another install", "ends the agents"])
+def test_service_when_a_restart_would_not_help_or_would_do_harm_then_it_is_left(machine, install, systemctl, fault):
+    command = shutil.copy(SOTD, machine.home) if fault == "another install" else SOTD
+    if fault == "ends the agents":
+        machine.write("../config/systemd/user/sotd.service", f"[Service]\nExecStart={SOTD} run\n")
+    start(machine, install(1), f"export SYSTEMD_EXEC_PID=$$; exec {command} run")
+    assert "sot-tui service install" in run("list").stderr
+    assert (systemctl.read_text(), engine().pid) == ("", str(machine.daemon.pid))
+
+
+def test_command_when_a_killed_upgrade_left_its_marker_then_it_goes_on(machine):
+    machine.start()
+    marker = Path(paths.upgrade_marker(os.environ))
+    marker.touch()
+    assert (run("list").stderr, marker.exists()) == ("", False)
+
+
+@pytest.mark.parametrize(
+    ("what", "version", "built", "is_older"),
+    [
+        ("daemon", "", "", True),
+        ("daemon", "0.2.0+gb", "99", True),
+        ("daemon", "0.2.0", "99", True),
+        ("daemon", "0.1.10+gb", "101", True),
+        ("daemon", "0.2.0+gb", "100", False),
+        ("daemon", "0.2.0+gb", "101", False),
+        ("daemon", "0.10.0+gb", "99", False),
+        ("daemon", "0.2.0+gb", "", False),
+        ("daemon", "something else", "1", False),
+        ("", "", "", False),
+    ],
+)
+def test_order_when_versions_differ_then_only_a_known_older_one_is_older(monkeypatch, what, version, built, is_older):
+    monkeypatch.setattr(about, "version", lambda: "0.2.0+ga")
+    monkeypatch.setattr(about, "build_time", lambda: "100")
+    assert versions.is_older(HeldBy("1", "/", what, version, built)) is is_older
