@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias, assert_never
 
 from sot_tui.engine.asks.frozen_dataclass import frozen
 from sot_tui.fleet.values import (
@@ -134,6 +134,8 @@ def fold(fleet: Fleet, event: Event) -> Fleet:
             after = fleet._replace(stance=stance, stance_why=why)
         case Happened():
             return fleet
+        case _:
+            assert_never(event)
     return after._replace(revision=fleet.revision + 1) if _visible(fleet) != _visible(after) else after
 
 

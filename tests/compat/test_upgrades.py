@@ -16,7 +16,7 @@ from sot_tui.base.process_proof import SystemProcs
 from sot_tui.comm import names
 from sot_tui.comm.home import home_here
 from sot_tui.engine import socket_client
-from sot_tui.engine.client import CreateRow, KeptDraft, Outcome, SetAside
+from sot_tui.engine.client import COMMANDS, CreateRow, KeptDraft, Outcome, SetAside
 from sot_tui.engine.desk_store import DeskStore
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.hosting import Hosting
@@ -97,9 +97,6 @@ def test_fleet_when_it_has_unknown_fields_at_any_depth_then_the_rest_is_read(mor
 
 
 async def test_window_when_the_daemon_is_of_another_version_then_it_works_and_names_the_restart(comm_home, monkeypatch):
-    class FromTheFuture(SetAside):
-        __orig_bases__ = SetAside.__orig_bases__
-
     monkeypatch.setattr(socket_client, "GREET_SECS", 60)
     home = put(comm_home)
     with closing(Pool("test", 2)) as pool:
@@ -109,7 +106,8 @@ async def test_window_when_the_daemon_is_of_another_version_then_it_works_and_na
             try:
                 assert "sotd restart" in window.fleet.faults[-1].sentence
                 assert await window.do(SetAside("a")) == Outcome(good=True)
-                assert "sotd restart" in (await window.do(FromTheFuture("a"))).sentence
+                monkeypatch.delitem(COMMANDS, SetAside.spec.name)  # as in a daemon from before that command
+                assert "sotd restart" in (await window.do(SetAside("a"))).sentence
             finally:
                 await window.close()
             _, out, _ = await asyncio.to_thread(forks.run, ["sot-tui", "doctor"], None, "/", environ())
