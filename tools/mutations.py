@@ -221,7 +221,7 @@ MUTATIONS = (
           "seen.report.asks or seen.screen.asks or prompts.agent_in(seen)", "False", "has_no_door"),
     _door("any listener is the engine", "wire/daemon_lock", 'one.kind == "FLOCK" and one.writes', "True",
           "false_engine"),
-    _door("a request for another session", "engine/doors/hook_door", " and one.pid in above", "", "another_session"),
+    _door("another session", "engine/doors/hook_requests", " and one.pid in above", "", "another_session"),
     _door("a bell in a turn", "verbs/hook", "rang and not bell.has(bell_files.TURN) and", "rang and", "in_a_turn"),
 )  # fmt: skip
 

@@ -111,7 +111,9 @@ TABLE = Table(
         Entry("CwdChanged", "watch"),  # a change of folder drops what was watched
         Entry("PostToolUseFailure", "tool-failed"),
         Entry("FileChanged", "bell", wakes=True),
+        Entry("Elicitation", "form"),
     ),
+    optional_hooks=("form",),
     # None at SubagentStop: a sub-agent pushes nothing.
     push_hooks=(
         Entry("Stop", "stop-gently --notify", timeout_s=90),
@@ -126,6 +128,7 @@ TABLE = Table(
     ),
     newer_hooks=(
         ("ask", ""),
+        ("form", ""),
         ("watch", ""),
         ("bell", ""),
         ("tool-failed", ""),

@@ -64,6 +64,7 @@ _OPTIONS = {
         events_since=(
             ("PermissionRequest", (2, 0, 45)),
             ("PostToolUseFailure", (2, 1, 0)),
+            ("Elicitation", (2, 1, 76)),
             ("StopFailure", (2, 1, 78)),
             ("CwdChanged", (2, 1, 83)),
             ("FileChanged", (2, 1, 83)),

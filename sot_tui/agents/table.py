@@ -142,6 +142,8 @@ class Table(NamedTuple):
     hooks: tuple[Entry, ...] = ()
     push_hooks: tuple[Entry, ...] = ()
     """Those that are added for a person who wants pushes."""
+    optional_hooks: tuple[str, ...] = ()
+    """The words of hooks that an install adds, but without which an earlier install still counts as complete."""
     newer_hooks: Pairs = ()
     """The words of entries that stored format 1 did not have, each with what it had in their place, if anything."""
     settings: Words = ()

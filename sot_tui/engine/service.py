@@ -452,8 +452,10 @@ class Engine:
         """Take the requests of hooks."""
         await self._rows_are.wait()
         from sot_tui.engine.doors.hook_door import HookDoor  # noqa: PLC0415  (behind the first handles on the screen)
+        from sot_tui.engine.doors.hook_requests import HookRequests  # noqa: PLC0415  (as above)
 
-        await HookDoor(self.core, self._requests, self._sessions, self._dispatcher().plugins).run(well)
+        requests = HookRequests(self.core, self._requests, self._sessions, lambda: self.rows)
+        await HookDoor(self.core, requests, self._dispatcher().plugins).run(well)
 
     def _dispatcher(self) -> Dispatcher:
         if self._prompts is None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import re
 from hashlib import sha256
 
 from sot_tui.agents.doors.effects import CHOICE, effect_of_label
@@ -13,13 +15,16 @@ from sot_tui.fleet.state import Why
 from sot_tui.fleet.values import MAIL, Agent, Request
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
     from typing import Any
 
     from sot_tui.fleet.values import Fleet
 
 HOOK, SERVER, KEYS = "hook", "server", "keys"
 """The doors of an answer."""
+TERMINAL = ""
+"""The door of a request whose hook has ended: only its own dialog takes an answer."""
+_SUBJECT_CHARS = 200
 UNLISTED_SECS = 86400
 """How long a question stays listed though it was read, if its asker has no line: it may have left for good."""
 
@@ -29,12 +34,22 @@ def id_of(*facts: object) -> str:
     return sha256(ascii(facts).encode()).hexdigest()[:8]
 
 
+def subject_of(command: str, paths: Sequence[str]) -> str:
+    """Return the words by which a request is recognised on a screen; empty if it has none."""
+    return command[:_SUBJECT_CHARS] or (os.path.basename(paths[0]) if paths else "")
+
+
+def is_about(lines: Sequence[str], subject: str) -> bool:
+    """Tell whether a dialog shows a subject, however its terminal has wrapped it."""
+    return re.sub(r"[\s│]", "", subject) in re.sub(r"[\s│]", "", "".join(lines))
+
+
 def listed(fleet: Fleet, by_keys: Mapping[str, Request], now: float) -> list[dict[str, Any]]:
     """Return the needs, those with answers first; `by_keys` has the dialogs on screens, by their lines."""
     found = []
     for need in rules.needs_you(fleet, now):
         one = rules.line_of(fleet, need.handle)
-        asked = rules.requests_of(fleet, one) if one else []
+        asked = _with_dialog(rules.all_requests_of(fleet, one), by_keys.get(need.handle)) if one else []
         if not asked and not (one and rules.verdict(fleet, one, now).source == MAIL):
             words = (rules.derive(fleet, one, now).summary if one else "") or need.why.value
             name = id_of(need.handle, need.why.name, one and need.since)
@@ -47,6 +62,15 @@ def listed(fleet: Fleet, by_keys: Mapping[str, Request], now: float) -> list[dic
         recent = (it for it in rules.questions_of(fleet, you) if now - it.since < UNLISTED_SECS)
         found += [_object(fleet, you, it, is_blocked=False) for it in recent if it.id not in have]
     return sorted(found, key=lambda need: not need["door"])
+
+
+def _with_dialog(requests: list[Request], dialog: Request | None) -> list[Request]:
+    """Put the dialog that a screen shows in the place of its request, so that it is one need."""
+    if dialog is None or not requests:
+        return requests
+    matches = [asked for asked in requests if is_about(dialog.lines, subject_of(asked.command, asked.paths))]
+    same = max(matches, key=lambda asked: len(subject_of(asked.command, asked.paths)), default=requests[0])
+    return [dialog._replace(asker=same.asker), *(asked for asked in requests if asked is not same)]
 
 
 def _object(fleet: Fleet, one: Agent | None, asked: Request, *, is_blocked: bool) -> dict[str, Any]:
@@ -70,7 +94,7 @@ def _object(fleet: Fleet, one: Agent | None, asked: Request, *, is_blocked: bool
         "answers": _answers(asked),
         "several": asked.several,
         "words": asked.words or None,
-        "door": asked.door or None,
+        "door": (asked.door or None) if asked.options or asked.words else None,
         "where": (where or None) if is_blocked else None,
     }
 

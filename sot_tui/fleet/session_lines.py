@@ -31,10 +31,15 @@ def by_line(fleet: Fleet, sessions: Iterable[Session], links: Mapping[str, Link]
     rows = {*fleet.rows, *(one.workspace_id for one in here if one.workspace_id)}
     plain = sorted((one for one in here if not one.workspace_id), key=lambda one: one.joined)
     linked = {links[one.handle].session: one.handle for one in plain if one.handle in links}
+    by_process = {(link.session, link.pid): one.handle for one in plain if (link := links.get(one.handle)) and link.pid}
+    # Where one conversation is open twice, a handle stays with the process that has joined as it.
+    taken = {by_process.get((session.id, session.pid)) for session in newest}
+    linked = {session_id: handle for session_id, handle in linked.items() if handle not in taken}
     found: dict[str, Session] = {}
     left: list[Session] = []
     for session in newest:
-        key = rules.row_key(session.row) if session.row in rows else linked.get(session.id, "")
+        handle = by_process.get((session.id, session.pid)) or linked.get(session.id, "")
+        key = rules.row_key(session.row) if session.row in rows else handle
         if key and key not in found and not session.elsewhere:
             found[key] = session
         else:

@@ -166,9 +166,19 @@ def session_of(fleet: Fleet, one: Agent) -> Session | None:
 
 
 def requests_of(fleet: Fleet, one: Agent) -> list[Request]:
-    """Return what a line asks at its doors, the oldest first."""
+    """Return a line's requests, oldest first, except permissions that are answered by keys in our terminal."""
+    requests = all_requests_of(fleet, one)
+    if requests and row_of(fleet, one):
+        return [asked for asked in requests if asked.door or asked.kind != "permission"]
+    return requests
+
+
+def all_requests_of(fleet: Fleet, one: Agent) -> list[Request]:
+    """Return every request that a line's agent has sent to a hook or a server, oldest first."""
     session = session_of(fleet, one) if fleet.requests else None
-    return [asked for asked in fleet.requests.values() if asked.session == session.id] if session else []
+    if session is None:
+        return []
+    return [asked for asked in fleet.requests.values() if asked.session == session.id and asked.pid in {0, session.pid}]
 
 
 def questions_of(fleet: Fleet, one: Agent) -> list[Request]:

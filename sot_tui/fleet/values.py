@@ -191,6 +191,8 @@ class Request(NamedTuple):
     """The working directory of the action; empty if unknown."""
     escalates: bool = False
     """It also asks for more than the action, such as running outside the agent's sandbox."""
+    pid: int = 0
+    """The agent's process, which tells two terminals of one conversation apart; 0 if any of them may show it."""
 
 
 class MailCount(Enum):

@@ -50,12 +50,28 @@ def wanted(settings: Settings, agent: str, *, notify: bool) -> tuple[Entry, ...]
     return tuple(entry for entry in HOOKED[agent].hooks if entry.words not in replaced) + more
 
 
+def required(settings: Settings, agent: str, *, notify: bool) -> tuple[Entry, ...]:
+    """Return the wanted entries, except optional ones that an existing install lacks."""
+    present = {entry.words for entry, _, _ in equivalents(settings, agent)}
+    excused = set(HOOKED[agent].optional_hooks) - present if present else set()
+    return tuple(entry for entry in wanted(settings, agent, notify=notify) if entry.words not in excused)
+
+
+def is_complete(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
+    """Tell whether an install would change nothing, apart from adding optional entries."""
+    return _with_entries(settings, required(settings, agent, notify=notify), agent, program) == settings
+
+
 def installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> Settings:
     """Return settings in which each entry that is wanted stands once, run by `program`, a shell word.
 
     Entries that stand there already keep their place. Raises Refused for settings of another shape.
     """
-    left = {entry: _handler(entry, agent, program) for entry in wanted(settings, agent, notify=notify)}
+    return _with_entries(settings, wanted(settings, agent, notify=notify), agent, program)
+
+
+def _with_entries(settings: Settings, entries: Iterable[Entry], agent: str, program: str) -> Settings:
+    left = {entry: _handler(entry, agent, program) for entry in entries}
 
     def keep(event: str, matcher: str, handler: Settings) -> Settings | None:
         for entry, ours in left.items():
@@ -89,7 +105,7 @@ def uninstalled(settings: Settings, *, only_notify: bool = False) -> Settings:
 
 def missing(settings: Settings, agent: str, program: str, *, notify: bool = False) -> list[Entry]:
     """Return the entries that are wanted and do not stand in the settings as an install would put them there."""
-    left = {entry: _handler(entry, agent, program) for entry in wanted(settings, agent, notify=notify)}
+    left = {entry: _handler(entry, agent, program) for entry in required(settings, agent, notify=notify)}
 
     def look(event: str, matcher: str, handler: Settings) -> Settings:
         for entry in [

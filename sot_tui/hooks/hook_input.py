@@ -14,6 +14,7 @@ from sot_tui.base.jsonline import NotStrict, decode_object, text_at
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
     from typing import Any
 
     from sot_tui.base.clock import Clock
@@ -48,14 +49,14 @@ class Input(NamedTuple):
         """Return the id of the session, in either spelling."""
         return self.text("session_id") or self.text("sessionId")
 
-    @property
-    def tool_mark(self) -> str:
+    def tool_mark(self, environ: Mapping[str, str]) -> str:
         """Return what a request for a tool and the end of that tool have in common; the request has no id."""
         from binascii import crc32  # noqa: PLC0415  (only these two events need it)
 
         given = self.below("tool_input").fields
         same = (self.text("agent_id"), self.text("tool_name"), given.get("questions") or sorted(given.items()))
-        return f"{crc32(ascii(same).encode()):08x}"
+        process = environ.get("CLAUDE_PID")  # one conversation may be open twice
+        return f"{crc32(ascii((process, same)).encode()):08x}"
 
     def has_text(self, name: str) -> bool:
         """Tell whether a field is there and a text, be it an empty one."""

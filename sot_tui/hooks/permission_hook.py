@@ -43,14 +43,15 @@ class Dialog:
         self._files, self._folder = Files(home.disk), table.folder_in(environ)
         self.began = self._opened = home.clock.now()
         self._agent = handle_links.agent_above(home.procs.pid())[0]
-        self.is_hidden = table.hook_hides_dialog
+        self.is_hidden = table.hook_hides_dialog or event.text("hook_event_name") == "Elicitation"
         self.is_served = codex.SERVER in processes.words_of(self._agent)
         """Its agent's server is the better door."""
         self._start = home.procs.start_of(self._agent) if self._agent else None
         # While another dialog of the session waits, only the end of this one's tool tells that it was answered.
-        self._mark = event.tool_mark
-        bell.mark(self._mark)
-        self._marked = bell.has(self._mark)
+        mark = event.tool_mark(environ)
+        if event.text("tool_name"):
+            bell.mark(mark)
+        self.mark = mark if bell.has(mark) else ""
 
     def comes_up(self) -> bool:
         """Wait until it is shown or known to be hidden, and tell whether there is one at all."""
@@ -78,7 +79,7 @@ class Dialog:
         if given.text("planFilePath") and not self._says(given.text("planFilePath"), given.text("plan")):
             return False  # a yes would approve the file, and not the plan that was shown
         said = claude_files.report_of(self._files, self._folder, self._agent)
-        return bool(said.state) and said.since <= self._opened and (not self._marked or self._bell.has(self._mark))
+        return bool(said.state) and said.since <= self._opened and (not self.mark or self._bell.has(self.mark))
 
     def _says(self, path: str, text: str) -> bool:
         try:
@@ -96,7 +97,7 @@ def ask(home: Home, state: Mapping[str, str], dialog: Dialog, say: Callable[[byt
     if connection is None or not dialog.comes_up():
         return
     said = {"agent": dialog.table.key, "since": dialog.began, "hidden": dialog.is_hidden, "event": dialog.event.fields}
-    request = json.dumps(said).encode()
+    request = json.dumps({**said, "mark": dialog.mark}).encode()
     while connection is not None and len(request) < hook_to_engine.LINE_BYTES:
         with suppress(OSError):
             connection.sendall(request + b"\n")

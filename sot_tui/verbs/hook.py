@@ -43,6 +43,7 @@ Events:
   session-end                a session ends; it leaves if it joined by itself (see sot-tui setup)
   blocked, permission        the agent asks a question, or asks for permission
   ask                        like permission, but waits for an answer from the dashboard
+  form                       an MCP server opens a form: passes its words to the dashboard
   subagent                   a command is about to run: keeps sub-agents away from messages, then like allow-poll
   allow-poll                 lets the agent read its own messages without asking
   heartbeat                  a tool has run
@@ -69,6 +70,7 @@ _TOLD_AS = {
     "interrupt": ("Interrupt",),
     "failure": ("StopFailure",),
     "ask": ("PermissionRequest",),
+    "form": ("Elicitation",),
     "after-tool": ("PostToolUse",),
     "tool-failed": ("PostToolUseFailure",),
     "mail": ("BeforeAgent", "PostToolUse"),
@@ -237,12 +239,12 @@ def _at_doors(home: Home, call: _Call) -> bool:
         case "bell":
             rang = given.text("file_path") == bell.path and bell.hangs
             return rang and not bell.has(bell_files.TURN) and _tell_of_mail(home, call)
-        case "ask":
+        case "ask" | "form":
             _ask(home, call, state, bell)
         case "mail":
             _tell_of_mail(home, call)
         case "after-tool" | "tool-failed":
-            bell.unmark(given.tool_mark)
+            bell.unmark(given.tool_mark(os.environ))
             _by_protocol(home, call._replace(event="heartbeat"))
             _tell_of_mail(home, call)
         case _:
@@ -258,7 +260,7 @@ def _ask(home: Home, call: _Call, state: Mapping[str, str], bell: Bell) -> None:
 
     table = catalog.HOOKED[call.agent]
     dialog = permission_hook.Dialog(home, os.environ, table, bell, call.input)
-    if table in catalog.IN_CONTRACT:
+    if table in catalog.IN_CONTRACT and call.event == "ask":
         _guarded(call.event, lambda: _by_protocol(home, call._replace(event="permission")))
     permission_hook.ask(home, state, dialog, say)
 

@@ -190,7 +190,7 @@ def _status(home: Home, target: Target, notify: bool, *, usage: bool) -> Exit:
     agent, path, program = target.table.key, target.path, hook_settings.program(os.environ)
     there = hook_settings.read(home, path).settings
     missing = hook_entries.missing(there, agent, program, notify=notify)
-    count = len(hook_entries.wanted(there, agent, notify=notify))
+    count = len(hook_entries.required(there, agent, notify=notify))
     answer(f"{target.name}: {count - len(missing)} of {count} hooks stand in {path}")
     for entry in missing:
         answer(f"  missing: {entry.event}{f' ({entry.matcher})' if entry.matcher else ''}: {_said(entry)}")
@@ -203,7 +203,7 @@ def _status(home: Home, target: Target, notify: bool, *, usage: bool) -> Exit:
         absent = absent or found in {Skill.MISSING, Skill.OTHER}
     if _tell_if_off(home, target) or missing or absent:
         return Exit.FAILED
-    if hook_entries.installed(there, agent, program, notify=notify) != there:
+    if not hook_entries.is_complete(there, agent, program, notify=notify):
         answer("  others of ours stand there too, of another version or place; an install takes them out")
         return Exit.FAILED
     return Exit.OK
@@ -218,7 +218,7 @@ def _status_as_json(home: Home, here: list[Target], *, notify: bool, usage: bool
         try:
             there = hook_settings.read(home, path).settings
             missing = hook_entries.missing(there, agent, hook_settings.program(os.environ), notify=notify)
-            shown["hooks"] = len(hook_entries.wanted(there, agent, notify=notify))
+            shown["hooks"] = len(hook_entries.required(there, agent, notify=notify))
             shown["missing"] = [entry._asdict() for entry in missing]
             shown["usage"] = status_line.is_installed(there)
             code = Exit.FAILED if usage and _lacks_usage(target, there) else code
@@ -242,7 +242,8 @@ def _diff(home: Home, target: Target, notify: bool, *, usage: bool) -> Exit:
         return Exit.OK
     say(_difference(path, was.data, hook_settings.text_of(after, was.data)))
     is_older = hook_entries.is_older_install(was.settings, agent, own_command(os.environ), notify=notify)
-    return Exit.OK if is_older and not usage else Exit.FAILED
+    is_complete = hook_entries.is_complete(was.settings, agent, hook_settings.program(os.environ), notify=notify)
+    return Exit.OK if (is_older or is_complete) and not usage else Exit.FAILED
 
 
 def _difference(path: str, before: bytes | None, after: bytes) -> str:

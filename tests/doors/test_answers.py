@@ -98,7 +98,7 @@ def test_answer_when_its_process_is_no_persons_then_it_is_refused_and_the_reques
 
 def test_answer_when_forged_unfit_or_the_second_then_only_the_right_one_counts(machine, waiting):
     hook, name = waiting
-    for wrong in (("00000000", 1), (name[:4], 1), ("", 1), (name,), (name, 0), (name, 4), (name, 1, 2)):
+    for wrong in (("00000000", 1), (name[:4], 1), ("", 1), (name,), (name, 0, 1), (name, 3), (name, 1, 2)):
         assert not is_taken(machine, *wrong), wrong
     assert not is_taken(machine, name, 1, text="both")
     assert [is_taken(machine, name, 2), is_taken(machine, name, 1)] == [True, False]

@@ -23,7 +23,7 @@ DECLINED = "The user declined to answer."
 MOST_OPTIONS = 8
 """One number key is left for words."""
 MOST_CHARS = 100_000
-"""A longer request is left to its terminal: a part of one is never offered."""
+"""A longer request is shown cut, and answered in its terminal: a part of one is never approved."""
 
 
 class Reply(NamedTuple):
@@ -62,6 +62,22 @@ class Form(NamedTuple):
     def is_whole(self) -> bool:
         """Tell whether all of it can be offered."""
         return len(self.options) <= MOST_OPTIONS and sum(map(len, ("\n".join(self.lines), *self.options))) <= MOST_CHARS
+
+    @property
+    def has_answers(self) -> bool:
+        """Tell whether it takes a number or words."""
+        return bool(self.options or self.words)
+
+    def without_answers(self) -> Form:
+        """Return it for reading only, with its options as text and cut to `MOST_CHARS`."""
+        options = (f"- {option}" for option in self.options if self.kind == QUESTION)
+        lines = (*self.lines, *options)
+        form = self._replace(lines=lines, options=(), effects=(), words="", several=False)
+        if form.is_whole:
+            return form
+        note = "This request is too long to show here in full."
+        lines = (note, *"\n".join(lines)[: MOST_CHARS - len(note) - 1].split("\n"))
+        return form._replace(lines=lines, body_format="", body_start=0, action="", command="")
 
 
 def permission(

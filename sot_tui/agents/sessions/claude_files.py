@@ -12,6 +12,7 @@ import json
 import os
 import re
 import sys
+from collections import Counter
 from functools import cache, partial
 from itertools import islice
 
@@ -67,6 +68,26 @@ def usage_folder(environ: Mapping[str, str]) -> str:
 
 def sessions(files: Files, logs: Follower, procs: Procs, folder: str, figures: str = "") -> Iterator[Session]:
     """Yield the sessions in one folder of Claude Code that are not proved to be gone; see `usage_folder`."""
+    running = list(_running(files, procs, folder))
+    copies = Counter(session.id for session, _ in running)
+    for written, began in running:
+        session = written
+        if conversations.is_id(session.id):
+            session = _with_usage(files, session, figures, began) if figures and session.pid else session
+            path = _transcript(files, folder, session)
+            summary = logs.summary(path, claude_log.FORMAT)
+            if summary and copies[session.id] > 1:  # a call in a shared transcript may be the other terminal's
+                summary = summary._replace(calls=())
+            session = _with_summary(session._replace(transcript=path), summary, began) if summary else session
+            if session.report.says == claude.TABLE.vague and _is_own_menu(files, folder, session, summary, began):
+                is_working = summary is not None and summary.turn == WORKING and summary.since >= int(began)
+                menu = session.report._replace(state=WORKING if is_working else IDLE, says="", kind=MENU)
+                session = session._replace(report=menu)
+        yield session
+
+
+def _running(files: Files, procs: Procs, folder: str) -> Iterator[tuple[Session, float]]:
+    """Yield each session as its file describes it, with the time at which its process began."""
     is_ours = cache(partial(_is_ours, procs=procs))
     for name in files.names(f"{folder}/{FOLDER}"):
         pid = pid_in(name.removesuffix(".json"))
@@ -75,21 +96,9 @@ def sessions(files: Files, logs: Follower, procs: Procs, folder: str, figures: s
             continue
         session, domain, start, began = written
         if not is_ours(domain):
-            session = session._replace(elsewhere=True, attach="", place="")
+            yield session._replace(elsewhere=True, attach="", place=""), began
         elif _lives(procs.start_of(pid), start):
-            session = session._replace(pid=pid)
-        else:
-            continue
-        if conversations.is_id(session.id):
-            session = _with_usage(files, session, figures, began) if figures and session.pid else session
-            path = _transcript(files, folder, session)
-            summary = logs.summary(path, claude_log.FORMAT)
-            session = _with_summary(session._replace(transcript=path), summary, began) if summary else session
-            if session.report.says == claude.TABLE.vague and _is_own_menu(files, folder, session, summary, began):
-                is_working = summary is not None and summary.turn == WORKING and summary.since >= int(began)
-                menu = session.report._replace(state=WORKING if is_working else IDLE, says="", kind=MENU)
-                session = session._replace(report=menu)
-        yield session
+            yield session._replace(pid=pid), began
 
 
 def _transcript(files: Files, folder: str, session: Session) -> str:

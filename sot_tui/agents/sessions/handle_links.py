@@ -35,6 +35,8 @@ class Link(NamedTuple):
     """The beginning of the question that its last dialog put into the registry."""
     gone: bool = False
     """Its agent's process is proved to have ended."""
+    pid: int = 0
+    """That process; 0 if unknown."""
 
 
 def folder(environ: Mapping[str, str]) -> str:
@@ -117,7 +119,9 @@ def read(home: Home, environ: Mapping[str, str], handles: Mapping[str, object]) 
             if said.get("home") == home.path:
                 domain = domain or _domain(home)
                 gone = said.get("domain") == domain and _is_gone(home, said)
-                found[handle] = Link(str(said.get("session", "")), str(said.get("asked", "")), gone)
+                pid = said.get("pid")
+                pid = pid if isinstance(pid, int) and said.get("domain") == domain else 0
+                found[handle] = Link(str(said.get("session", "")), str(said.get("asked", "")), gone, pid)
     for handle, entry in handles.items():
         link = found.get(handle, Link())
         if (link.gone or not link.session) and (

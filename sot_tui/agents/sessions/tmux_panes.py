@@ -1,4 +1,4 @@
-"""Asks a tmux server where a pane is and whether the user is looking at it. It changes nothing there."""
+"""Asks a tmux server where a pane is, what it shows and whether the user is looking at it. It changes nothing there."""
 
 from __future__ import annotations
 
@@ -43,6 +43,13 @@ def focused(socket: str, environ: Mapping[str, str]) -> set[str]:
 def screen(socket: str, pane: str, environ: Mapping[str, str]) -> str:
     """Return the text that a pane shows; empty if the server does not answer."""
     return "\n".join(_ask(socket, environ, "capture-pane", "-p", "-J", "-t", pane)).strip()
+
+
+def capture(socket: str, pane: str, environ: Mapping[str, str]) -> tuple[int, list[str]]:
+    """Return a pane's width and its visible lines; no lines if the server does not answer."""
+    command = ("display-message", "-p", "-t", pane, "#{pane_width}", ";", "capture-pane", "-p", "-t", pane)
+    width, *lines = _ask(socket, environ, *command)
+    return (int(width), lines) if width.isdecimal() else (0, [])
 
 
 def _ask(socket: str, environ: Mapping[str, str], *command: str) -> list[str]:

@@ -21,7 +21,9 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import AnswerNeed
     from sot_tui.engine.core import Core
 
-TOO_LATE = "it was answered at its terminal first, or has ended; your answer was not used"
+TOO_LATE = "too late: it was answered at its terminal first, or has ended; your answer was not used"
+ALREADY_ANSWERED = "too late: it was already answered; your answer was not used"
+MOST_RETIRED = 1000
 NOT_KNOWN = "its agent did not confirm the answer; look at its terminal"
 MOST_WORDS = 20_000
 REFUSAL = [NO_NUMBER - 1]
@@ -41,24 +43,31 @@ class Waiting:
     send: Callable[[Reply], Awaitable[str]]
     """Returns why the agent has not taken the reply, if so; raises Refused where the request still waits."""
     answered: bool = False
+    pid: int = 0
+    """The agent's process, where one conversation can be open in several."""
+
+    @property
+    def shown_form(self) -> Form:
+        """Return the form, without its answers if it cannot be shown in full."""
+        return self.form if self.form.is_whole else self.form.without_answers()
 
     @property
     def request(self) -> Request:
         """Return it as the fleet holds it."""
-        form, whose = self.form, (self.id, self.session, self.door, self.since)
+        form, whose = self.shown_form, (self.id, self.session, self.door, self.since)
         what = (
             form.kind,
             " ".join(form.title[:WORDS_LIMIT].split()),
-            tuple(map(_in_sight, form.lines)),
-            tuple(map(_in_sight, form.options)),
+            tuple(map(_reveal_invisible, form.lines)),
+            tuple(map(_reveal_invisible, form.options)),
         )
         body = (form.effects, form.body_format, form.body_start)
         action = (form.action, form.command, form.paths, form.folder, form.escalates)
-        return Request(*whose, *what, form.words, form.several, self.asker[:NAME_LIMIT], *body, *action)
+        return Request(*whose, *what, form.words, form.several, self.asker[:NAME_LIMIT], *body, *action, self.pid)
 
 
-def _in_sight(text: str) -> str:
-    """Name the signs that take no room: in a command they make another word of what looks the same."""
+def _reveal_invisible(text: str) -> str:
+    """Spell out zero-width characters: in a command they make another word of one that looks the same."""
     return (
         text if text.isascii() else "".join(f"<U+{ord(sign):04X}>" if category(sign) == "Cf" else sign for sign in text)
     )
@@ -70,6 +79,8 @@ class Requests:
     def __init__(self, core: Core) -> None:
         self._core = core
         self._waiting: list[Waiting] = []
+        self._retired: dict[str, str] = {}
+        """Why each of the latest ids takes no answer any more."""
 
     def add(self, one: Waiting) -> None:
         """Offer a request."""
@@ -79,13 +90,22 @@ class Requests:
     def remove(self, one: Waiting) -> None:
         """Offer it no longer."""
         self._waiting.remove(one)
+        self._retire(one.id, ALREADY_ANSWERED if one.answered else TOO_LATE)
+        self._show()
+
+    def replace(self, one: Waiting, new_id: str, form: Form, why: str) -> None:
+        """Offer another version of a request; an answer to the old id is refused with `why`."""
+        self._retire(one.id, why)
+        one.id, one.form = new_id, form
         self._show()
 
     async def answer(self, given: AnswerNeed) -> Outcome | None:
         """Give an answer; None when nothing waits here under its id. Raises Refused for one that does not fit."""
         one = next((one for one in self._offered() if one.id == given.id), None)
         if one is None:
-            return None
+            is_being_answered = any(other.id == given.id for other in self._waiting)
+            why = ALREADY_ANSWERED if is_being_answered else self._retired.get(given.id)
+            return Outcome.failure(f"{given.id}: {why}") if why else None
         asked, fleet = one.request, self._core.fleet
         if any(it.id == one.id for it in fleet.mail_of(fleet.operator).questions):  # a sender picks its question's id
             one.id = os.urandom(4).hex()
@@ -100,8 +120,7 @@ class Requests:
         if after is None:
             raise Refused(f"{one.id} takes no answer from here; answer it in its terminal")
         if isinstance(after, Form):
-            one.form, one.id = after, needs.id_of(one.id)
-            self._show()
+            self.replace(one, needs.id_of(one.id), after, ALREADY_ANSWERED)
             return Outcome(good=True, sentence=f"noted {what}; {who} has another question ({one.id})")
         one.answered = True
         try:
@@ -115,8 +134,13 @@ class Requests:
         return Outcome(not why, f"{who}: {why}" if why else f"sent {what} to {who} ({about})")
 
     def _offered(self) -> list[Waiting]:
-        found = (one for one in self._waiting if not one.answered and one.form.is_whole)
+        found = (one for one in self._waiting if not one.answered)
         return sorted(found, key=lambda one: one.since)
+
+    def _retire(self, old_id: str, why: str) -> None:
+        self._retired[old_id] = why
+        if len(self._retired) > MOST_RETIRED:
+            del self._retired[next(iter(self._retired))]
 
     def _show(self) -> None:
         self._core.update(requests={one.id: one.request for one in self._offered()})
@@ -131,6 +155,8 @@ def chosen(asked: Request, given: AnswerNeed) -> list[int]:
         if len(numbers) > 1:
             raise Refused(f"{NO_NUMBER} refuses the request, so it cannot be combined with other answers")
         return REFUSAL
+    if not asked.options and not asked.words:
+        raise Refused(f"{asked.id} takes no answer from here; answer it in its terminal")
     if not numbers and not asked.words:
         raise Refused(f"{asked.id} is answered by keys, so it takes a number and no words")
     if len(given.text) > MOST_WORDS:

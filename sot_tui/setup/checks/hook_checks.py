@@ -109,7 +109,7 @@ def _hooks(home: Home, target: Target) -> Hooks:
     try:
         there = hook_settings.read(home, path).settings
         missing = hook_entries.missing(there, agent, hook_settings.program(os.environ), notify=notify)
-        found = found._replace(total=len(hook_entries.wanted(there, agent, notify=notify)))
+        found = found._replace(total=len(hook_entries.required(there, agent, notify=notify)))
     except SotError as error:
         return found._replace(fault=error.sentence)
     return found._replace(missing=len(missing))

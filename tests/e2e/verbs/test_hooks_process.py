@@ -407,7 +407,7 @@ def test_settings_when_installed_and_taken_out_then_they_are_as_they_were_byte_f
     assert settings.read_bytes() == before
     code, out, err = agents.run("hooks", "install")
     assert (code, err) == (0, b"")
-    assert f"claude: 12 hooks stand in {settings}; as it was: {settings}.".encode() in out
+    assert f"claude: 13 hooks stand in {settings}; as it was: {settings}.".encode() in out
     assert f"codex: 5 hooks stand in {codex}\n".encode() in out
     there = settings.read_bytes()
     code, out, err = agents.run("hooks", "install")
@@ -416,7 +416,7 @@ def test_settings_when_installed_and_taken_out_then_they_are_as_they_were_byte_f
     assert agents.run("hooks", "status")[0] == 0
     assert agents.run("hooks", "diff") == (0, b"", b"")
     shown = json.loads(agents.run("hooks", "status", "--json")[1])["agents"]
-    assert [(one["agent"], one["hooks"], one["missing"]) for one in shown] == [("claude", 12, []), ("codex", 5, [])]
+    assert [(one["agent"], one["hooks"], one["missing"]) for one in shown] == [("claude", 13, []), ("codex", 5, [])]
     assert [one["skills"] for one in shown] == [{"sot-comm": "ours", "sot-session-start": "ours"}] * 2
     assert (home / ".codex/skills/sot-comm/SKILL.md").is_file()
     assert agents.run("hooks", "uninstall")[0] == 0
@@ -429,7 +429,7 @@ def test_notifiers_hooks_when_asked_for_or_a_topic_is_configured_then_they_stand
     settings = Path(agents.env["HOME"]) / ".claude" / "settings.json"
     before = settings.read_bytes()
     bare = agents.run("hooks", "install")[1]
-    assert (b"claude: 12 hooks stand" in bare, b"push" in bare) == (True, False)
+    assert (b"claude: 13 hooks stand" in bare, b"push" in bare) == (True, False)
     six = settings.read_bytes()
     assert agents.run("hooks", "status", "--notify")[1].count(b"  missing: ") == 3
     code, out, err = agents.run("hooks", "install", "--notify")

@@ -26,9 +26,11 @@ def printed(**decision):
 @pytest.mark.parametrize(("agent", "shape"), [("claude", printed), ("codex", printed), ("copilot", dict)])
 def test_permission_when_a_hook_asks_then_it_is_whole_and_each_answer_is_in_its_agents_form(agent, shape):
     asked = hook_forms.form_of(agent, BASH)
-    stop = {} if agent == "codex" else {STOP: shape(**DENY, interrupt=True)}
+    stop = {STOP: shape(**DENY, interrupt=True)} if agent == "copilot" else {}
     assert asked.lines == ("Allow Bash?", "command:", "  | ls", "  | reason: none", "description: tidy", "new: [1]")
-    assert offered(asked) == {YES: shape(behavior="allow"), NO: shape(**DENY), **stop}
+    no = shape(**DENY, interrupt=True) if agent == "claude" else shape(**DENY)
+    assert offered(asked) == {YES: shape(behavior="allow"), NO: no, **stop}
+    assert asked.refusal.data == no
 
 
 @pytest.mark.parametrize(
@@ -36,7 +38,6 @@ def test_permission_when_a_hook_asks_then_it_is_whole_and_each_answer_is_in_its_
     [
         ({**RULE, "rules": [{"toolName": "Bash", "ruleContent": "ls:*"}]}, "for Bash(ls:*) in this session"),
         ({**RULE, "rules": [{"toolName": "Bash"}]}, "any use of Bash"),
-        ({"type": "setMode", "mode": "acceptEdits", "destination": "userSettings"}, "acceptEdits in all your projects"),
         ({"type": "addDirectories", "directories": ["/a", "/b"], "destination": "session"}, "/a, /b"),
         ({**RULE, "rules": [], "destination": "new"}, '"destination": "new"'),
     ],

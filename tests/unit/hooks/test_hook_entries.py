@@ -121,6 +121,7 @@ def test_claudes_entries_when_listed_then_they_are_the_contracts_and_the_subagen
         ("CwdChanged", "", "sot-tui hook watch"),
         ("PostToolUseFailure", "", "sot-tui hook tool-failed"),
         ("FileChanged", "", "sot-tui hook bell"),
+        ("Elicitation", "", "sot-tui hook form"),
     ]
 
 
@@ -199,7 +200,7 @@ def test_notifiers_entries_when_installed_and_taken_out_then_the_settings_are_as
 def test_notifiers_entries_when_they_stand_and_nobody_asks_then_an_install_keeps_and_renews_them() -> None:
     older = hook_entries.installed({}, "claude", "/old/sot-tui", notify=True)
     assert pushes(hook_entries.installed(older, "claude", "sot-tui")) == PUSHES
-    assert len(hook_entries.missing(older, "claude", "sot-tui")) == 14
+    assert len(hook_entries.missing(older, "claude", "sot-tui")) == 15
     del older["hooks"]["Notification"]
     assert pushes(hook_entries.installed(older, "claude", "sot-tui"))[0] == PUSHES[0]
     assert len(pushes(hook_entries.installed(older, "claude", "sot-tui"))) == 3

@@ -1,0 +1,162 @@
+"""The answers of Claude Code's permission dialogs, in the dialog's order, each as a hook decision. Pure.
+
+A hook is not told which answers the dialog has. They are taken from its labels where the screen can be read, and
+predicted otherwise. A prediction has a Yes only where every variant of that dialog has one (decision 0062).
+"""
+
+from __future__ import annotations
+
+import os
+import re
+
+from sot_tui.agents.doors.effects import ALLOW_LASTING, ALLOW_ONCE, CHANGE_MODE, DENY, effect_of_label
+from sot_tui.agents.doors.request_form import NO, YES, as_text, listed
+from sot_tui.agents.sessions.session import at
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+    from typing import Any
+
+PLAN_TOOL = "ExitPlanMode"
+EDIT_TOOLS = frozenset({"Edit", "MultiEdit", "Write", "NotebookEdit"})
+REFUSED = "The user refused this."
+
+_PREDICTABLE_TOOLS = EDIT_TOOLS | {"Bash", "Read", "WebFetch", "WebSearch"}
+"""Their second answer applies the request's suggestions, as does that of an MCP tool."""
+_SCOPES = {
+    "session": "in this session",
+    "localSettings": "in this project (.claude/settings.local.json)",
+    "projectSettings": "in this project, for everybody (.claude/settings.json)",
+    "userSettings": "in all your projects",
+}
+_MODE_NAMES = {"acceptEdits": "accept edits (file edits and common file commands run unasked)", "auto": "auto mode"}
+_MODE_LABELS = (
+    (r"Yes, and switch to auto mode\b.*", "auto", "Yes, and switch to auto mode"),
+    (r"Yes, and use auto mode", "auto", "Yes, and use auto mode"),
+    (r"Yes, auto-accept edits", "acceptEdits", "Yes, auto-accept edits"),
+    (r"Yes, manually approve edits", "default", "Yes, manually approve edits"),
+    (r"Yes, and switch to default\b.*", "default", "Yes, and switch to default (ask each time)"),
+)
+"""The dialog's label, the mode that it switches to, and our label."""
+_REFUSING_LABEL = re.compile(r"No\b|Tell Claude what")
+_LASTING_LABEL = re.compile(r"Yes, (?:and )?(?:don.t ask again|(?:always )?allow|switch to accept edits)")
+_PREFIX_LABEL = re.compile(r"Yes, and don.t ask again for: (.+) \*")
+
+
+class Choice(NamedTuple):
+    """One answer of a dialog."""
+
+    label: str
+    effect: str
+    decision: Mapping[str, object]
+
+
+class Dialog(NamedTuple):
+    """What is known of a dialog besides the hook's input."""
+
+    labels: tuple[str, ...] = ()
+    """Its numbered answers; empty if its screen could not be read."""
+    config_folder: str = ""
+    """Claude Code's own folder, usually `~/.claude`."""
+    rules_are_managed: bool = False
+    """An administrator allows only their own rules, so the dialog may lack "don't ask again"."""
+
+
+def refusal(event: Mapping[str, Any]) -> dict[str, object]:
+    """Return the dialog's No: it ends the turn of the main agent, and lets a sub-agent go on."""
+    return {"behavior": "deny", "message": REFUSED, **({} if event.get("agent_id") else {"interrupt": True})}
+
+
+def ends_with_refusal(labels: Sequence[str]) -> bool:
+    """Tell whether these labels can be all of a dialog's answers; it may be half drawn."""
+    return bool(labels and _REFUSING_LABEL.match(labels[-1]))
+
+
+def choices(event: Mapping[str, Any], dialog: Dialog) -> list[Choice]:
+    """Return the answers to a request; none if the dialog has one that a hook cannot give."""
+    labels = dialog.labels or _predicted_labels(event, dialog)
+    found = [choice for label in labels if (choice := _choice(label, event, dialog))]
+    is_exact = len({choice.label for choice in found}) == len(labels)
+    return found if is_exact else []
+
+
+def _predicted_labels(event: Mapping[str, Any], dialog: Dialog) -> tuple[str, ...]:
+    tool = as_text(event.get("tool_name"))
+    if tool == PLAN_TOOL:
+        has_plan = as_text(at(event, "tool_input", "plan")).strip()
+        yeses = ("Yes, auto-accept edits", "Yes, manually approve edits")
+        return (*yeses, NO) if has_plan else ("Yes, and switch to default", NO)
+    is_predictable = (tool in _PREDICTABLE_TOOLS or tool.startswith("mcp__")) and event.get("permission_mode") != "auto"
+    if is_predictable and not dialog.rules_are_managed and _lasting_changes(event, dialog):
+        return YES, "Yes, and don't ask again", NO
+    return YES, NO
+
+
+def _choice(label: str, event: Mapping[str, Any], dialog: Dialog) -> Choice | None:
+    is_plan = event.get("tool_name") == PLAN_TOOL
+    allow = {"behavior": "allow", **({"updatedInput": event["tool_input"]} if is_plan else {})}  # a plan needs it
+    if _REFUSING_LABEL.match(label):
+        return Choice("No, keep planning" if is_plan else NO, DENY, refusal(event))
+    for pattern, mode, our_label in _MODE_LABELS:
+        if re.fullmatch(pattern, label):
+            change = {"type": "setMode", "mode": mode, "destination": "session"}
+            return Choice(our_label, CHANGE_MODE, {**allow, "updatedPermissions": [change]})
+    if is_plan:
+        return None
+    if effect_of_label(label) == ALLOW_ONCE:
+        return Choice(YES, ALLOW_ONCE, allow)
+    changes = _prefix_rule(label, event) or _lasting_changes(event, dialog)
+    if not changes or not _LASTING_LABEL.match(label):
+        return None
+    effect = CHANGE_MODE if any(at(change, "type") == "setMode" for change in changes) else ALLOW_LASTING
+    return Choice(
+        f"Yes, and {', and '.join(map(_describe, changes))}", effect, {**allow, "updatedPermissions": changes}
+    )
+
+
+def _prefix_rule(label: str, event: Mapping[str, Any]) -> list[Any]:
+    """Return the rule that a command's dialog names. It can be wider than the suggestion: `python3 *`."""
+    match = _PREFIX_LABEL.fullmatch(label)
+    if not match or not f"{as_text(at(event, 'tool_input', 'command'))} ".startswith(f"{match[1]} "):
+        return []
+    return [_allow_rule(as_text(event.get("tool_name")), f"{match[1]} *", "localSettings")]
+
+
+def _lasting_changes(event: Mapping[str, Any], dialog: Dialog) -> list[Any]:
+    """Return what the dialog's "don't ask again" applies, which is not always what the request suggests."""
+    tool, suggestions = as_text(event.get("tool_name")), listed(event.get("permission_suggestions"))
+    if tool not in EDIT_TOOLS:
+        return [change for change in suggestions if at(change, "type") != "setMode"]
+    if rules := [change for change in suggestions if at(change, "type") == "addRules"]:
+        return rules
+    path = as_text(at(event, "tool_input", "file_path") or at(event, "tool_input", "notebook_path"))
+    folders = ((dialog.config_folder, "~/.claude/**"), (f"{as_text(event.get('cwd'))}/.claude", "/.claude/**"))
+    for folder, pattern in folders if suggestions else ():
+        if os.path.basename(folder) == ".claude" and os.path.normpath(path).startswith(f"{folder}/"):
+            return [_allow_rule("Edit", pattern, "session")]
+    return suggestions
+
+
+def _allow_rule(tool: str, content: str, destination: str) -> dict[str, object]:
+    rules = [{"toolName": tool, "ruleContent": content}]
+    return {"type": "addRules", "rules": rules, "behavior": "allow", "destination": destination}
+
+
+def _describe(change: object) -> str:
+    """Say in full what a change of the permissions does, and for how long."""
+    scope = _SCOPES.get(as_text(at(change, "destination")))
+    match change:
+        case {"type": "addRules", "behavior": "allow", "rules": list(rules)} if scope:
+            return f"don't ask again for {', '.join(map(_describe_rule, rules))} {scope}"
+        case {"type": "setMode", "mode": str(mode)} if scope:
+            return f"switch to {_MODE_NAMES.get(mode, f'the mode {mode}')} {scope}"
+        case {"type": "addDirectories", "directories": list(folders)} if scope:
+            return f"allow access to {', '.join(map(as_text, folders))} {scope}"
+        case _:
+            return f"change the permissions: {as_text(change)}"
+
+
+def _describe_rule(rule: object) -> str:
+    tool, content = as_text(at(rule, "toolName")), as_text(at(rule, "ruleContent"))
+    return f"{tool}({content})" if content else f"any use of {tool}"

@@ -1,0 +1,70 @@
+"""Unified diffs for requests. Pure, and bounded in time however the texts differ."""
+
+from __future__ import annotations
+
+import json
+from difflib import SequenceMatcher
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+NO_FILE = "/dev/null"
+_CONTEXT = 3
+_MOST_COMPARED_LINES = 5000
+"""Matching is quadratic at worst, so a longer changed stretch is shown as removed and added whole."""
+
+
+def header(old_path: str, new_path: str) -> tuple[str, str]:
+    """Return the two lines that name the files. A path cannot add a line."""
+    old, new = (path if path.isprintable() else json.dumps(path) for path in (old_path, new_path))
+    return f"--- {old}", f"+++ {new}"
+
+
+def unified(old_path: str, old: str, new_path: str, new: str) -> list[str]:
+    """Return the lines of a diff, without line ends."""
+    return [*header(old_path, new_path), *_hunks(_split(old), _split(new))]
+
+
+def _split(text: str) -> list[str]:
+    """Split at line feeds only, and keep them, so that a change of the last one shows."""
+    *lines, rest = text.split("\n")
+    return [f"{line}\n" for line in lines] + ([rest] if rest else [])
+
+
+def _hunks(old: list[str], new: list[str]) -> Iterator[str]:
+    if old == new:
+        return
+    head = _common_start(old, new)
+    tail = _common_start(old[head:][::-1], new[head:][::-1])
+    if max(len(old), len(new)) - head - tail > _MOST_COMPARED_LINES:
+        yield f"@@ -{_range(head, len(old) - tail)} +{_range(head, len(new) - tail)} @@"
+        yield from _marked("-", old[head : len(old) - tail])
+        yield from _marked("+", new[head : len(new) - tail])
+        return
+    start, skipped = max(0, head - _CONTEXT), max(0, tail - _CONTEXT)
+    old, new = old[start : len(old) - skipped], new[start : len(new) - skipped]
+    for group in SequenceMatcher(None, old, new).get_grouped_opcodes(_CONTEXT):
+        first, last = group[0], group[-1]
+        yield f"@@ -{_range(start + first[1], start + last[2])} +{_range(start + first[3], start + last[4])} @@"
+        for tag, old_from, old_to, new_from, new_to in group:
+            yield from _marked(" " if tag == "equal" else "-", old[old_from:old_to])
+            if tag != "equal":
+                yield from _marked("+", new[new_from:new_to])
+
+
+def _common_start(old: Sequence[str], new: Sequence[str]) -> int:
+    differing = (index for index, (left, right) in enumerate(zip(old, new, strict=False)) if left != right)
+    return next(differing, min(len(old), len(new)))
+
+
+def _range(start: int, stop: int) -> str:
+    return f"{start + (stop > start)},{stop - start}"
+
+
+def _marked(mark: str, lines: Sequence[str]) -> Iterator[str]:
+    for line in lines:
+        yield mark + line.removesuffix("\n")
+        if not line.endswith("\n"):
+            yield "\\ No newline at end of file"
