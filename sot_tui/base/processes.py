@@ -52,6 +52,13 @@ def terminal_of(pid: int) -> str:
     return path.removeprefix("/dev/") if path.startswith(("/dev/pts/", "/dev/tty")) else ""
 
 
+def controlling_terminal(pid: int) -> str:
+    """Return the pseudo-terminal or console of a process's session. Redirecting its input does not change that."""
+    fields = _read(pid, "stat").rpartition(")")[2].split()
+    device = int(fields[4]) & 0xFFFFFFFF if len(fields) > 4 else 0
+    return {136: f"pts/{os.minor(device)}", 4: f"tty{os.minor(device)}"}.get(os.major(device), "")
+
+
 def above(pid: int) -> Iterator[int]:
     """Yield a process's ancestors, the nearest first; a capsule that has only adopted it is none."""
     parent = _status(pid)[1]

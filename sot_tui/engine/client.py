@@ -7,7 +7,7 @@ not an exception. Everything in `engine/asks/` is exported from here.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from sot_tui.engine.asks.command import *  # noqa: F403
 from sot_tui.engine.asks.command import IN_PROCESS as IN_PROCESS, Command as Command, Origin as Origin
@@ -134,6 +134,6 @@ class LocalEngine(Client, Protocol):
         """Run a command for a caller whose right to send it has been checked."""
         ...
 
-    def log_refusal(self, command: Command[Any], origin: Origin, why: str) -> None:
-        """Log a command that its caller was not allowed to send."""
+    def log_refusal(self, action: str, origin: Origin, why: str) -> None:
+        """Log that a caller was turned away. `action` is a command's name, or says what it tried."""
         ...

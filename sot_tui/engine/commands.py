@@ -130,10 +130,6 @@ class Context:
         finally:
             if handler.rescan:
                 self.core.look_hint.set()
-        self.log(command, result)
-        return result
-
-    def log(self, command: Command[Any], result: object) -> None:
-        """Send a command's result to the event log. If the caller was turned away, `result` is that Refused error."""
-        for line in event_log.of_command(command, result, HANDLERS[type(command)].log, self.origin):
+        for line in event_log.of_command(command, result, handler.log, self.origin):
             self.core.tell(Happened(*line))
+        return result

@@ -1,8 +1,7 @@
-"""The event log: what the engine did and decided, in the order it happened.
+"""The event log: what the engine did and decided, in order.
 
-Everything that happens passes `Core.tell` as an event; `told` is the one place that says which of them are worth a
-line, and in which words. The newest lines are kept in memory; each line also goes to a file under the state root,
-0600, which is put aside at a bound, so that both are bounded for ever. A line is never markup and acts on no terminal.
+Every event passes `Core.tell`; `told` decides which ones get a line. The newest lines stay in memory, and all are
+appended to a private file under the state root that is rotated at a fixed size. Lines are plain text, never markup.
 """
 
 from __future__ import annotations
@@ -13,11 +12,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.clock import age_text, stamp
-from sot_tui.base.errors import Refused, Unreadable
+from sot_tui.base.errors import Unreadable
 from sot_tui.base.text import visible
 from sot_tui.engine.client import (
-    AnswerDialog,
-    AnswerNeed,
     BroadcastDone,
     Command,
     Happening,
@@ -27,6 +24,7 @@ from sot_tui.engine.client import (
     Recovered,
     Recovery,
     RowDone,
+    Via,
     What,
 )
 from sot_tui.engine.next_fleet import (
@@ -51,6 +49,13 @@ MEMORY_LINES = 2000
 """Lines that are kept in memory, and at most so many that wait for a disk that fails."""
 FILE_BYTES = 1 << 20
 """Bytes of the file at which it is put aside; with the one put aside before, the log never takes more than two."""
+
+_ORIGINS = {
+    Via.HOST: "in the hosting dashboard",
+    Via.WINDOW: "in another window",
+    Via.SOCKET: "by a command",
+    Via.PHONE: "by a push button",
+}
 
 
 class Said(NamedTuple):
@@ -101,27 +106,24 @@ def _lock_line(before: Fleet, after: Fleet) -> Said | None:
     return None
 
 
-def of_command(command: Command[Any], result: object, topic: What | None, origin: Origin) -> tuple[Said, ...]:
-    """Return the lines for a command's result, or for the Refused error with which its caller was turned away.
+def describe_origin(origin: Origin) -> str:
+    """Return where a command came from, such as "by a command (pid 4242, pts/3)"."""
+    process = ", ".join(filter(None, (origin.pid and f"pid {origin.pid}", origin.terminal)))
+    return f"{_ORIGINS[origin.via]} ({process})" if process else _ORIGINS[origin.via]
 
-    `topic` is the one that the command's handler registered; without one, only a caller that was turned away is logged.
-    """
-    if isinstance(result, Refused):
-        text = f"{command.spec.name} from process {origin.pid} was refused: {result.sentence}"
-        return (Said(topic or What.WIRE, text, good=False),)
+
+def of_command(command: Command[Any], result: object, topic: What | None, origin: Origin) -> tuple[Said, ...]:
+    """Return the lines for a result, under its handler's topic. User-only commands name their origin."""
     if topic is None:
         return ()
-    match command, result:
-        case _, BroadcastDone(good, sentence, failed):
-            return (Said(topic, sentence, good), *(Said(topic, line, good=False) for line in failed))
-        case _, Recovered(what, sentence):
-            return (Said(topic, sentence, what is not Recovery.REFUSED),)
-        case AnswerNeed(way=way), Outcome(good, sentence):
-            return (Said(topic, f"{way}: {sentence}", good),)
-        case AnswerDialog(), Outcome(good, sentence):
-            return (Said(topic, f"in the list: {sentence}", good),)
-        case _, Outcome(good, sentence) | RowDone(good, sentence) | PromptOutcome(good, sentence) if sentence:
-            return (Said(topic, sentence, good),)
+    prefix = f"{describe_origin(origin)}: " if command.is_user_only() else ""
+    match result:
+        case BroadcastDone(good, sentence, failed):
+            return (Said(topic, prefix + sentence, good), *(Said(topic, line, good=False) for line in failed))
+        case Recovered(what, sentence):
+            return (Said(topic, prefix + sentence, what is not Recovery.REFUSED),)
+        case Outcome(good, sentence) | RowDone(good, sentence) | PromptOutcome(good, sentence) if sentence:
+            return (Said(topic, prefix + sentence, good),)
         case _:
             return ()
 

@@ -11,10 +11,10 @@ import asyncio
 import os
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Self, TypeVar
+from typing import TYPE_CHECKING, Self, TypeVar
 
 from sot_tui.base import about, config, paths
-from sot_tui.base.errors import Refused, SotError, Unreadable
+from sot_tui.base.errors import SotError, Unreadable
 from sot_tui.comm import names, registry, registry_lock
 from sot_tui.engine import event_log, row_commands
 from sot_tui.engine.client import IN_PROCESS, Command, Origin, Via, What
@@ -33,6 +33,7 @@ from sot_tui.engine.mail import commands as mail_commands
 from sot_tui.engine.mail.mailroom import Mailroom
 from sot_tui.engine.next_fleet import Faulted, Happened, MailCounted
 from sot_tui.engine.prompts import commands as prompt_commands
+from sot_tui.engine.refusal_log import RefusalLog
 from sot_tui.engine.registry_observer import Observer
 from sot_tui.engine.rows.dialogs import Dialogs
 from sot_tui.engine.rows.row import BOOT_AT_ONCE
@@ -143,6 +144,7 @@ class Engine:
             lambda: self.rows, lambda: self._wakes, self._requests, self._dispatcher, self._forget_turn, dialogs
         )
         self._commands = Context(self.core, self._observer, self._mailroom, self._store, running, self._row_work.run)
+        self._refusals = RefusalLog()
         self._keeper = HomeKeeper(self.core, self._store, self._made, tick_s)
         self._stamps = Stamps(self.core, self.config, self._mailroom, self._made, stamp_s)
         from_phone = partial(self.do, origin=Origin(Via.PHONE))
@@ -217,9 +219,10 @@ class Engine:
         """Run a command for a caller whose right to send it has been checked."""
         return await self._commands.with_origin(origin).do(command)
 
-    def log_refusal(self, command: Command[Any], origin: Origin, why: str) -> None:
-        """Log a command that its caller was not allowed to send."""
-        self._commands.with_origin(origin).log(command, Refused(why))
+    def log_refusal(self, action: str, origin: Origin, why: str) -> None:
+        """Log that a caller was turned away. `action` is a command's name, or says what it tried."""
+        if line := self._refusals.line(action, origin, why, self._home.clock.monotonic()):
+            self.core.tell(Happened(*line))
 
     async def viewer(self, row: str) -> Viewer | NotLive:
         """Open the live terminal of a row: its capsule's own lane, so that nothing of it passes through here."""

@@ -127,6 +127,8 @@ class Origin(NamedTuple):
     via: Via = Via.HOST
     pid: int = 0
     """The process at the other end of the socket, as the kernel reports it; 0 if there is none or it is hidden."""
+    terminal: str = ""
+    """That process's controlling terminal, such as `pts/3`; empty if it has none or that is unknown."""
 
 
 IN_PROCESS = Origin()

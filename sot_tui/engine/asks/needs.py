@@ -80,7 +80,7 @@ class AnswerNeed(Command[Outcome], name="answer_need", access=USER_ONLY, if_refu
     numbers: tuple[int, ...] = ()
     text: str = ""
     way: str = "in the list"
-    """How it was given, for the event log."""
+    """Ignored: the engine determines the origin itself. Older windows send it."""
 
 
 @frozen

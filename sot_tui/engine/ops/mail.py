@@ -13,6 +13,7 @@ from sot_tui.base.clock import stamp
 from sot_tui.base.text import visible
 from sot_tui.engine.mail.filer import NotFiled, Request
 from sot_tui.engine.ops.request import Asked, Control, Reply, refused, switch_in, text_in
+from sot_tui.engine.ops.window_ops import origin_of
 from sot_tui.session import operators
 
 if TYPE_CHECKING:
@@ -37,6 +38,8 @@ async def unless_own_name(control: Control, asked: Asked, name: str) -> Reply | 
     if not (handle and may_be) or pid in {0, control.home.procs.pid()}:
         return None
     why = await control.in_thread(lambda: operators.refusal(control.home, handle, pid))
+    if why:
+        control.client.log_refusal(f"acting as @{handle}", origin_of(asked.peer), why)
     return refused("not_a_person", why) if why else None
 
 

@@ -19,7 +19,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry
 from sot_tui.engine.ops.mail import unless_own_name
 from sot_tui.engine.ops.request import Asked, BadPayload, Control, Reply, refusal, refused
-from sot_tui.engine.ops.window_ops import unless_person
+from sot_tui.engine.ops.window_ops import origin_of, unless_person
 from sot_tui.engine.rows.row import Phase, Refused, Row, Wanted
 from sot_tui.fleet import prompts
 from sot_tui.session import person, start_defaults
@@ -178,6 +178,7 @@ class Typing:
         # In an agent's terminal a key answers a dialog or becomes a prompt.
         is_guarded = seen and (seen.report.asks or seen.screen.asks or prompts.agent_in(seen))
         if (is_guarded or row.agent != catalog.SHELL.key) and (denied := await unless_person(control, asked.peer)):
+            control.client.log_refusal(f"typing into '{row.slug}'", origin_of(asked.peer), str(denied.payload["error"]))
             return denied
         said = await control.rows.type(row.id, data, enter=asked.switch("enter"))
         if isinstance(said, Refused):

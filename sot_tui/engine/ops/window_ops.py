@@ -14,7 +14,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 from sot_tui.agents.doors.request_form import listed
-from sot_tui.engine.client import COMMANDS, AnswerNeed, FromProcess, Origin, Outcome, ReadScreens, RestWrites, Via
+from sot_tui.base import processes
+from sot_tui.engine.client import COMMANDS, FromProcess, Origin, Outcome, ReadScreens, RestWrites, Via
 from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.engine.ops.request import Asked, BadPayload, Control, Reply, refused
 from sot_tui.fleet import as_json, state as rules
@@ -72,6 +73,11 @@ async def reachable(control: Control, _asked: Asked) -> Reply:
     return Reply({"window": is_open, "phone": bool(phone), "live": is_live, "pushes": pushes})
 
 
+def origin_of(peer: Peer) -> Origin:
+    """Return who is at the other end of a connection, by what the kernel says of it."""
+    return Origin(Via.WINDOW if peer.window else Via.SOCKET, peer.pid, processes.controlling_terminal(peer.pid))
+
+
 async def unless_person(control: Control, peer: Peer) -> Reply | None:
     """Return the refusal for a process that may not answer an agent."""
     why = await control.in_thread(partial(person.why_not, control.home, control.environ, peer.pid))
@@ -89,6 +95,7 @@ async def window(control: Control, asked: Asked) -> Reply:
     """Register the connection as a window. The user counts as present while it is open."""
     why = await _not_a_person(control, asked.peer)
     if why:
+        control.client.log_refusal("opening a window", origin_of(asked.peer), why)
         return refused("not_a_person", why)
     if not asked.peer.window:
         asked.peer.window = True
@@ -116,17 +123,15 @@ async def do(control: Control, asked: Asked) -> Reply:
         command = json_values.decoded(kind, _fields(text) if text else asked.record().get("fields") or {})
     except json_values.BadValue as error:
         return refused("bad_command", f"{name}: {error}")
-    origin = Origin(Via.WINDOW if asked.peer.window else Via.SOCKET, asked.peer.pid)
+    origin = origin_of(asked.peer)
     denied = await unless_person(control, asked.peer) if command.is_user_only() else None
     if denied is None and (why := await _not_a_person(control, asked.peer)):
         denied = refused("not_a_person", f"{name} is not done for {why}")
     if denied:
-        control.client.log_refusal(command, origin, str(denied.payload["error"]))
+        control.client.log_refusal(name, origin, str(denied.payload["error"]))
         return denied
     if isinstance(command, FromProcess):
         command = cast("Any", replace(command, asker=asked.peer.pid))
-    if isinstance(command, AnswerNeed) and not text:
-        command = replace(command, way="by a command")
     outcome: object
     if isinstance(command, RestWrites):
         outcome = await _pause_writes(control, asked.peer, command)

@@ -164,7 +164,7 @@ class Worker:
         await asyncio.shield(self._queues.update(self._key, change, prompt.id if status is Status.DELIVERED else ""))
         if status is Status.DELIVERED:
             self.readiness = replace(self.readiness, stop="")
-            self._core.tell(Happened(What.ROW, f"{name}: delivered a prompt of {len(prompt.text):,} characters"))
+            self._core.tell(Happened(What.ROW, f"from the queue: sent {name} {len(prompt.text):,} characters"))
         elif status is not Status.NOT_NOW and not handed_back:
             self._core.tell(Happened(What.NOTICE, f"{name}: {_undelivered(delivery)}. It stays queued", good=False))
 

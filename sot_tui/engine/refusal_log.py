@@ -1,0 +1,35 @@
+"""Event log lines for callers that were turned away, limited so that a flood cannot push out the other events. Pure."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.client import What
+from sot_tui.engine.event_log import Said, describe_origin
+
+if TYPE_CHECKING:
+    from sot_tui.engine.client import Origin
+
+BURST, REFILL_SECS = 20, 600.0
+"""So many refusals in a row are logged, and then one in each such period."""
+
+
+class RefusalLog:
+    """A token bucket. Refusals without a token are counted, and the next line gives their number."""
+
+    def __init__(self) -> None:
+        self._tokens, self._updated, self._omitted = float(BURST), 0.0, 0
+
+    def line(self, action: str, origin: Origin, why: str, now: float) -> Said | None:
+        """Return the line for a refusal, or None if it is only counted. `now` is monotonic."""
+        self._tokens, self._updated = min(BURST, self._tokens + (now - self._updated) / REFILL_SECS), now
+        if self._tokens < 1:
+            self._omitted += 1
+            return None
+        self._tokens -= 1
+        notes = [f"{self._omitted:,} earlier refusals were not logged"] if self._omitted else []
+        if self._tokens < 1:
+            notes.append("further refusals are only counted for a while")
+        self._omitted = 0
+        text = "; ".join((f"{describe_origin(origin)}: refused {action}: {why}", *notes))
+        return Said(What.WIRE, text, good=False)
