@@ -2,6 +2,7 @@
 
 import fcntl
 import os
+import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -103,7 +104,12 @@ def test_list_when_the_person_is_asked_then_a_key_words_or_a_reply_answer_and_no
     assert [asker.wait("@operator", name)[2] for name in names] == ["main", "neither", "v2"]
     terminal.shows("Nobody needs you")
     assert machine.listed()["counts"]["mail"] == 0
-    until(lambda: "in the list: sent “main”" in events(machine) and "by a reply: sent “v2”" in events(machine))
+    until(
+        lambda: (
+            re.search(r"in another window \(pid \d+, pts/\d+\): sent “main”", events(machine))
+            and "by a reply: sent “v2”" in events(machine)
+        )
+    )
     terminal.press("q")
     until(lambda: not machine.ask("tui.person")["window"])
     assert "nobody is there" in asker.run("ask", "@operator", "hello?").stderr
