@@ -231,7 +231,8 @@ class Machine:
         threads = [other.id for other in served if other.folder == one.folder]
         newest = max((other for other in served if other.folder == one.folder), key=lambda other: other.report.since)
         doubt = self._is_in_doubt((folder, one.folder), threads, len(free))
-        return one._replace(pid=free[0] if len(free) == 1 and one is newest else 0, maybe_left=doubt)
+        is_known = (len(free) == 1 and one is newest) or (free and len(threads) == 1 and _resumes(free, one.id))
+        return one._replace(pid=min(free) if is_known else 0, maybe_left=doubt)
 
     # -- the folders -------------------------------------------------------------------------------------------------
 
@@ -276,6 +277,11 @@ class Machine:
         if table is None or said.get("HOME") != paths.home_folder(self._environ):
             return None
         return table.key, os.path.realpath(os.path.join(processes.folder_of(pid), table.folder_in(said)))
+
+
+def _resumes(clients: list[int], thread: str) -> bool:
+    """Tell whether all clients, or all but the one that began it, were started to show this thread."""
+    return sum(thread not in processes.words_of(pid) for pid in clients) <= 1
 
 
 def _with_words(served: Session, logged: Session | None) -> Session:
