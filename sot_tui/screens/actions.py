@@ -90,7 +90,7 @@ TABLE = (
         "open",
         ("enter",),
         "type",
-        "Type in its terminal, or go to its tmux pane. Else open its messages. With ticks, submit them.",
+        "Type in its terminal, go to its tmux pane, or open its messages. Submits ticks.",
     ),
     Action(
         Where.NAV,

@@ -103,7 +103,7 @@ class OwnWords(Dialog[bool]):
         text = self.piece("own-text", Input).value.strip()
         if not self._is_sending:
             self.app.run_worker(self._keep_draft(text), exit_on_error=False)
-        self.dismiss()
+        self.dismiss(result=False)
 
     async def _keep_draft(self, text: str, error: str = "") -> None:
         drafts, about = self.desk.drafts, f"Answer for {self._line.name}"

@@ -6,7 +6,6 @@ by itself. An answer that outlasts the request is confirmed first. Afterwards th
 
 from __future__ import annotations
 
-from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -147,7 +146,7 @@ class Answerer:
     def _start(self, question: Question | None, key: str) -> None:
         line = self._selection.require()
         self._in_flight.add(line.one.handle)
-        self._screen.run_worker(partial(self._answer, line, question, key), group="answer", exit_on_error=False)
+        self._screen.run_worker(self._answer(line, question, key), group="answer", exit_on_error=False)
 
     async def _answer(self, line: Line, question: Question | None, key: str) -> None:
         """Without a key, the question opens on the full screen and the user chooses there."""
@@ -188,7 +187,7 @@ class Answerer:
 
         desk = self._desk
         if answer.effect == WORDS and question.request:
-            return bool(await self._screen.wait_for(OwnWords(desk, line, question, question.request)))
+            return await self._screen.wait_for(OwnWords(desk, line, question, question.request))
         if answer.warning and not await self._confirm(line, question, answer):
             return False
         keys = desk.ticks.of(question) if answer.key == SUBMIT_KEY else (answer.key,)
@@ -201,9 +200,11 @@ class Answerer:
 
         desk, opened_at = self._desk, monotonic()
         if answer.effect == CHANGE_MODE:
-            title, effect, verb = f"Change the mode of {line.name}?", "It may act without asking you.", "Change mode"
+            title, verb = f"Change the mode of {line.name}?", "Change mode"
+            effect = "The mode decides what it may do without asking you."
         else:
-            title, effect, verb = f"Give {line.name} lasting rights?", "It will not ask you for this again.", "Allow"
+            title, verb = f"Give {line.name} lasting rights?", "Allow"
+            effect = "This answer also covers later requests."
         about = question.request.title if question.request else wording.summary(desk.fleet, line, desk.now())
         facts = (("Request", about), ("Answer", " ".join(answer.label.split())), ("Effect", effect))
         if not await self._screen.wait_for(Confirm(desk, title, facts, verb)):

@@ -155,6 +155,7 @@ def key_hints(question: Question | None, next_step: str = "", *, can_submit: boo
     """Return the answer keys for the key line. `next_step` says what a number does while it cannot answer yet."""
     if question is not None and not question.answers:
         return []
+    groups: list[tuple[tuple[str, ...], str]]
     if question is None or next_step:
         groups = [(("1",), next_step)]
     elif question.answer(SUBMIT_KEY):

@@ -91,6 +91,8 @@ class Pane(Horizontal):
         self._further_requests = 0
         self._keys_by_row: dict[int, str] = {}
         """The options of the agent's own dialog, by their row in the window."""
+        self._terminal_rows: int | None = None
+        """The terminal's greatest height, which keeps our answers directly below those of its own dialog."""
         self.asked = Asked()
         self.asked_at = 0.0
         """Since when it is shown so, by the monotonic clock."""
@@ -185,8 +187,10 @@ class Pane(Horizontal):
             return
         fleet, now, line, view = self._desk.fleet, self._desk.now(), self._line, self.view
         width = max(20, self._words["card"].size.width)
-        option_rows = self._keys_by_row
+        option_rows, terminal_rows = self._keys_by_row, self._terminal_rows
         asked, marked = self._show_question(line, width)
+        if self._terminal_rows != terminal_rows:
+            view.styles.max_height = self._terminal_rows
         if self._keys_by_row != option_rows:
             self.request_view.moved_at = monotonic()
         known = self._instead
@@ -244,7 +248,7 @@ class Pane(Horizontal):
         """Show a line's question. Return it, and the rows of the window that it takes."""
         fleet, now, view, entered = self._desk.fleet, self._desk.now(), self.view, self.has_class("entered")
         held, found = self._questions(line)
-        self._keys_by_row = {}
+        self._keys_by_row, self._terminal_rows = {}, None
         if line and self.shows_conversation:
             return self._ask_below_conversation(line, held, width)
         self.conversation.display = False
@@ -273,8 +277,8 @@ class Pane(Horizontal):
             view.display = self._leaves_room(asked, width)
             view.end_at(found.rows.start)
             return self._present(asked, width)
-        is_taller = view.screen_shown is not None and view.screen_shown.lines > room
-        view.end_at(found.rows.stop if is_taller else None)
+        view.end_at(found.rows.stop)
+        self._terminal_rows = found.rows.stop
         self.request_view.present_footer(footer)
         shown = view.lines_of(found.rows, found.columns)
         if shown:

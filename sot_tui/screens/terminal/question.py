@@ -55,7 +55,7 @@ def on_screen(screen: Screen) -> OnScreen | None:
     )
 
 
-def _locate(lines: tuple[str, ...], texts: list[str]) -> dict[int, int]:
+def _locate(lines: tuple[str, ...], texts: tuple[str, ...]) -> dict[int, int]:
     """Return the screen row of each non-empty line, searching from the bottom. Empty unless all are found."""
     row_of_line: dict[int, int] = {}
     above = len(texts)
