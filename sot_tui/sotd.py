@@ -52,7 +52,7 @@ Run the daemon in this terminal until Ctrl-C or SIGTERM. Your agents keep runnin
 Usage: sotd run [--socket PATH] [--while-rows] [--replace]
 
   --socket PATH    listen on this absolute path (default: $SOT_SOCKET, or what sotd session-socket-path prints)
-  --while-rows     exit a minute after the last agent and the last dashboard have closed
+  --while-rows     exit a minute after the last agent and the last dashboard have closed, unless you are away
   --replace        take over from a daemon of an older version
 """,
     "stop": """\

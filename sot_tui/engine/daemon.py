@@ -24,7 +24,7 @@ from sot_tui.engine.client import ReadEvents
 from sot_tui.engine.control import listener
 from sot_tui.engine.duties import until, until_any
 from sot_tui.engine.executors import Executor
-from sot_tui.engine.hand_over import running_rows
+from sot_tui.engine.hand_over import needs_daemon
 from sot_tui.engine.hosting import Hosting
 from sot_tui.engine.service import Engine
 from sot_tui.engine.upkeep.restart import END_SECS
@@ -137,12 +137,12 @@ async def _until_lost(hosting: Hosting, told: asyncio.Event) -> None:
 
 
 async def until_needless(engine: Engine, told: asyncio.Event, needless_secs: float = NEEDLESS_SECS) -> None:
-    """Give the word to end once no row has run and no window was open for so many seconds."""
+    """Give the word to end once no row has run, no window was open and the user was not away for so many seconds."""
     clock = asyncio.get_running_loop().time
     last = clock()
     while clock() - last < needless_secs:
         await asyncio.sleep(needless_secs / 10)
-        if engine.windows or running_rows(engine.fleet):
+        if engine.windows or needs_daemon(engine.fleet):
             last = clock()
     told.set()
 

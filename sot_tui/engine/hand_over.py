@@ -37,6 +37,11 @@ def running_rows(fleet: Fleet) -> int:
     return sum(row.phase in GOES_ON for row in fleet.rows.values())
 
 
+def needs_daemon(fleet: Fleet) -> bool:
+    """Tell whether an engine is needed without a window: for running agents, or for pushes while the user is away."""
+    return fleet.away or running_rows(fleet) > 0
+
+
 def _run_on(rows: int) -> str:
     return (
         f"Your {rows} agents keep running"
@@ -58,11 +63,15 @@ class Leaving:
         """What a person is told when the terminal is given back; empty when there is nothing to tell."""
 
     async def begin(self, fleet: Fleet, on_leave: str) -> None:
-        """Start the daemon if one is to go on: by the setting `rows`, when a row runs."""
+        """Start the daemon if one is to go on: by the setting `rows`, when a row runs or the user is away."""
         running = running_rows(fleet)
-        self._rows = _run_on(running)
-        if on_leave == "never" or (on_leave == "rows" and not running):
-            if running:
+        self._rows = "Away mode stays on" if fleet.away and not running else _run_on(running)
+        if on_leave == "never" or (on_leave == "rows" and not needs_daemon(fleet)):
+            if fleet.away:
+                self.sentence = (
+                    f'{self._rows}, but on_leave is "never": no push has buttons until you open sot-tui again'
+                )
+            elif running:
                 self.sentence = f"{self._rows}, but new messages wake nobody until you open sot-tui again"
             return
         await self._blocking(partial(self._start, () if on_leave == "always" else ("--while-rows",)))
