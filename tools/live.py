@@ -2,6 +2,7 @@
 
 `python tools/live.py` takes the newest of each agent; `--pinned` takes the known versions of the two whose hooks we
 install, and runs the quick half. Other words go to pytest. Without npm, the agents on the search path are used.
+The ntfy server comes from conda-forge, where micromamba is installed.
 """
 
 from __future__ import annotations
@@ -30,6 +31,8 @@ KNOWN = {
 }
 """The versions with which the tests last passed."""
 NODE = 22
+NTFY_PACKAGE = "ntfy>=2.16"
+"""The first version with sequence ids."""
 
 
 def main(words: list[str]) -> int:
@@ -46,6 +49,7 @@ def main(words: list[str]) -> int:
         )
     else:
         print("npm is not here, so no agent was installed")
+    _install_ntfy()
     os.environ["PATH"] = f"{folder}/node_modules/.bin:{os.environ['PATH']}"
     for table in tables:
         version, known = _version(table.program), KNOWN[table.key]
@@ -60,6 +64,17 @@ def main(words: list[str]) -> int:
     more = [word for word in words if word != "--pinned"]
     command = [sys.executable, "-m", "pytest", "-n", "2", "-m", "quick" if pinned else "live", "tests/live", *more]
     return subprocess.run(command, check=False).returncode
+
+
+def _install_ntfy() -> None:
+    """Put ntfy's server on the search path, from conda-forge if it is not there yet."""
+    folder = Path(sys.prefix, "ntfy")
+    if not shutil.which("ntfy") and not (folder / "bin/ntfy").exists() and shutil.which("micromamba"):
+        command = ["micromamba", "create", "--quiet", "--yes", "--prefix", str(folder), "--override-channels"]
+        subprocess.run([*command, "--channel", "conda-forge", NTFY_PACKAGE], check=False)
+    os.environ["PATH"] += f":{folder}/bin"
+    if not shutil.which("ntfy"):
+        print("ntfy: NOT INSTALLED, so not tested; with micromamba it comes from conda-forge", flush=True)
 
 
 def _remove_older_packages(folder: Path, tables: list[Table]) -> None:

@@ -50,7 +50,13 @@ quiet_hours = "22:00-07:00"
 
 This page is made by `make docs` from the table in `sot_tui/base/config.py`.
 """
-_TYPES = {Kind.TEXT: "text", Kind.SWITCH: "`true` or `false`", Kind.SECONDS: "seconds", Kind.HOURS: "hours"}
+_TYPES = {
+    Kind.TEXT: "text",
+    Kind.SWITCH: "`true` or `false`",
+    Kind.SECONDS: "seconds",
+    Kind.HOURS: "hours",
+    Kind.LINES: "list of texts",
+}
 
 
 _KEYS_HEAD = """\

@@ -56,6 +56,7 @@ class Kind(Enum):
     SECONDS = f"a number of seconds from 1 to {SECS_LIMIT}"
     CHOICE = "one of its words"
     HOURS = "a span of hours like 22:00-07:00, or empty"
+    LINES = "a list of one-line texts in quotes"
 
 
 class Key(NamedTuple):
@@ -131,8 +132,8 @@ KEYS = (
         "on_leave",
         Kind.CHOICE,
         "rows",
-        "Whether a background daemon takes over when you close the last dashboard: `rows` (if agents are running), "
-        "`always`, or `never`.",
+        "Whether a background daemon takes over when you close the last dashboard: `rows` (if agents are running "
+        "or you are away), `always`, or `never`.",
         words=("rows", "always", "never"),
     ),
     Key(
@@ -166,6 +167,13 @@ KEYS = (
     ),
     Key("bell", Kind.SWITCH, False, "Ring the terminal bell when an agent needs you."),
     Key("quiet_blocked", Kind.SWITCH, False, "Send pushes that need an answer even during quiet hours."),
+    Key(
+        "phone_allow",
+        Kind.LINES,
+        "",
+        'More commands that one tap on a push may allow, such as `["just test", "git add *"]`. A final `*` stands '
+        "for any further arguments.",
+    ),
     *(Key(name, Kind.TEXT, "", f"A shell command to run when {what}.") for name, what in ON_CHANGE.items()),
     Key("command_secs", Kind.SECONDS, 30, "Seconds after which a command like `on_done` is stopped."),
 )
@@ -194,6 +202,10 @@ class Config(NamedTuple):
     def of(self, name: str) -> str:
         """Return a setting that is a text."""
         return str(self.values[name])
+
+    def lines(self, name: str) -> list[str]:
+        """Return a setting that is a list of texts."""
+        return self.of(name).splitlines()
 
     def switch(self, name: str) -> bool:
         """Return a setting that is true or false."""
@@ -238,7 +250,9 @@ def _unless_in_file(key: Key, environ: Mapping[str, str]) -> tuple[str | bool | 
 def _fitting(key: Key, value: object) -> str | bool | float | None:
     """Return a value of the file if it fits the key; `true` is no number, whatever Python says."""
     kind = key.kind
-    if kind is Kind.TEXT:
+    if kind is Kind.LINES and isinstance(value, list) and all(isinstance(it, str) and it.isprintable() for it in value):
+        value = "\n".join(value)
+    if kind in {Kind.TEXT, Kind.LINES}:
         return (_theme(value) if key.name == "theme" else value) if isinstance(value, str) else None
     if kind is Kind.CHOICE:
         word = "off" if typed_values.truth(value) is False else str(value).strip().lower()

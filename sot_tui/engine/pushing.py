@@ -189,17 +189,21 @@ class Pusher:
         """Tell whether quiet hours hold needs back now; it reads the settings."""
         return self._gate.holds(BLOCKED)
 
-    async def send_now(self, about: str, notice: Notice, actions: str) -> bool:
+    async def send_now(self, about: str, notice: Notice, actions: str, sequence: str = "") -> bool:
         """Send a push that the budget has allowed. The log gets neither its buttons nor the command in its body."""
         agreed = self.switch
 
         def send() -> bool:
             is_on = agreed == switch.read(self._home, self._environ, self.sender.target)
-            sent = self.sender.send(notice, actions) if is_on else decision_log.Sent(delivered=False)
+            sent = self.sender.send(notice, actions, sequence) if is_on else decision_log.Sent(delivered=False)
             decision_log.append_own(self._home, self._base, about, notice._replace(body=""), sent)
             return sent.delivered
 
         return await self._works.run(send)
+
+    async def remove(self, sequence: str) -> bool:
+        """Take a push off the phone, if the budget has room. Return False if that is to be tried again."""
+        return await self._works.run(lambda: self.budget.spend(need=False) and self.sender.remove(sequence))
 
     # -- our own events, and the end of quiet hours --------------------------------------------------------------------
 

@@ -26,10 +26,14 @@ ROTATE_BYTES = 5 * 1024 * 1024
 
 NOT_SENT = " (send failed)"
 """Ends the reason of a push that the topic did not take."""
+BEFORE_CAUSE = "; cause: "
+"""Stands before the cause of such a failure, where that is known."""
 HELD_BACK = " (held back: quiet hours)"
 """Ends the reason of a push that waits for the end of the quiet hours, in a digest."""
 OVER_LIMIT = " (held back: the server's limit)"
 """The same for one that gives way to needs."""
+NOT_AUTHORISED = "not authorised"
+_REFUSALS = {401: NOT_AUTHORISED, 403: NOT_AUTHORISED, 407: "not authorised by the proxy"}
 REHEARSAL = "dry run"
 """Why nobody composed a text that nobody was to get; a completion's category alone, for no other is composed."""
 DRY_RUN = "dry_run"
@@ -49,11 +53,26 @@ class Sent(NamedTuple):
     """Whether nothing was tried, because the server had asked for patience."""
     postponed: str = ""
     """`HELD_BACK` or `OVER_LIMIT` if the push was kept for a digest."""
+    tls_fault: str = ""
+    """What was wrong with the server's certificate or the handshake, in fixed words."""
+
+    @property
+    def cause(self) -> str:
+        """The category of a failure that only the user can fix; empty for any other."""
+        return self.tls_fault or _REFUSALS.get(self.status, "")
+
+    @property
+    def failure(self) -> str:
+        """Why the push was not delivered, for the user."""
+        answer = f"the server answered {self.status}" if self.status else ""
+        return ", ".join(filter(None, (answer, self.cause))) or "no answer"
 
     @property
     def log_suffix(self) -> str:
         """The end of the reason in the log."""
-        return "" if self.delivered else self.postponed or NOT_SENT
+        if self.delivered or self.postponed:
+            return self.postponed
+        return f"{BEFORE_CAUSE}{self.cause}{NOT_SENT}" if self.cause else NOT_SENT
 
 
 class Entry(NamedTuple):

@@ -43,6 +43,11 @@ class Last(NamedTuple):
     """`sent`, `not delivered` or `held back`."""
     reason: str
 
+    @property
+    def cause(self) -> str:
+        """Why it was not delivered, if the log names that."""
+        return self.reason.partition(decision_log.BEFORE_CAUSE)[2]
+
 
 class Standing(NamedTuple):
     """How the notifier stands."""

@@ -1,23 +1,24 @@
 """One push to a topic by HTTP, bounded in everything: attempts, time, and what is said of a failure.
 
 Retries are limited (NFA-08). A transport error or a server's own fault is tried once more; any other refusal fails at
-once. No redirect is followed, so a token goes to no one else. The answer is a fixed word: neither the address nor an
-error's text, which may hold it, ever leaves this module.
+once. No redirect is followed, so a token goes to no one else. A failure is named in fixed words: neither the address
+nor an error's text, which may hold it, ever leaves this module.
 """
 
 from __future__ import annotations
 
 import http.client
 import os
+import ssl
 from base64 import b64encode
 from contextlib import suppress
 from threading import Lock, Thread
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import SplitResult, unquote, urlsplit
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.notify.decide import BLOCKED, DONE, WARNING
-from sot_tui.notify.decision_log import Sent
+from sot_tui.notify.decision_log import NOT_AUTHORISED, Sent
 from sot_tui.notify.proxies import proxy_for
 from sot_tui.notify.rate_limit import Pause, PauseFile
 
@@ -43,6 +44,25 @@ _OTHER_TAG = "white_check_mark"
 _SUCCESS_BELOW = 300
 _TOO_MANY = 429
 _FAULT_FROM = 500
+_TRANSIENT = frozenset({0, _TOO_MANY, 500, 502, 503, 504})
+UNTRUSTED = "the server's certificate is not trusted"
+_NEXT_STEPS = {
+    UNTRUSTED: "set SSL_CERT_FILE to a file with the certificate of its authority",
+    NOT_AUTHORISED: "check STEWARD_NTFY_TOKEN, and that its account may use the topic",
+}
+_TLS_FAULTS = {
+    10: "the server's certificate has expired",
+    62: "the server's certificate is for another name",
+    64: "the server's certificate is for another name",
+}
+"""By OpenSSL's verification code."""
+
+
+class _Request(NamedTuple):
+    method: str
+    headers: list[tuple[str, str]]
+    body: bytes = b""
+    below_topic: str = ""
 
 
 class Sender:
@@ -67,16 +87,26 @@ class Sender:
             if target != self.target:
                 self.target, self._shared, self._pause = target, PauseFile(home, base, target), Pause()
 
-    def send(self, notice: Notice, actions: str = "") -> Sent:
+    def send(self, notice: Notice, actions: str = "", sequence: str = "") -> Sent:
         """Send one push and return what came of it; it never raises and takes at most 11 seconds."""
+        headers = _headers(notice, self._host)
+        headers += [(name, value) for name, value in (("Actions", actions), ("X-Sequence-ID", sequence)) if value]
+        body = notice.body.encode(errors="replace")[:BODY_BYTES].decode(errors="ignore").encode()
         deadline = self._clock.monotonic() + TOTAL_SECS
         if not self._wait_for_patience(deadline):
             return Sent(delivered=False, status=_TOO_MANY, held=True)
-        status = self._attempt(notice, actions, deadline)
-        if (status == 0 or status >= _FAULT_FROM) and self._clock.monotonic() + RETRY_SECS < deadline:
+        sent = self._attempt(_Request("POST", headers, body), deadline)
+        if (sent.status == 0 or sent.status >= _FAULT_FROM) and self._clock.monotonic() + RETRY_SECS < deadline:
             self._clock.sleep(RETRY_SECS)
-            status = self._attempt(notice, actions, deadline)
-        return Sent(0 < status < _SUCCESS_BELOW, status)
+            sent = self._attempt(_Request("POST", headers, body), deadline)
+        return sent
+
+    def remove(self, sequence: str) -> bool:
+        """Ask the server, once, to take a push off the phones. Return False if that is worth trying again."""
+        if self.pause().left(self._clock.now()):
+            return False
+        request = _Request("DELETE", [], below_topic=f"/{sequence}")
+        return self._attempt(request, self._clock.monotonic() + ATTEMPT_SECS).status not in _TRANSIENT
 
     def pause(self) -> Pause:
         """Return the newest pause that this process or another has recorded."""
@@ -102,26 +132,25 @@ class Sender:
             if self._shared and self._shared.write(self._pause):
                 self._pause = Pause()  # from here on the file decides
 
-    def _attempt(self, notice: Notice, actions: str, deadline: float) -> int:
-        """Return the status of one attempt, 0 when there was none within its time."""
-        attempt = _Attempt(self.target, notice, self._host, actions)
+    def _attempt(self, request: _Request, deadline: float) -> Sent:
+        attempt = _Attempt(self.target, request)
         attempt.start()
         attempt.join(min(ATTEMPT_SECS, max(0.0, deadline - self._clock.monotonic())))
         attempt.give_up()
         self._record(attempt.status, attempt.retry_after)
-        return attempt.status
+        return Sent(0 < attempt.status < _SUCCESS_BELOW, attempt.status, tls_fault=attempt.tls_fault)
 
 
 class _Attempt(Thread):
     """One request in a thread of its own: nothing else bounds the look-up of a name, or a server that drips."""
 
-    def __init__(self, target: Target, notice: Notice, host: str, actions: str) -> None:
+    def __init__(self, target: Target, request: _Request) -> None:
         super().__init__(name="ntfy", daemon=True)
-        self._target, self._notice, self._host, self._actions = target, notice, host, actions
+        self._target, self._request = target, request
         self._connection: http.client.HTTPConnection | None = None
         self._given_up = False
         self.status = 0
-        self.retry_after = ""
+        self.retry_after = self.tls_fault = ""
 
     def give_up(self) -> None:
         """Send nothing any more, and hear nothing."""
@@ -134,23 +163,21 @@ class _Attempt(Thread):
     def run(self) -> None:
         """Make the request; whatever goes wrong leaves the status at 0."""
         try:
-            self._request()
-        except (OSError, ValueError, http.client.HTTPException):
-            return  # the text of an error may hold the address
+            self._exchange()
+        except (OSError, ValueError, http.client.HTTPException) as error:
+            self.tls_fault = tls_fault(error)
         finally:
             if self._connection is not None:
                 self._connection.close()
 
-    def _request(self) -> None:
-        connection, path, logins = route(self._target)
+    def _exchange(self) -> None:
+        method, headers, body, below_topic = self._request
+        connection, path, logins = route(self._target, below_topic)
         self._connection = connection
-        headers = [*_headers(self._notice, self._host), *logins.items()]
-        headers += [("Actions", self._actions)] if self._actions else []
         connection.connect()
-        body = self._notice.body.encode()[:BODY_BYTES].decode(errors="ignore").encode()
-        connection.putrequest("POST", path)
+        connection.putrequest(method, path)
         connection.putheader("Content-Length", str(len(body)))
-        for name, value in headers:
+        for name, value in (*headers, *logins.items()):
             # As bytes: a string would be written in Latin-1.
             connection.putheader(name, value.encode("utf-8"))
         if self._given_up:
@@ -162,7 +189,7 @@ class _Attempt(Thread):
             self.status = answer.status
 
 
-def route(target: Target) -> tuple[http.client.HTTPConnection, str, dict[str, str]]:
+def route(target: Target, below_topic: str = "") -> tuple[http.client.HTTPConnection, str, dict[str, str]]:
     """Return a connection that is not open yet, the path to ask for, and the login headers; raises ValueError."""
     parts, headers = urlsplit(target.url), login(target)
     kinds = {"http": http.client.HTTPConnection, "https": http.client.HTTPSConnection}
@@ -171,7 +198,8 @@ def route(target: Target) -> tuple[http.client.HTTPConnection, str, dict[str, st
     proxy = proxy_for(parts, os.environ)
     host, port = (proxy.hostname or "", proxy.port or 80) if proxy else (parts.hostname, parts.port)
     connection = kinds[parts.scheme](host, port, timeout=ATTEMPT_SECS)
-    path = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
+    path = parts.path.rstrip("/") + below_topic if below_topic else parts.path or "/"
+    path += f"?{parts.query}" if parts.query else ""
     at_proxy = {"Proxy-Authorization": _basic(proxy)} if proxy and proxy.username is not None else {}
     if proxy and parts.scheme == "https":
         connection.set_tunnel(parts.hostname, parts.port or 443, at_proxy)
@@ -189,9 +217,17 @@ def login(target: Target) -> dict[str, str]:
     return {} if parts.username is None else {"Authorization": _basic(parts)}
 
 
-def said(status: int) -> str:
-    """Return a status in words."""
-    return f"the server answered {status}" if status else "no answer"
+def tls_fault(error: Exception) -> str:
+    """Name an error of TLS in fixed words, since its own text may hold the address; empty for any other error."""
+    if isinstance(error, ssl.SSLCertVerificationError):
+        return _TLS_FAULTS.get(error.verify_code, UNTRUSTED)
+    return "the TLS handshake failed" if type(error) is ssl.SSLError else ""
+
+
+def explain(sent: Sent) -> str:
+    """Return why a request failed, with the next step where one is known."""
+    step = _NEXT_STEPS.get(sent.cause)
+    return f"{sent.failure}; {step}" if step else sent.failure
 
 
 def _headers(notice: Notice, host: str) -> list[tuple[str, str]]:

@@ -203,7 +203,7 @@ def _test(home: Home) -> int:
     if sent.delivered:
         say(f"delivered: the server answered {sent.status}\n")
         return Exit.OK
-    tell(f"sot-tui notify: not delivered: {sender.said(sent.status)}")
+    tell(f"sot-tui notify: not delivered: {sender.explain(sent)}")
     if limited:
         tell(f"sot-tui notify: {limited}")
     return Exit.FAILED

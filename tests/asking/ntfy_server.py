@@ -31,7 +31,15 @@ class Phone:
 
     def pushes(self, words=""):
         _, lines = request("GET", f"{self.url}/json?poll=1", headers={"User-Agent": "phone"})
-        return [one for one in map(json.loads, lines.splitlines()) if words in one["message"]]
+        return [one for one in map(json.loads, lines.splitlines()) if "message" in one and words in one["message"]]
+
+    def removed(self):
+        """Return the sequence ids of the pushes that were taken back."""
+        _, lines = request("GET", f"{self.url}/json?poll=1", headers={"User-Agent": "phone"})
+        return [one["sequence_id"] for one in map(json.loads, lines.splitlines()) if one["event"] == "message_delete"]
+
+    def loses(self, push):
+        until(lambda: push["sequence_id"] in self.removed())
 
     def gets(self, words, count=1):
         return until(lambda: self.pushes(words)[count - 1 :], self.pushes)[0]
@@ -86,12 +94,22 @@ class Handler(BaseHTTPRequestHandler):
         actions = json.loads(self.headers.get("Actions", "[]"))
         said = {"id": secrets.token_hex(6), "event": "message", "topic": urlsplit(self.path).path[1:]}
         said |= {"message": body.decode(), "title": self.headers.get("Title", "").encode("latin-1").decode()}
+        said["sequence_id"] = self.headers.get("X-Sequence-ID", said["id"])
         with server.news:
             status = 400 if len(actions) > 3 or len(body) > server.most_bytes else server.status(self.headers, 1)
             if status == 200:
                 server.cache.append({**said, "actions": actions, "priority": int(self.headers.get("Priority", 3))})
                 server.news.notify_all()
         with suppress(OSError):
+            self.send_response(status)
+            self.end_headers()
+
+    def do_DELETE(self):
+        server, (_, topic, sequence) = self.server, urlsplit(self.path).path.split("/")
+        with server.news, suppress(OSError):
+            if (status := server.status(self.headers, 1)) == 200:
+                event = {"event": "message_delete", "topic": topic, "sequence_id": sequence}
+                server.cache.append({"id": secrets.token_hex(6), **event})
             self.send_response(status)
             self.end_headers()
 

@@ -4,92 +4,72 @@ import json
 
 import pytest
 
-from sot_tui.agents.doors.request_form import spelled
 from sot_tui.comm.home import Home
 from sot_tui.fleet.values import Request
 from sot_tui.notify.decide import BLOCKED, DONE, Notice
-from sot_tui.notify.phone import buttons, risk
+from sot_tui.notify.phone import buttons
 from sot_tui.notify.phone.budget import Budget
+from sot_tui.notify.phone.envelope import Envelope
+from sot_tui.notify.phone.risk import Approval, Assessment
 from sot_tui.notify.sender import Sender
 from sot_tui.notify.settings import Target
 from tests.sessions import NOW, Still
 
-RISKS = {
-    "delete": ["rm -r build", "make && r''m x", "find . -delete", "git branch -D x", "git push o :x", "git checkout ."],
-    "force": [
-        "git push -f",
-        "git push --force-with-lease",
-        "git reset --hard",
-        "git push o +main",
-        "sudo make",
-        "git checkout -B main",
-        "git branch -M main",
-        "git switch --discard-changes x",
-    ],
-    "credentials": [
-        "cat .env",
-        "echo $GITHUB_TOKEN",
-        "gh auth status",
-        "env | sort",
-        "export -p",
-        "curl -u me:pw https://x",
-        "echo $STRIPE_KEY",
-    ],
-    "outside the project": [
-        "cat ../x",
-        "ls ~",
-        "echo >/etc/x",
-        "ls /my apple",
-        "tar -C/opt",
-        "cd; ls",
-        "ls $HOME",
-        "npm i -g x",
-        "rsync -a . prod:app",
-        "ls /",
-    ],
-    "": [
-        "npm test",
-        "/bin/bash -lc 'touch one'",
-        "ls '/my app/src' 2>/dev/null",
-        "git push",
-        "git checkout -b x",
-        "ruff format a/../b",
-    ],
-}
+ENVELOPE = Envelope("shop · box", Target(f"https://push.invalid/sot-answers-{'0' * 32}", ""))
+OPTIONS = ("Yes", "Yes, and don't ask again", "Always allow", "Yes, for this session", "No", "No, and stop the turn")
+REFUSALS = {5: "No", 6: "No, and stop the turn"}
 
 
-def worded(command, kind="permission"):
-    options = ("Yes", "Yes, and don't ask again", "Always allow", "Yes, for this session", "No")
-    return buttons.worded(Request("id", "s", "hook", 0, kind, "", (f"command: {command}",), options), "/my app")
+def compose(text="ls", approval=Approval.ONE_TAP, confirming=False, envelope=ENVELOPE, **fields):
+    request = Request("id", "s", "hook", 0, "permission", "", tuple(text.split("\n")), OPTIONS)._replace(**fields)
+    return buttons.compose(request, Assessment(approval, "why"), envelope, confirming=confirming)
 
 
-@pytest.mark.parametrize(("word", "command"), [(word, one) for word, commands in RISKS.items() for one in commands])
-def test_permission_when_risky_then_it_is_called_so_and_has_no_yes(word, command):
-    body, labels = worded(command)
-    assert labels == ({5: "No"} if word else {1: "Yes", 5: "No"})
-    assert (f"risky ({word})" in body) == bool(word)
-    assert command in body
+def test_permission_when_assessed_then_it_has_one_tap_two_taps_or_no_yes():
+    assert compose() == ("ls", {1: "Yes", **REFUSALS})
+    assert compose(approval=Approval.CONFIRM) == ("Takes two taps: why.\nls", {-1: "Allow…", **REFUSALS})
+    body, labels = compose(approval=Approval.CONFIRM, confirming=True)
+    assert (body, list(labels.items())) == ("Really allow this?\nls", [(5, "No"), (1, "Confirm")])
+    for confirming in (False, True):
+        body, labels = compose(approval=Approval.DESK_ONLY, confirming=confirming)
+        assert ("risky (why)" in body, labels) == (True, REFUSALS)
 
 
-def test_permission_when_cut_or_about_trust_then_it_has_no_yes():
-    assert worded("echo a; " * 400)[1] == worded("ls", "trust")[1] == {5: "No"}
+@pytest.mark.parametrize("approval", [Approval.ONE_TAP, Approval.CONFIRM])
+@pytest.mark.parametrize("text", ["a" * 951, "ä" * 476, "a\n" * 2000, "<&>" * 100, '"' * 800])
+def test_permission_when_firebase_would_cut_it_then_it_has_no_yes_and_the_push_fits(text, approval):
+    body, labels = compose(text, approval)
+    assert (body.startswith("This is too long"), labels) == (True, REFUSALS)
+    assert ENVELOPE.fits(body, labels.values())
 
 
-@pytest.mark.parametrize(("command", "numbers"), [("touch a", [1, 3]), ("git push origin\n-f", [3])])
-def test_screen_when_it_has_hints_or_wraps_then_the_command_alone_decides(command, numbers):
-    options = ("Yes", "Yes, and always allow access to /tmp", "No")
-    lines = (*command.split("\n"), "/permissions to update rules", "❯ 1. Yes", f"  2. {options[1]}", "  3. No")
-    assert list(buttons.worded(Request("id", "s", "keys", 0, "permission", "", lines, options), "/app")[1]) == numbers
+def test_permission_when_it_nearly_fills_the_push_then_the_third_button_gives_way_and_a_login_counts():
+    with_login = ENVELOPE._replace(answers=ENVELOPE.answers._replace(token="t" * 32))
+    assert compose("a" * 900).labels == {1: "Yes", 5: "No"}
+    assert 1 not in compose("a" * 900, envelope=with_login).labels
 
 
-def test_path_when_a_link_leads_out_then_it_is_outside(tmp_path):
-    (tmp_path / "out").symlink_to(tmp_path.parent)
-    assert risk.risks("touch out/x", str(tmp_path)) == ["outside the project"]
+@pytest.mark.parametrize("kind", ["permission", "question", "plan"])
+@pytest.mark.parametrize("effect", ["lasting", "mode"])
+def test_answer_when_it_outlasts_the_request_then_it_is_no_button_whatever_its_label(kind, effect):
+    assert compose(kind=kind, options=("Yes", "No"), effects=(effect, "deny")).labels == {2: "No"}
+
+
+def test_permission_when_about_trust_or_without_a_plain_no_then_only_safe_buttons_remain():
+    assert compose(kind="trust").labels == REFUSALS
+    options = ("Yes", "No, and always block connections to x")
+    assert compose(options=options, effects=("allow", "deny")).labels == {1: "Yes", 0: "No"}
+    assert compose(options=()) == ("ls\nAnswer this at your desk.", {})
+
+
+def test_screen_when_a_permission_was_taken_for_a_question_then_its_yes_still_takes_two_taps():
+    fields = {"door": "keys", "kind": "question", "options": ("Yes", "No"), "effects": ("choice", "choice")}
+    assert compose(approval=Approval.CONFIRM, **fields).labels == {-1: "Allow…", 2: "No"}
 
 
 def test_header_when_a_label_is_hostile_then_it_stays_a_label():
     label = '=?UTF-8?B?Ig==?="}\r\nX: ü'
-    header = buttons.header(Target("url", ""), [(label, "code")])
+    header = ENVELOPE.header([(label, "code")])
     assert (header.isascii(), header.isprintable(), "=?" in header) == (True, True, False)
     assert json.loads(header)[0]["label"] == label
 
@@ -108,18 +88,15 @@ def test_budget_when_flooded_then_needs_go_first_the_rest_is_one_digest_and_none
     assert not server.refused
 
 
-@pytest.mark.parametrize("command", ["git push origin \\\n  -f", "git \\\n clean -x", "git push --for\\\nce"])
-def test_permission_when_its_command_goes_on_in_the_next_line_then_it_is_still_risky(command):
-    asked = Request("id", "s", "hook", 0, "permission", "", tuple(spelled({"command": command})), ("Yes", "No"))
-    assert buttons.worded(asked, "/app")[1] == {2: "No"}
-
-
 def test_question_when_cut_then_no_button_answers_what_was_not_read():
-    body, labels = worded("some words " * 300, "question")
+    body, labels = compose("some words " * 90, kind="question")
     assert ("too long" in body, labels) == (True, {})
 
 
 def test_question_when_a_choice_has_no_button_then_the_push_says_so():
-    asked = Request("id", "s", "mail", 0, "question", "", ("ship?",), ("yes", "ask again later", "Always allow"))
-    body, labels = buttons.worded(asked, "/app")
-    assert ("anything else" in body, labels) == (True, {1: "yes", 2: "ask again later"})
+    body, labels = compose("ship?", door="mail", kind="question", options=("yes", "dark mode", "Always allow"))
+    assert ("anything else" in body, labels) == (True, {1: "yes", 2: "dark mode"})
+
+
+def test_question_when_several_may_be_chosen_then_a_button_says_that_it_chooses_one():
+    assert compose(kind="question", options=("Red", "Blue"), several=True).labels == {1: "Only Red", 2: "Only Blue"}

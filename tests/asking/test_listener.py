@@ -12,7 +12,7 @@ from threading import Thread
 
 import pytest
 
-from sot_tui.notify.phone.listener import Listener, status_of
+from sot_tui.notify.phone.listener import Listener, probe
 from sot_tui.notify.settings import Target
 from tests.asking.ntfy_server import TOPIC, request
 from tests.machine import until
@@ -52,7 +52,7 @@ def test_listener_when_over_https_then_it_checks_hears_resumes_and_stops(server,
         topic = Target(f"https://{address}/{TOPIC}", "")
         listener = Listener(topic, lambda _, code: heard.append(code), str)
         try:
-            assert status_of(topic) == 0
+            assert probe(topic).failure == "the server's certificate is not trusted"
             monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "cert"))
             listener.start()
             for code in "ab":

@@ -2,21 +2,23 @@
 
 import json
 import os
-import shutil
-import socket
+import signal
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 import pytest
 
 from sot_tui.comm.home import home_here
 from sot_tui.notify import client, hook, settings
-from sot_tui.notify.phone import listener, switch
+from sot_tui.notify.phone import switch
 from sot_tui.notify.socket_lines import Frame
+from sot_tui.wire import daemon_lock
 from tests.asking.conftest import events, start
 from tests.asking.crew import COMMAND, Member
 from tests.asking.ntfy_server import TOKEN, TOPIC, Phone, labels
+from tests.doors.scripted import door_of
 from tests.doors.test_answers import DIALOG
 from tests.machine import until
 
@@ -28,7 +30,8 @@ def test_question_when_tapped_across_hang_up_and_restart_then_one_answer_and_no_
     asker = Member(machine.folder, "asker")
     first, second = asker.ask("@operator"), asker.ask("@operator", "which port?", ("80", "81", "82", "83"))
     branch, port = phone.gets("which branch?"), phone.gets("which port?")
-    assert (labels(branch), labels(port)) == (["main", "v2"], ["80", "81", "82"])
+    assert (labels(branch), labels(port)) == (["main", "v2"], ["80 (#2)", "81 (#2)", "82 (#2)"])
+    assert port["title"].startswith("#2 ")
     phone.tap(phone.gets("Whoever knows"), "Try it")
     phone.gets("Buttons work")
     server.hang_up()
@@ -62,7 +65,7 @@ def test_permission_when_its_hook_notifies_then_one_push_whose_button_fits_no_ot
     start(machine)
     machine.do("set_away", away=True)
     first, old = claude.ask(), phone.gets("make clean")
-    assert labels(old) == ["Yes", "No", "No, and stop the turn"]
+    assert labels(old) == ["Allow…", "No", "No, and stop the turn"]
     notifies(claude.id)
     until(lambda: "pushes this need" in events(machine))
     notifies("one-without-a-request")
@@ -70,11 +73,87 @@ def test_permission_when_its_hook_notifies_then_one_push_whose_button_fits_no_ot
     claude.becomes("busy")
     first.result()
     second, new = claude.ask(), phone.gets("make clean", 2)
-    phone.tap(old, "Yes")
+    phone.loses(old)
+    phone.tap(old, "Allow")
     phone.gets("Too late")
     phone.tap(new, "No")
     assert second.decision()["behavior"] == "deny"
     assert len(phone.pushes("plain")) == 1
+
+
+def run_request(claude, command):
+    """Open a dialog for a command in the project, and return its hook."""
+    until(door_of(claude.machine).exists)
+    claude.becomes("waiting")
+    return claude.hook("ask", tool_name="Bash", tool_input={"command": command}, cwd=str(claude.machine.project))
+
+
+def test_unknown_command_when_allowed_then_only_the_confirming_push_answers_even_after_a_restart(
+    machine, phone, claude
+):
+    start(machine)
+    machine.do("set_away", away=True)
+    hook, first = run_request(claude, "npm publish"), phone.gets("npm publish")
+    phone.tap(first, "Allow…")
+    second = phone.gets("Really allow")
+    assert labels(second) == ["No (#2)", "Confirm (#2)"]
+    phone.loses(first)
+    phone.tap(first, "Allow…")
+    phone.gets("already used")
+    assert not hook.is_over()
+    machine.stop()
+    phone.tap(second, "Confirm")
+    machine.start()
+    assert hook.decision()["behavior"] == "allow"
+    phone.loses(second)
+    assert len(phone.pushes("npm publish")) == 2
+
+
+def test_one_tap_when_the_own_list_has_changed_since_the_push_then_it_allows_nothing(machine, phone, claude):
+    config = machine.write("../config/sot/tui.toml", 'phone_allow = ["just test *"]')
+    start(machine)
+    machine.do("set_away", away=True)
+    hook, push = run_request(claude, "just test -v"), phone.gets("just test")
+    config.write_text("")
+    phone.tap(push, "Yes")
+    phone.gets("have changed since the push")
+    phone.tap(phone.gets("just test", 2), "Allow…")
+    confirming = phone.gets("Really allow")
+    assert not hook.is_over()
+    machine.run("answer", machine.asked()[0]["id"], "1")
+    phone.loses(confirming)
+
+
+def test_push_when_the_daemon_restarts_then_it_stays_until_its_question_is_answered(machine, phone):
+    start(machine)
+    asker = Member(machine.folder, "asker")
+    asker.ask("@operator")
+    waiting = phone.gets("which branch?")
+    name, settled = asker.ask("@operator", "which port?"), phone.gets("which port?")
+    machine.stop()
+    start(machine)
+    until(lambda: len(machine.ask("tui.needs")["needs"]) == 2)
+    machine.run("answer", name, "1")
+    phone.loses(settled)
+    assert waiting["sequence_id"] not in phone.removed()
+    assert len(phone.pushes("which")) == 2
+
+
+def test_dashboard_when_hung_up_while_away_then_a_daemon_keeps_pushing(machine, phone, open_dashboard):
+    terminal = open_dashboard()
+    until(lambda: "are on" in machine.run("notify", "answers") and door_of(machine).exists())
+    machine.run("away")
+    terminal.shows("away")
+    window = int(daemon_lock.last_holder(home_here(), os.environ).pid)
+    os.kill(window, signal.SIGHUP)
+    until(lambda: daemon_lock.last_holder(home_here(), os.environ).what == "daemon")
+    try:
+        until(lambda: "nothing listens" not in subprocess.getoutput(f"{COMMAND} notify answers"))
+        until(lambda: machine.ask("tui.person")["live"])
+        Member(machine.folder, "asker").ask("@operator")
+        assert labels(phone.gets("which branch?")) == ["main", "v2"]
+    finally:
+        subprocess.run([Path(COMMAND).with_name("sotd"), "stop"], check=True, capture_output=True)
 
 
 def test_keys_when_answers_are_forged_foreign_or_repeated_then_only_the_true_one_is_typed(machine, phone):
@@ -90,9 +169,9 @@ def test_keys_when_answers_are_forged_foreign_or_repeated_then_only_the_true_one
     name, code = machine.ask("tui.needs")["needs"][0]["id"], push["actions"][0]["body"]
     stored = next(iter(book["offers"][-1]["answers"]))
     for body in ("1", "Yes", f"{name} 1", code[:-1], stored, before["actions"][0]["body"], "\x1b[" * 999):
-        phone.tap(push, "Yes", body=body)
-    phone.tap(before, "Yes")
-    for label in ("No", "No", "Yes"):
+        phone.tap(push, "Allow", body=body)
+    phone.tap(before, "Allow")
+    for label in ("No", "No", "Allow"):
         phone.tap(push, label)
     phone.gets("already used")
     row.shows("got 2")
@@ -116,7 +195,7 @@ def test_question_when_it_has_the_id_of_a_permission_then_its_answer_allows_noth
 
 def test_push_when_the_server_keeps_refusing_one_then_the_next_still_goes_out(machine, server, phone):
     start(machine)
-    asker, server.most_bytes = Member(machine.folder, "asker"), 1000
+    asker, server.most_bytes = Member(machine.folder, "asker"), 500
     asker.ask("@operator", "word " * 300)
     asker.ask("@operator")
     phone.gets("which branch?")
@@ -149,7 +228,7 @@ def test_question_when_quiet_hours_end_then_it_is_pushed_though_its_asker_is_off
 def test_switch_when_an_agent_asks_or_the_server_is_closed_then_it_stays_off(machine, server, claude):
     assert "only a person" in claude.start(COMMAND, "notify", "answers", "on").result()[2]
     server.closed = True
-    with pytest.raises(AssertionError, match=r"403.*--share-login"):
+    with pytest.raises(AssertionError, match=r"403, not authorised.*--share-login"):
         machine.run("notify", "answers", "on")
     assert "are off" in machine.run("notify", "answers")
     assert "your ntfy login" in machine.run("notify", "answers", "on", "--share-login")
@@ -201,38 +280,3 @@ def test_question_when_the_last_window_closed_eleven_minutes_ago_then_it_is_answ
     name = asker.ask("@operator")
     phone.tap(phone.gets("which branch?"), "v2")
     assert asker.wait("@operator", name) == (0, "answered", "v2")
-
-
-@pytest.mark.torture
-@pytest.mark.skipif(not shutil.which("ntfy"), reason="ntfy is not installed")
-def test_buttons_when_the_server_is_ntfy_itself_then_they_work_over_restarts_of_both(machine, monkeypatch):
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
-
-    def serve():
-        options = [f"--cache-file={machine.folder}/cache", "--visitor-request-limit-burst=9999"]
-        process = subprocess.Popen(["ntfy", "serve", f"--listen-http=127.0.0.1:{port}", *options])
-        until(lambda: listener.status_of(settings.Target(phone.url, "")))
-        return process
-
-    phone, odd = Phone(f"http://127.0.0.1:{port}/{TOPIC}"), ['a", b; c=\\', "=?UTF-8?B?Ig==?=", "größer 🙂"]
-    monkeypatch.setenv("STEWARD_NTFY_URL", phone.url)
-    ntfy = serve()
-    machine.start()
-    machine.run("notify", "answers", "on")
-    asker = Member(machine.folder, "asker")
-    for number, label in enumerate(odd):
-        name, push = asker.ask("@operator", f"round {number}", odd), phone.gets(f"round {number}")
-        assert labels(push) == odd
-        if number == 1:
-            ntfy.terminate()
-            ntfy.wait()
-            ntfy = serve()
-        if number == 2:
-            machine.stop()
-        phone.tap(push, label)
-        machine.start()
-        assert asker.wait("@operator", name) == (0, "answered", label)
-    assert len(phone.pushes()) == 4
-    ntfy.terminate()
-    ntfy.wait()

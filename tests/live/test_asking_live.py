@@ -44,15 +44,18 @@ def permissions(machine, phone, one, agent):
 
     gone = pushed("touch aaaaa")
     dismiss(one)
-    phone.tap(gone, "Yes")
+    phone.loses(gone)
+    phone.tap(gone, "Allow")
     phone.gets("is gone")
     changed = pushed("touch bbbbb")
     dismiss(one)
     push = pushed("touch ccccc")
-    phone.tap(changed, "Yes")
+    phone.tap(changed, "Allow")
     phone.gets("is gone", 2)
     assert not list(machine.project.glob("[abc]*"))
-    phone.tap(push, "Yes")
+    phone.tap(push, "Allow")
+    push = phone.gets("Really allow")
+    phone.tap(push, "Confirm")
     phone.tap(push, "No")
     phone.gets("already used")
     until((machine.project / "ccccc").exists)
@@ -62,9 +65,10 @@ def permissions(machine, phone, one, agent):
     assert "risky (delete)" in risky["message"]
     assert all(label.lstrip("1234. ").startswith("No") for label in labels(risky))
     dismiss(one)
-    last = pushed("touch eeeee")
+    phone.tap(pushed("touch eeeee"), "Allow")
+    last = phone.gets("Really allow", 2)
     machine.stop()
-    phone.tap(last, "Yes")
+    phone.tap(last, "Confirm")
     machine.start()
 
 
@@ -74,7 +78,7 @@ def test_permission_when_tapped_then_only_the_request_on_the_push_is_answered(ma
     one = session(agent, place)
     permissions(machine, phone, one, agent)
     until((machine.project / "eeeee").exists, phone.pushes)
-    pushed_once(phone, needs=5, stops=1)
+    pushed_once(phone, needs=7, stops=1)
 
 
 @both

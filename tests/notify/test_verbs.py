@@ -204,7 +204,14 @@ def test_notify_when_the_push_fails_then_a_good_end_and_the_log_says_so(room: Pa
 def test_notify_test_when_asked_for_then_it_says_what_the_server_answered(topic: Ntfy) -> None:
     topic.script = [200, 403]
     assert notify("test", url=topic.url) == (0, "delivered: the server answered 200\n", "")
-    assert notify("test", url=topic.url) == (1, "", "sot-tui notify: not delivered: the server answered 403\n")
+    assert notify("test", url=topic.url) == (
+        1,
+        "",
+        (
+            "sot-tui notify: not delivered: the server answered 403, not authorised; "
+            "check STEWARD_NTFY_TOKEN, and that its account may use the topic\n"
+        ),
+    )
     assert notify("test")[0] == 1
 
 

@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
 
-from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base import config, jsonline, paths, stored_format
 from sot_tui.base.text import visible
 from sot_tui.engine.client import AnswerNeed, Command, ReadScreens, What
 from sot_tui.engine.core import LEAVE_SECS
@@ -25,9 +25,11 @@ from sot_tui.fleet.own_marks import MarksFile
 from sot_tui.fleet.values import MAIL, Agent, Request
 from sot_tui.notify import engine_pushes, unhooked_needs
 from sot_tui.notify.decide import BLOCKED, INFO, WARNING, Notice
-from sot_tui.notify.phone import buttons, switch
+from sot_tui.notify.phone import buttons, risk, switch
+from sot_tui.notify.phone.envelope import Envelope
 from sot_tui.notify.phone.listener import Listener
-from sot_tui.notify.phone.offers import Offer, Offers
+from sot_tui.notify.phone.offers import CHANGED, Offer, Offers
+from sot_tui.notify.phone.project_paths import Project
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
@@ -41,6 +43,7 @@ RETURN_SECS = 20.0
 """Seconds after a start in which a request that the last engine pushed may still come back."""
 SETTLE_SECS = 1.5
 """While the person is away, a dialog on a screen waits this long for a door to open, or to go after its answer."""
+REMOVE_RETRY_SECS = 10.0
 WAY = "by a push button"
 WORKS = "Your tap arrived. Buttons work."
 
@@ -73,13 +76,14 @@ class Phone:
         self._missed: set[str] = set()
         """The needs that the last engine pushed and this one has not seen yet."""
         self._began, self._retry_at, self._failures = core.home.clock.monotonic(), 0.0, 0
+        self._remove_at = 0.0
 
     async def run(self, well: Callable[[], None]) -> None:
         """Push and listen until the switch changes."""
         with suppress(FileNotFoundError, jsonline.NotStrict):
             saved = await self._core.run("desk", partial(stored_format.read, self._home.disk, self._path))
             self._book = Offers(saved if saved.get("switch") == self._on.trial else {})
-        self._missed = {one.need for one in self._book.all if not one.used}
+        self._missed = {one.need for one in self._book.all if not one.used} | self._book.to_confirm()
         if not self._book.all:
             self._book.all.append(Offer("", f"sot-tui · {self._pusher.host}", 0.0, {self._on.trial: 0}))
         await self._save()
@@ -155,10 +159,13 @@ class Phone:
             waiting, pushed = self._waiting(), self._book.pushed()
             tries, tapped = Counter(it.need for it in self._book.all), {it.need for it in self._book.all if it.used}
             due = {key: self._due_in(need, key in tapped) for key, need in waiting.items() if key not in pushed}
+            # The user has just asked for a confirming push, so neither quiet hours nor a snooze hold it back.
+            confirming = next((key for key in self._book.to_confirm() if key in due), "")
             # The least tried goes first, so that a push which the server refuses holds up no other.
             first = min((key for key, seconds in due.items() if seconds == 0), key=tries.__getitem__, default="")
             if first:
                 first = "" if await self._core.run("desk", self._pusher.is_quiet_for_needs) else first
+            first = confirming or first
             has_work = bool(first or self._book.notes)
             budget, may_try = self._pusher.budget, self._home.clock.monotonic() >= self._retry_at
             if has_work and may_try and await self._core.run("desk", partial(budget.spend, need=True)):
@@ -167,36 +174,68 @@ class Phone:
                 continue
             budget.needs_wait = has_work
             well()
+            # A dialog that is not read yet may be one that was pushed already.
             settles = not all(isinstance(one, Need) for one in self._dialogs.values())
-            in_quiet_hours = 0 in due.values()
-            await until(
-                self._changed, 0.5 if settles or any(due.values()) else 2 if has_work or in_quiet_hours else None
-            )
+            outdated = self._book.outdated(self._waiting().keys() | self._missed)
+            if outdated and not (has_work or settles) and self._home.clock.monotonic() >= self._remove_at:
+                await self._remove(outdated[0])
+                continue
+            polls = has_work or outdated or self._missed or 0 in due.values()  # the last: held by quiet hours
+            await until(self._changed, 0.5 if settles or any(due.values()) else 2 if polls else None)
+
+    async def _remove(self, offer: Offer) -> None:
+        if offer.stands:
+            offer.stands = False  # if its request comes back, it is pushed again
+            await self._save()
+        if await self._pusher.remove(offer.sequence):
+            offer.sequence = ""
+            await self._save()
+        else:
+            self._remove_at = self._home.clock.monotonic() + REMOVE_RETRY_SECS
+
+    def _compose(self, need: Need, envelope: Envelope, *, confirming: bool) -> buttons.Content:
+        """Return the text and buttons of a push, by the files and settings as they are now. Blocks."""
+        environ = self._core.environ
+        own_list = config.read(environ, self._home.disk).lines("phone_allow")
+        assessment = risk.assess(need.asked, Project(need.one.root, environ), own_list)
+        return buttons.compose(need.asked, assessment, envelope, confirming=confirming)
+
+    def _envelope(self, title: str, tag: int) -> Envelope:
+        return Envelope(title, self._on.for_buttons(self._target), f"#{tag}" if tag else "")
 
     async def _push(self, key: str, need: Need) -> None:
         asked, one = need
-        body, labels = await self._core.run("desk", partial(buttons.worded, asked, one.root))
         marks = await self._core.run("desk", MarksFile(self._home, self._core.environ).read)
         label = label_of(self._core.fleet, one, marks)
         name = label._replace(name=label.name + (f" ({asked.asker})" if asked.asker else "")).heading
         title = f"{visible(name, 64)} · {self._pusher.host}"
+        tag, confirming = (
+            self._book.next_tag(key, self._waiting().keys() | self._missed),
+            key in self._book.to_confirm(),
+        )
+        envelope = self._envelope(title, tag)
+        body, labels = await self._core.run("desk", partial(self._compose, need, envelope, confirming=confirming))
         offer, codes = self._book.add(key, title, labels, self._home.clock.now())
+        offer.tag, offer.confirms = tag, confirming
         await self._save()
-        actions = buttons.header(self._on.for_buttons(self._target), zip(labels.values(), codes, strict=True))
-
-        def delivered() -> None:
-            offer.stands = not offer.used
-
-        await self._send(engine_pushes.ASKED, Notice(title, body, BLOCKED), actions, delivered)
+        notice, actions = (
+            Notice(envelope.heading, body, BLOCKED),
+            envelope.header(zip(labels.values(), codes, strict=True)),
+        )
+        await self._send(
+            engine_pushes.ASKED, notice, partial(self._book.mark_delivered, offer), actions, offer.sequence
+        )
 
     async def _push_note(self) -> None:
         notes = self._book.notes
         notice = Notice(*notes[0], INFO if WORKS in notes[0] else WARNING)
-        await self._send(engine_pushes.TAPPED, notice, "", lambda: notes.pop(0))
+        await self._send(engine_pushes.TAPPED, notice, lambda: notes.pop(0))
 
-    async def _send(self, about: str, notice: Notice, actions: str, delivered: Callable[[], object]) -> None:
+    async def _send(
+        self, about: str, notice: Notice, delivered: Callable[[], object], actions: str = "", sequence: str = ""
+    ) -> None:
         async def send() -> None:
-            if await self._pusher.send_now(about, notice, actions):
+            if await self._pusher.send_now(about, notice, actions, sequence):
                 self._failures = 0
                 delivered()
                 await self._save()
@@ -240,6 +279,12 @@ class Phone:
             self._book.settle(offer, WORKS)
         elif why := self._book.take(offer, message, waiting, self._home.clock.now()):
             core.tell(Happened(What.ANSWER, f"{WAY}: {offer.title}: {why}", good=False))
+        elif not await self._still_offers(waiting[offer.need], offer, number):
+            self._book.settle(offer, CHANGED)
+            core.tell(Happened(What.ANSWER, f"{WAY}: {offer.title}: {CHANGED}", good=False))
+        elif number < 0:
+            offer.awaits_confirmation = True
+            self._book.settle(offer, "")
         else:
             await self._save()
             need = waiting[offer.need]
@@ -248,6 +293,11 @@ class Phone:
             self._book.settle(offer, "" if outcome.good else f"Too late or refused: {visible(outcome.sentence, 400)}")
         await self._save()
         self._changed.set()
+
+    async def _still_offers(self, need: Need, offer: Offer, number: int) -> bool:
+        """Tell whether a push made now would have this button: a link or the user's list may have changed."""
+        compose = partial(self._compose, need, self._envelope(offer.title, offer.tag), confirming=offer.confirms)
+        return number in (await self._core.run("desk", compose)).labels
 
 
 async def keep(core: Core, do: Do, pusher: Pusher, well: Callable[[], None]) -> None:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from sot_tui.notify import sender
+from sot_tui.notify.decision_log import Sent
 from sot_tui.notify.rate_limit import Pause
 
 if TYPE_CHECKING:
@@ -48,20 +49,28 @@ class Listener(Thread):
         tries, pause, limit = 0, 0.0, Pause()
         with suppress(RuntimeError):  # the loop that it reports to has ended
             while not self._over.wait(pause):
-                status, began = 0, monotonic()
-                with suppress(*_FAULTS), _subscribed(self._topic, f"since={self._since}") as (self._socket, stream):
-                    if (status := stream.status) == http.client.OK:
-                        self._say("")
-                        self._socket.settimeout(SILENCE_SECS)
-                        while not self._over.is_set() and (line := stream.readline(LINE_BYTES)):
-                            self._take(line)
-                if status == http.client.OK:
+                began, outcome = monotonic(), self._listen()
+                if outcome.delivered:
                     tries, limit = 0 if monotonic() - began > PAUSES[-1] else min(tries, 3), Pause()
                 else:
-                    self._say(sender.said(status))
-                if status == http.client.TOO_MANY_REQUESTS:
+                    self._say(outcome.failure)
+                if outcome.status == http.client.TOO_MANY_REQUESTS:
                     limit = limit.after_refusal(monotonic(), "")
                 pause, tries = max(PAUSES[tries], limit.left(monotonic())), min(tries + 1, len(PAUSES) - 1)
+
+    def _listen(self) -> Sent:
+        """Read the topic until the connection ends; return how the subscription went."""
+        status = 0
+        try:
+            with _subscribed(self._topic, f"since={self._since}") as (self._socket, stream):
+                if (status := stream.status) == http.client.OK:
+                    self._say("")
+                    self._socket.settimeout(SILENCE_SECS)
+                    while not self._over.is_set() and (line := stream.readline(LINE_BYTES)):
+                        self._take(line)
+        except _FAULTS as error:
+            return Sent(status == http.client.OK, status, tls_fault=sender.tls_fault(error))
+        return Sent(status == http.client.OK, status)
 
     def _say(self, fault: str) -> None:
         if fault != self._fault:
@@ -78,11 +87,13 @@ class Listener(Thread):
                     self._heard(name, code)
 
 
-def status_of(topic: Target) -> int:
-    """Return the HTTP status of one try to read a topic; 0 if there was no answer."""
-    with suppress(*_FAULTS), _subscribed(topic, "poll=1") as (_, answer):
-        return answer.status
-    return 0
+def probe(topic: Target) -> Sent:
+    """Try once to read a topic."""
+    try:
+        with _subscribed(topic, "poll=1") as (_, answer):
+            return Sent(answer.status == http.client.OK, answer.status)
+    except _FAULTS as error:
+        return Sent(delivered=False, tls_fault=sender.tls_fault(error))
 
 
 @contextmanager

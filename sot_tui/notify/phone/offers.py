@@ -18,12 +18,14 @@ if TYPE_CHECKING:
 LIFE_SECS = 900
 KEPT = 300
 """Offers that are remembered besides those whose need is still open."""
+TAGS = 999
 TAPS = 2
 """Taps on one push that get a reaction, so that nobody can use up the day's pushes by repeating one."""
 
 USED = "Too late: a button for this was already used."
 GONE = "Too late: this was answered elsewhere, has changed, or is gone."
 EXPIRED = f"Too late: buttons work for {LIFE_SECS // 60} minutes. A new push follows if the agent is online."
+CHANGED = "Not allowed: its files or your list have changed since the push. A new push follows."
 CUT_SHORT = "The daemon stopped while it passed on your answer. If the agent still waits, a new push follows."
 
 
@@ -42,6 +44,14 @@ class Offer:
     used: bool = False
     under_way: bool = False
     taps: list[str] = field(default_factory=list)
+    sequence: str = ""
+    """ntfy's sequence id of the push, for as long as it may be on the phone."""
+    tag: int = 0
+    """The number in its title and on its buttons; 0 for none."""
+    awaits_confirmation: bool = False
+    """Its button asked for the confirming push, which has not been delivered yet."""
+    confirms: bool = False
+    """It is a confirming push."""
 
 
 class Offers:
@@ -69,8 +79,32 @@ class Offers:
     def add(self, need: str, title: str, numbers: Iterable[int], now: float) -> tuple[Offer, list[str]]:
         """Make an offer, and return it with the codes of its buttons."""
         codes = {new_code(): number for number in numbers}
-        self.all.append(Offer(need, title, now, {digest(code): number for code, number in codes.items()}))
-        return self.all[-1], list(codes)
+        offer = Offer(need, title, now, {digest(code): number for code, number in codes.items()}, sequence=new_code())
+        for earlier in self.all:
+            if earlier.need == need and earlier.sequence and not earlier.used:  # it may have arrived: replace it
+                offer.sequence, earlier.sequence = earlier.sequence, ""
+        self.all.append(offer)
+        return offer, list(codes)
+
+    def mark_delivered(self, offer: Offer) -> None:
+        """Record that the server has taken a push."""
+        offer.stands = not offer.used
+        for earlier in self.all:
+            earlier.awaits_confirmation &= earlier is offer or earlier.need != offer.need
+
+    def to_confirm(self) -> set[str]:
+        """Return the needs whose next push is the confirming one."""
+        return {one.need for one in self.all if one.awaits_confirmation}
+
+    def next_tag(self, need: str, waiting: Container[str]) -> int:
+        """Return the number for a push whose buttons could be taken for those of another push, else 0."""
+        others = [one for one in self.all if one.sequence and one.answers and one.need != need and one.need in waiting]
+        last = next((one.tag for one in reversed(self.all) if one.tag), 1)
+        return last % TAGS + 1 if others or need in self.to_confirm() else 0
+
+    def outdated(self, waiting: Container[str]) -> list[Offer]:
+        """Return the pushes to take off the phone: their button was used, or their request no longer waits."""
+        return [one for one in self.all if one.sequence and (one.used or one.need not in waiting)]
 
     def prune(self, waiting: Container[str]) -> None:
         """Forget the oldest offers."""
@@ -83,12 +117,13 @@ class Offers:
         return found if found and message not in found.taps and len(found.taps) < TAPS else None
 
     def take(self, offer: Offer, message: str, waiting: Container[str], now: float) -> str:
-        """Use up an offer. Return why it is too late; else the answer is to be given, and the offer settled."""
+        """Use up an offer. Return why it is too late; else the caller acts on the tap and settles the offer."""
         is_fresh = abs(now - offer.made) <= LIFE_SECS
         why = USED if offer.used else GONE if offer.need not in waiting else "" if is_fresh else EXPIRED
         offer.taps.append(message)
         for one in [offer] if why else [one for one in self.all if one.need == offer.need]:
             one.used, one.stands = True, False
+            one.awaits_confirmation &= bool(why)
         self.settle(offer, why)
         offer.under_way = not why
         return why

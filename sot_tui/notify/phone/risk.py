@@ -1,48 +1,107 @@
-"""Which requests are too risky to allow with a tap.
-
-This goes by words, and errs towards risky. It catches what agents do in the course of their work; it cannot know what
-a script does, and a command can be written to get past it.
-"""
+"""Decides what it takes to allow a request from the phone: one tap, a confirming push, or the desk (decision 0064)."""
 
 from __future__ import annotations
 
 import os
 import re
+from enum import Enum
+from typing import TYPE_CHECKING, NamedTuple
 
-_WORDS = {
-    "delete": r"\b(rm\w{0,4}|rimraf|del|shred|unlink\w*|trash|mkfs|wipe\w*|erase|drop(db)?|truncate|dd|flush(all|db))\b"
-    r"|delet|remove|destroy|purge|prune|uninstall|\bgit\b.* (clean|restore|clear|-d|checkout (.* )?(--|\.))(\s|$)"
-    r"|\bpush\b.* :\S|\bdown\b.* (-v|--volumes)",
-    "force": r"\bforce|--hard|--mirror|--no-verify|-auto-approve|\bpush\b.* \+\S|\b(sudo|doas|p?kill(all)?)\b"
-    r"|\b(git|rm|mv|cp|ln|npm)\b.* -[a-z]{0,3}f[a-z]{0,3}\b|\| *(ba|z)?sh\b|dangerously"
-    r"|--discard|\bgit\b.* (checkout|switch|branch) (.* )?(?-i:-[BCM])\b",
-    "credentials": r"credential|secret|passw|token(?!i)|(api|access|private)[-_ ]?key|authorization|bearer|keychain"
-    r"|\.(env(rc)?|ssh|aws|kube|gnupg|netrc|npmrc|pypirc|pgpass|pem|p12|key)\b|\bid_(rsa|ed25519|ecdsa)|/shadow\b"
-    r"|\b(printenv|gpg|ssh-\w+|(gh|gcloud) auth|(docker|npm|az) login)\b|\benv *($|[|>])|://[^\s/]+:[^\s/]+@|ntfy-url"
-    r"|\$\{?\w*_(key|pass|pat)\b|\bexport -p|\bcurl\b.* (-u|--user)\b",
-}
-_ELSEWHERE = (
-    r"\$\{?(HOME|TMPDIR|OLDPWD|XDG_)|\$\{?\w+\}?/|--global|\b(ssh|scp|crontab|systemctl) |\bcd( -)? *($|[;&])"
-    r"|\b(p?npm|bun)\b.* -g\b|\brsync\b.* \S+:"
+from sot_tui.fleet.needs import KEYS
+from sot_tui.notify.phone import harmless_commands, warning_signs
+from sot_tui.notify.phone.warning_signs import CREDENTIALS, DELETE, OUTSIDE
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.fleet.values import Request
+    from sot_tui.notify.phone.project_paths import Project
+
+
+MOST_CHARS = 10_000
+"""A longer request is not examined: it fits into no push."""
+
+
+class Approval(Enum):
+    """How a request can be allowed."""
+
+    ONE_TAP = "one tap"
+    CONFIRM = "confirming push"
+    DESK_ONLY = "no Yes"
+
+
+class Assessment(NamedTuple):
+    """The outcome for one request, with the reason that its push shows."""
+
+    approval: Approval
+    reason: str = ""
+
+
+_HARMLESS = Assessment(Approval.ONE_TAP)
+_UNKNOWN = Assessment(Approval.CONFIRM, "not known to be harmless")
+_ESCALATES = Assessment(Approval.CONFIRM, "it asks for more rights")
+_EDIT_DIALOG = re.compile(
+    r"(?m)^(Do you want to (make this edit|create|overwrite) |Would you like to make the following)"
 )
-_HARMLESS = r"https?://[^\s;|&<>]+|/dev/(null|std\w+)\b|(?<=command: )/(usr/)?bin/\w+(?= )|</\w+>|(?<!\S)//(?= \w)"
 
 
-def risks(text: str, project: str) -> list[str]:
-    """Return the words for what is risky in a request. Links in the project are followed, so this may block."""
-    text += "\n" + re.sub(r"\\\n(  \| )?", "", text)  # also as a shell joins its lines
-    text = re.sub(r"[\"'\\]", "", text).replace("\t", " ")
-    found = [word for word, signs in _WORDS.items() if re.search(signs, text, re.IGNORECASE | re.MULTILINE)]
-    return [*found, "outside the project"] if _leaves(text, project) else found
+def assess(request: Request, project: Project, own_list: Sequence[str] = ()) -> Assessment:
+    """Assess a permission request. This reads the disk, so it may block."""
+    if sum(map(len, (request.command, *request.lines))) > MOST_CHARS:
+        return Assessment(Approval.DESK_ONLY)
+    try:
+        if request.action in {"edit", "read"} and request.paths:
+            return _assess_files(request, project)
+        if request.action == "command" and request.command:
+            return _assess_command(request, project, own_list)
+        text = _dialog_text(request) if request.door == KEYS else "\n".join(request.lines)
+        return _refuse(warning_signs.in_words(text), is_outside=warning_signs.leaves_project(text, project.root))
+    except (OSError, ValueError, RecursionError):
+        return Assessment(Approval.DESK_ONLY, "its paths could not be checked")
 
 
-def _leaves(text: str, project: str) -> bool:
-    if not project.rstrip("/") or re.search(_ELSEWHERE, text, re.MULTILINE):
-        return True
-    root = os.path.realpath(project)
-    text = re.sub(rf"(?<![\w./]){re.escape(project)}(?![^\s/;])", ".", text)  # it may have blanks in it
-    words = set(re.split(r"\s-\w+(?=[/~.])|[\s\0=:,;|&<>(){}\[\]`@]", re.sub(_HARMLESS, " ", text)))
-    return any(
-        word.startswith("~") or not f"{os.path.realpath(os.path.join(root, word))}/".startswith(f"{root}/")
-        for word in words
-    )
+def _assess_files(request: Request, project: Project) -> Assessment:
+    files = [os.path.join(request.folder, path) for path in request.paths]
+    if not all(map(os.path.isabs, files)):
+        return _UNKNOWN
+    signs = [DELETE] * ("+++ /dev/null" in request.lines)
+    signs += [CREDENTIALS] * any(map(project.holds_credentials, files))
+    # An agent may expand ~, and may drop `..` before or after it follows links.
+    files += [os.path.normpath(path) for path in files]
+    is_outside = any(path.startswith("~") for path in request.paths) or not all(map(project.contains, files))
+    if signs or is_outside:
+        return _refuse(signs, is_outside=is_outside)
+    if request.action == "edit" and any(map(project.is_protected, files)):
+        return Assessment(Approval.CONFIRM, "it changes settings, instructions, hooks, Git or CI")
+    return _ESCALATES if request.escalates else _UNKNOWN if project.includes_home else _HARMLESS
+
+
+def _assess_command(request: Request, project: Project, own_list: Sequence[str]) -> Assessment:
+    command, folder = request.command, request.folder
+    is_placed = os.path.isabs(folder) and project.is_readable(folder) and not project.includes_home
+    may_be_harmless = is_placed and not request.escalates
+    if may_be_harmless and harmless_commands.is_harmless(command, folder, project):
+        return _HARMLESS
+    signs = warning_signs.in_words("\n".join((command, *request.lines)))
+    is_outside = warning_signs.leaves_project(command, project.root, folder)
+    if signs or is_outside:
+        return _refuse(signs, is_outside=is_outside)
+    if may_be_harmless and harmless_commands.is_harmless(command, folder, project, own_list):
+        return _HARMLESS
+    return _ESCALATES if request.escalates else _UNKNOWN
+
+
+def _refuse(signs: list[str], *, is_outside: bool) -> Assessment:
+    """Return no Yes if there is any warning sign, else the confirming push."""
+    reasons = signs + [OUTSIDE] * is_outside
+    return Assessment(Approval.DESK_ONLY, ", ".join(reasons)) if reasons else _UNKNOWN
+
+
+def _dialog_text(request: Request) -> str:
+    """Return a dialog without its answers and hints, which name other paths; then again as one line, as it may wrap."""
+    dialog = "\n".join(filter(None, (line.strip(" │─╌") for line in request.lines)))
+    above = re.sub(rf"(?s)(.*)\n\W*1\. {re.escape(request.options[0])}.*", r"\1", dialog) if request.options else dialog
+    if _EDIT_DIALOG.search(dialog):
+        above = re.sub(r"(?m)^\d+ .*", "", above)  # the numbered lines are the contents of the file
+    above = re.sub(r"(?m)^/(permissions|hooks) to ", "", above)
+    return f"{above}\n{' '.join(above.split())}"

@@ -219,6 +219,6 @@ def _save(home: Home, address: str, lacking: list[Target]) -> Outcome:
         return Outcome(good=False, sentence=f"Could not save {paths.topic_file(os.environ)}: {error.strerror}")
     hooked = _install(home, lacking, notify=True)
     sent, _, _ = sample_push.push(home, os.environ, settings.target(home, os.environ) or settings.Target(address, ""))
-    why = f"the server answered {sent.status}" if sent.status else "the server did not answer"
+    why = sent.failure if sent.status or sent.cause else "the server did not answer"
     words = "Pushes are on, and a test was sent" if sent.delivered else f"Saved, but {why}. Press P to try again"
     return Outcome(sent.delivered and hooked.good, ". ".join(filter(None, (words, hooked.sentence))))

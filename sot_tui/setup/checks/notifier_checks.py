@@ -140,7 +140,7 @@ def _notifier(home: Home, settings: Config) -> Notifier:
         found.quiet_hours,
         found.quiet_now,
         found.held,
-        f"{last.result} at {last.at}" if last else "",
+        f"{last.result} at {last.at}" + (f" ({last.cause})" if last.cause else "") if last else "",
         last is not None and last.result == Came.FAILED.value,
         tuple(
             Unlike(

@@ -18,7 +18,8 @@ from sot_tui.wire.own_engine import OwnEngine
 SHARE = "--share-login"
 POWERS = """\
 Whoever knows your push topic, or runs its server, can now read what your agents ask, commands included, and press \
-the buttons: answer a question, or allow or deny a command, once and within {minutes} minutes.
+the buttons: answer a question, or allow or deny a command, once and within {minutes} minutes. \
+A command that is not known to be harmless takes a second tap.
 They cannot type words of their own, choose "always allow", or allow a command that is marked risky. \
 Whoever knows only the answer topic can answer nothing.{login}
 To switch this off: sot-tui notify answers off"""
@@ -51,7 +52,7 @@ def main(words: list[str]) -> int:
 
 def _switch_on(home: Home, target: settings.Target | None, *, share_login: bool) -> None:
     from sot_tui.notify import sender  # noqa: PLC0415  (no verb loads HTTP before it needs it)
-    from sot_tui.notify.phone import buttons, listener, offers  # noqa: PLC0415  (as above)
+    from sot_tui.notify.phone import envelope, listener, offers  # noqa: PLC0415  (as above)
 
     if why := person.why_not(home, os.environ, home.procs.pid()):
         raise Refused(f"only a person may do this, and not this process: {why}")
@@ -63,16 +64,19 @@ def _switch_on(home: Home, target: settings.Target | None, *, share_login: bool)
         tapped = on.for_buttons(target)
     except ValueError:
         raise Refused("the push topic's address is not valid") from None
-    if (status := listener.status_of(on.answers(target))) != 200:
-        raise Refused(f"topics named {switch.PREFIX}* cannot be read ({sender.said(status)}); nothing was changed")
+    if not (read := listener.probe(on.answers(target))).delivered:
+        raise Refused(f"topics named {switch.PREFIX}* cannot be read ({sender.explain(read)}); nothing was changed")
     if not (sent := sender.Sender(tapped, host).send(Notice("test", "test", INFO))).delivered:
         advice = f"let everyone write to the topics {switch.PREFIX}*, or add {SHARE} to put your login into each button"
-        raise Refused(f"a button could not post its answer ({sender.said(sent.status)}); {advice}")
+        if share_login or sent.cause != decision_log.NOT_AUTHORISED:
+            raise Refused(f"a button could not post its answer ({sender.explain(sent)}); nothing was changed")
+        raise Refused(f"a button could not post its answer ({sent.failure}); {advice}")
     powers = POWERS.format(minutes=offers.LIFE_SECS // 60, login=_LOGIN * share_login)
     notice = Notice(f"Answers from away · {host}", powers, INFO)
-    sent = sender.Sender.sharing(home, base, target, host).send(notice, buttons.header(tapped, [("Try it", code)]))
+    button = envelope.Envelope(notice.title, tapped).header([("Try it", code)])
+    sent = sender.Sender.sharing(home, base, target, host).send(notice, button)
     if not sent.delivered:
-        raise Refused(f"the test push was not delivered ({sender.said(sent.status)}); nothing was changed")
+        raise Refused(f"the test push was not delivered ({sender.explain(sent)}); nothing was changed")
     paths.make_own_state(home.disk, os.environ)
     path = switch.file(os.environ)
     stored_format.write(home.disk, f"{path}.{home.procs.pid()}", path, on._asdict())

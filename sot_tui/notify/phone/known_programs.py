@@ -1,0 +1,216 @@
+"""The allow-list: programs that only read, test or build, with the options and operands under which that holds.
+
+An option that is not listed makes a command unknown, so `sort -o` or `rg --pre` need no rule of their own.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+
+ANY_TEXT = r"(?s).*"
+_FLAG, _PATH, _TEXT, _NUMBER = "", "=", ":", "#"
+
+
+class Program(NamedTuple):
+    """The arguments that a program may have. Operands are paths, unless `first` or `operands` says otherwise."""
+
+    options: str = ""
+    """`[abc]` lists one-letter flags. `-x=` takes a path inside the project, `-x:` any text and `-x#` a number."""
+    first: str = ""
+    """A regular expression for the first operand, such as the script of `sed`."""
+    operands: str = ""
+    """A regular expression for every operand, such as the targets of `make`."""
+    most_operands: int | None = None
+    forwards: bool = False
+    """Arguments after `--` go to another program, and are checked as options too."""
+    first_leads: bool = False
+    """The first operand must precede all options, because the program may not read their values as this table does."""
+
+    def accepts(self, arguments: Sequence[str], is_allowed_path: Callable[[str], bool]) -> bool:
+        """Tell whether all arguments are listed."""
+        known, operands, first = self._known_options(), [], self.first
+        if self.first_leads and not (arguments and re.fullmatch(first, arguments[0])):
+            return False
+        remaining = iter(arguments)
+        for argument in remaining:
+            if argument == "--":
+                operands += [] if self.forwards else list(remaining)
+            elif argument == "-" or not argument.startswith("-"):
+                operands.append(argument)
+            elif (option := _read_option(argument, remaining, known)) is None:
+                return False
+            else:
+                name, value = option
+                if value and known[name] != _TEXT and not is_allowed_path(value):
+                    return False
+                first = "" if name in {"-e", "--regexp", "--files"} and first == ANY_TEXT else first
+        if self.most_operands is not None and len(operands) > self.most_operands:
+            return False
+        if first and operands and not re.fullmatch(first, operands.pop(0)):
+            return False
+        return all(re.fullmatch(self.operands, it) if self.operands else is_allowed_path(it) for it in operands)
+
+    def _known_options(self) -> dict[str, str]:
+        known = {"": _FLAG}
+        for entry in self.options.split():
+            if entry.startswith("["):
+                known |= {f"-{letter}": _FLAG for letter in entry[1:-1]}
+            else:
+                name = entry.rstrip(_PATH + _TEXT + _NUMBER)
+                known[name] = entry[len(name) :]
+        return known
+
+
+def _read_option(argument: str, remaining: Iterator[str], known: dict[str, str]) -> tuple[str, str] | None:
+    """Return an option's name and value, or None if it is not listed. Of a cluster like `-rnA3`, return the last."""
+    if re.fullmatch(r"-[0-9]+", argument):
+        return "", ""
+    name, equals, value = argument.partition("=")
+    if name not in known:
+        for end, letter in enumerate(argument[1:], 2):
+            name, equals, value = f"-{letter}", "", argument[end:]
+            if name not in known:
+                return None
+            if known[name] != _FLAG:
+                break
+    if known[name] != _FLAG and not (equals or value):
+        value = next(remaining, "")
+        if re.match(r"-[^0-9]", value):  # where this option's value is optional, this is another option
+            return None
+    return None if known[name] == _NUMBER and not re.fullmatch(r"[0-9]*", value) else (name, value)
+
+
+_CHECKS = r"tests?|build|lint|check|type-?check|types|tsc|compile|coverage"
+_SCRIPT = rf"({_CHECKS})([:_-]({_CHECKS}|unit|integration|e2e|ci|all|fast|run|dev|js|ts|css|client|server))*"
+_JS_TESTS = (
+    "--run --coverage --watchAll --watch --ci --silent --verbose --runInBand --bail --passWithNoTests --no-coverage "
+    "--reporter= --testPathPattern: --testPathPatterns: --testNamePattern: --grep: -t: --maxWorkers: --noEmit --quiet"
+)
+_PACKAGE_SCRIPT = Program(
+    f"{_JS_TESTS} [s] --if-present --workspaces --workspace= -w=", first=_SCRIPT, forwards=True, first_leads=True
+)
+_SEARCH = (
+    "-A= -B= -C= -m= -e: --regexp: --color --line-number --ignore-case --count --files-with-matches --fixed-strings "
+    "--word-regexp --only-matching --invert-match --context= --max-count="
+)
+_GIT_HISTORY = Program(
+    "[pswuMCz] -n= -U# -S: -G: -L= --stat --shortstat --numstat --name-only --name-status --summary --patch --no-patch "
+    "--cached --staged --check --oneline --graph --decorate --all --follow --reverse --no-merges --merges --color "
+    "--no-color --first-parent --abbrev-commit --word-diff --unified --diff-filter --exit-code --quiet --merge-base "
+    "--no-ext-diff --pretty --format: --date: --since: --until: --after: --before: --author: --grep: --max-count= "
+    "--count --left-right"
+)
+_CARGO = Program(
+    "[qv] -p: -j: -D: -W: -A: --package: --release --workspace --all --all-targets --all-features --features: --lib "
+    "--no-default-features --bins --bin: --tests --test: --doc --locked --offline --quiet --no-run --no-fail-fast "
+    "--nocapture --exact --test-threads: --message-format:",
+    forwards=True,
+)
+_GO = Program("[v] -race -short -cover -failfast -json -run: -count: -timeout: -tags: -bench:", operands=r"\.[\w./-]*")
+_GRADLE = Program(
+    "[qi] --tests: --info --stacktrace --offline --no-daemon --console:",
+    operands=r"(:[\w-]+:)?(test|build|check|assemble|lint|compile(Test)?(Java|Kotlin))",
+)
+_MAVEN = Program("[qBo] -Dtest -DskipTests -pl= -am", operands=r"compile|test-compile|test|package|verify")
+_DOTNET = Program("-c: -v: --configuration: --filter: --no-restore --no-build --nologo --verbosity:")
+_GH_VIEW = Program("--json: --comments --state: --limit: --name-only", operands=r"[0-9]+")
+_LINES = r"([0-9]+|\$)(,([0-9]+|\$))?p"
+
+PROGRAMS = {
+    "pwd": Program("[LP]", most_operands=0),
+    "true": Program(),
+    "echo": Program("[ne]", operands=ANY_TEXT),
+    "sleep": Program(operands=r"[0-9.]+"),
+    "which": Program("[a]", operands=r"[\w.+-]+"),
+    "ls": Program("[aAlhtrRSdFiGp] --color --all"),
+    "tree": Program("[adfF] -L= -I: -P: --dirsfirst --gitignore --noreport"),
+    "cat": Program("[nbsAvet]"),
+    "nl": Program("-b= -w= -v="),
+    "head": Program("[q] -n= -c= --lines="),
+    "tail": Program("[q] -n= -c= --lines="),
+    "wc": Program("[lwcm]"),
+    "du": Program("[shkac] -d= --max-depth="),
+    "stat": Program(),
+    "file": Program("[b]"),
+    "diff": Program("[uqwbBi] -U# --color --brief"),
+    "cmp": Program("[s]"),
+    "cut": Program("[s] -d: -f: -c:"),
+    "tr": Program("[dsc]", operands=ANY_TEXT),
+    "sort": Program("[nrufhV] -k: -t:"),
+    "uniq": Program("[cdui]", most_operands=1),  # a second operand is overwritten
+    "sed": Program("[n]", first=rf"{_LINES}(; ?{_LINES})*"),
+    "jq": Program("[rcSes]", first=r"(?is)(?!.*(env|import|include)).*"),
+    "grep": Program(f"[EFPHhIiLlcnoqrsvwx] {_SEARCH} --include= --exclude: --exclude-dir:", first=ANY_TEXT),
+    "rg": Program(
+        f"[FHISUPNilcnoqsvwx] {_SEARCH} -t: -T: -g= --type: --glob= --files --no-heading --smart-case", first=ANY_TEXT
+    ),
+    "find": Program(
+        "-name: -iname: -path: -ipath: -type: -maxdepth: -mindepth: -mtime: -mmin: -size: -newer= -empty -not -o -or "
+        "-a -and -prune -print"
+    ),
+    "git status": Program("[sb] -uno -uall --short --branch --porcelain --untracked-files --ignored"),
+    **dict.fromkeys(("git diff", "git log", "git show", "git rev-list", "git stash list"), _GIT_HISTORY),
+    "git blame": Program("[wMCs] -L="),
+    "git grep": Program(f"[EFPIilcnw] {_SEARCH}", first=ANY_TEXT),
+    "git branch": Program("[arv] --all --list --show-current --merged --no-merged", most_operands=0),
+    "git tag": Program("[l] --list", most_operands=0),
+    "git remote": Program("[v]", most_operands=0),
+    "git worktree list": Program("--porcelain", most_operands=0),
+    "git ls-files": Program("[mo] --others --modified --exclude-standard"),
+    "git rev-parse": Program("--abbrev-ref --short --verify --show-toplevel --is-inside-work-tree"),
+    "git merge-base": Program("--is-ancestor"),
+    "git describe": Program("--tags --always --dirty"),
+    **{f"gh {name}": _GH_VIEW for name in ("pr view", "pr list", "pr diff", "pr checks", "issue view", "issue list")},
+    "make": Program("[sk] -j#", operands=rf"all|{_SCRIPT}"),
+    "cmake --build": Program("-j# --parallel --config:", most_operands=1, forwards=True),
+    "ctest": Program("[V] -j# -R: --test-dir= --output-on-failure", most_operands=0),
+    **dict.fromkeys(("npm", "npm run", "pnpm", "pnpm run", "yarn", "yarn run", "bun run"), _PACKAGE_SCRIPT),
+    **dict.fromkeys(("jest", "vitest", "mocha", "bun test", "playwright test"), Program(_JS_TESTS)),
+    "node --test": Program(),
+    "tsc": Program("[b] -p= --project= --build --noEmit --pretty --skipLibCheck --strict"),
+    "eslint": Program("--ext: --max-warnings: --quiet --cache"),
+    "prettier --check": Program(),
+    "pytest": Program(
+        "[xqvsl] -k: -m: -n: -r: --tb: --maxfail: --durations: --timeout: --lf --ff --co --collect-only --no-header "
+        "--cov --no-cov --ignore= --deselect= --verbose --quiet --disable-warnings --color"
+    ),
+    "unittest": Program("[vqfb] -s= -t= -p: -k:", operands=r"discover|test\w*([./]\w+)*"),
+    "mypy": Program("-p: --strict --ignore-missing-imports --pretty"),
+    "pyright": Program(),
+    "flake8": Program("--max-line-length: --select:"),
+    "ruff check": Program("[q] --select: --ignore: --statistics --diff --output-format:"),
+    **dict.fromkeys(("ruff format --check", "ruff format --diff", "black --check"), Program("[q] --diff")),
+    **{f"cargo {name}": _CARGO for name in ("test", "build", "check", "clippy", "fmt --check")},
+    **{f"go {name}": _GO for name in ("test", "build", "vet")},
+    **dict.fromkeys(("gradle", "./gradlew"), _GRADLE),
+    **dict.fromkeys(("mvn", "./mvnw"), _MAVEN),
+    **dict.fromkeys(("dotnet test", "dotnet build"), _DOTNET),
+    **dict.fromkeys(("swift test", "swift build"), Program("-c: --filter:", most_operands=0)),
+    "mix test": Program("--trace --failed"),
+    "rspec": Program("-e: --format: --fail-fast"),
+    **{
+        f"{name} --version": Program(most_operands=0)
+        for name in ("python", "python3", "node", "npm", "pnpm", "yarn", "git", "cargo", "rustc", "ruby", "java", "uv")
+    },
+}
+"""By the words with which a command starts. The longest match decides."""
+
+_PYTHON_TOOLS = frozenset({"pytest", "unittest", "mypy", "pyright", "flake8", "ruff", "black"})
+_JS_TOOLS = frozenset({"jest", "vitest", "mocha", "playwright", "tsc", "eslint", "prettier"})
+LAUNCHERS = {
+    **dict.fromkeys(("python -m", "python3 -m"), _PYTHON_TOOLS),
+    **dict.fromkeys(("uv run", "poetry run", "pipenv run"), (_PYTHON_TOOLS - {"unittest"}) | {"python", "python3"}),
+    **dict.fromkeys(("npx", "pnpm exec", "pnpm", "yarn", "bunx"), _JS_TOOLS),
+    "bundle exec": frozenset({"rspec"}),
+}
+"""Commands that start a tool, with the tools that each may start."""
+
+VARIABLES = re.compile(
+    r"(CI|NO_COLOR|FORCE_COLOR|RUST_BACKTRACE|RUST_LOG|CGO_ENABLED|PYTHONUNBUFFERED|PYTHONDONTWRITEBYTECODE|TZ|LANG"
+    r"|LC_ALL)=[\w.-]*|(NODE|RAILS|MIX)_ENV=test|PYTHONPATH=(\.|src)"
+)
+"""Assignments that may precede a command."""

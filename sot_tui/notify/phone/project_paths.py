@@ -1,0 +1,119 @@
+"""Judges a path by where it leads: inside the project or not, and whether it holds credentials or controls tools.
+
+Names are compared without case, as on macOS, both as written and with symbolic links resolved. Reads the disk.
+"""
+
+from __future__ import annotations
+
+import glob
+import os
+import re
+import unicodedata
+from contextlib import suppress
+from functools import cached_property
+from pathlib import PurePath
+from typing import TYPE_CHECKING
+
+from sot_tui.base import paths
+from sot_tui.base.disk import Disk
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+_CREDENTIALS = re.compile(
+    r"(^|/)(\.env(?!\.(example|sample)$)|id_(rsa|ed25519|ecdsa)|ntfy-url)"
+    r"|\.(env|ssh|aws|kube|gnupg|netrc|npmrc|pypirc|pgpass|pem|p12|key|tfvars|tfstate)(/|$)"
+    r"|(^|[/._-])(credentials?|secrets?|token|passwords?)(\.(json|ya?ml|toml|txt|ini))?$|(^|/)\.?secrets/"
+)
+_PROTECTED_NAME = re.compile(
+    # Agents, editors, Git and most CI services keep their settings under a name that starts with a dot.
+    r"\.(?!(gitignore|dockerignore|editorconfig|env\.example|env\.sample)$).*"
+    r"|(claude|agents?|gemini|qwen|skill|copilot-instructions)(\.\w+)?\.md|.*\.(instructions|prompt|agent)\.md"
+    r"|(opencode|mcp|hooks)\.jsonc?|tui\.toml"
+    r"|git-?hooks|lefthook.*|(pre|post)-(commit|push|merge|merge-commit|checkout|rebase|rewrite|receive)(\.sh)?"
+    r"|(prepare-)?commit-msg(\.sh)?"
+    r"|ci|jenkinsfile.*|(action|.*pipelines?|.*-ci|appveyor|cloudbuild|buildspec|codemagic|bitrise)\.ya?ml"
+    r"|node_modules|venv|site-packages"
+)
+_AGENT_SETTINGS = (".claude/settings*.json", ".codex/hooks.json", ".gemini/settings.json", ".mcp.json")
+_INSTRUCTIONS = ("CLAUDE.md", "CLAUDE.local.md", "AGENTS.md", "GEMINI.md")
+_LINK_PLACES = (".claude/*", ".claude/*/*", ".codex/*", ".gemini/*", ".git/hooks/*", ".github/*", ".github/*/*")
+_FOLDER_VARIABLES = ("CLAUDE_CONFIG_DIR", "CODEX_HOME", "COPILOT_HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME")
+_FILE_BYTES = 1 << 20
+
+
+class Project:
+    """The folder in which an agent works, as it is on disk now."""
+
+    def __init__(self, root: str, environ: Mapping[str, str]) -> None:
+        self._environ, self._home = environ, environ.get("HOME") or os.path.expanduser("~")
+        self.root = root
+        self._real_root = os.path.realpath(root) if os.path.isabs(root) else ""
+
+    @property
+    def includes_home(self) -> bool:
+        """Whether the folder is too wide to be a project."""
+        return self.contains(self._home)
+
+    def contains(self, path: str) -> bool:
+        """Tell whether an absolute path leads into the project."""
+        return self._relative(os.path.realpath(path)) is not None
+
+    def holds_credentials(self, path: str) -> bool:
+        """Tell whether the name of a path, or of its target, suggests credentials."""
+        return any(_CREDENTIALS.search(name) for name in self._names(path))
+
+    def is_readable(self, path: str) -> bool:
+        """Tell whether reading a path is harmless."""
+        return self.contains(path) and not self.holds_credentials(path)
+
+    def is_protected(self, path: str) -> bool:
+        """Tell whether a path controls agents, hooks, Git, CI, installed tools or sot-tui itself."""
+        if any(_PROTECTED_NAME.fullmatch(part) for name in self._names(path) for part in name.split("/")):
+            return True
+        real = PurePath(_fold(os.path.realpath(path)))
+        has_other_names = os.path.isfile(path) and os.stat(path).st_nlink > 1
+        return has_other_names or not path.isprintable() or any(map(real.is_relative_to, self._protected_targets))
+
+    def _names(self, path: str) -> list[str]:
+        spellings = (self._relative(os.path.normpath(path)), self._relative(os.path.realpath(path)))
+        return [_fold(name) for name in spellings if name]
+
+    def _relative(self, path: str) -> str | None:
+        whole = PurePath(path)
+        for folder in reversed((whole, *whole.parents)) if self._real_root else ():
+            with suppress(OSError):
+                if str(folder) == self._real_root or os.path.samefile(folder, self._real_root):
+                    return "/".join(whole.relative_to(folder).parts)
+        return None
+
+    @cached_property
+    def _protected_targets(self) -> list[str]:
+        """Files with ordinary names that are protected because a protected file links to them or runs them."""
+        found = [paths.settings_file(self._environ), *filter(None, map(self._environ.get, _FOLDER_VARIABLES))]
+        for folder in (self._real_root, self._home):
+            found += [it for it in _matches(folder, "*") if _PROTECTED_NAME.fullmatch(_fold(os.path.basename(it)))]
+            found += _matches(folder, *_LINK_PLACES, ".config/*", ".config/sot/*")
+            for command in _find_in(_matches(folder, *_AGENT_SETTINGS), r'"command"\s*:\s*"((?:[^"\\]|\\.)*)"'):
+                words = re.findall(r"[\w./-]+\.\w+|[\w.-]*/[\w./-]+", command)
+                names = [*words, *(f"{self._real_root}/{word}" for word in words)]
+                found += [name for name in names if os.path.isabs(name) and not os.path.isdir(name)]
+        imports = _find_in(_matches(self._real_root, *_INSTRUCTIONS), r"(?<!\S)@([\w./-]*\w)")
+        found += [os.path.join(self._real_root, name) for name in imports]
+        targets = {os.path.realpath(path) for path in found}
+        # A worktree may itself be below a protected folder, such as .claude/worktrees.
+        return [_fold(target) for target in targets if self._relative(target)]
+
+
+def _fold(name: str) -> str:
+    return unicodedata.normalize("NFKC", name).casefold()
+
+
+def _matches(folder: str, *patterns: str) -> list[str]:
+    return [f"{folder}/{name}" for it in patterns for name in glob.iglob(it, root_dir=folder, include_hidden=True)]
+
+
+def _find_in(files: list[str], pattern: str) -> Iterator[str]:
+    """Yield the matches in each file; raises OSError for one that cannot be read."""
+    for file in filter(os.path.isfile, files):
+        yield from re.findall(pattern, Disk().read_up_to(file, _FILE_BYTES).decode(errors="replace"))

@@ -1,0 +1,59 @@
+"""Finds signs that a request is destructive, for requests that the allow-list does not cover.
+
+A match takes the Yes away. No match proves nothing: the request still needs the confirming push.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+
+CREDENTIALS, OUTSIDE, DELETE = "credentials", "outside the project", "delete"
+
+_WORDS = {
+    DELETE: r"\b(rm\w{0,4}|rimraf|del|shred|unlink\w*|trash|mkfs|wipe\w*|erase|drop(db)?|truncate|dd|flush(all|db))\b"
+    r"|delet|remove|destroy|purge|prune|uninstall|\bgit\b.* (clean|restore|clear|-d|checkout (.* )?(--|\.))(\s|$)"
+    r"|\bpush\b.* :\S|\bdown\b.* (-v|--volumes)",
+    "force": r"\bforce|--hard|--mirror|--no-verify|-auto-approve|\bpush\b.* \+\S|\b(sudo|doas|p?kill(all)?)\b"
+    r"|\b(git|rm|mv|cp|ln|npm)\b.* -[a-z]{0,3}f[a-z]{0,3}\b|\| *(ba|z)?sh\b|dangerously"
+    r"|--discard|\bgit\b.* (checkout|switch|branch) (.* )?(?-i:-[BCM])\b",
+    CREDENTIALS: r"credential|secret|passw|token(?!i)|(api|access|private)[-_ ]?key|authorization|bearer|keychain"
+    r"|\.(env(rc)?|ssh|aws|kube|gnupg|netrc|npmrc|pypirc|pgpass|pem|p12|key)\b|\bid_(rsa|ed25519|ecdsa)|/shadow\b"
+    r"|\b(printenv|gpg|ssh-\w+|(gh|gcloud) auth|(docker|npm|az) login)\b|\benv *($|[|>])|://[^\s/]+:[^\s/]+@|ntfy-url"
+    r"|\$\{?\w*_(key|pass|pat)\b|\bexport -p|\bcurl\b.* (-u|--user)\b",
+}
+_ELSEWHERE = (
+    r"\$\{?(HOME|TMPDIR|OLDPWD|XDG_)|\$\{?\w+\}?/|--global|\b(ssh|scp|crontab|systemctl) |\bcd( -)? *($|[;&])"
+    r"|\b(p?npm|bun)\b.* -g\b|\brsync\b.* \S+:"
+)
+_NOT_A_PATH = (
+    r"https?://[^\s;|&<>]+|/dev/(null|std\w+)\b|(?:^|(?<=command: ))/(usr/)?bin/\w+(?= )|</\w+>|(?<!\S)//(?= \w)"
+)
+_ROOT = "'"
+"""Stands for the project's path in a text whose quotes were removed."""
+
+
+def in_words(text: str) -> list[str]:
+    """Return the kinds of destructive words in a text."""
+    text = _unquoted(text)
+    return [kind for kind, signs in _WORDS.items() if re.search(signs, text, re.IGNORECASE | re.MULTILINE)]
+
+
+def leaves_project(text: str, project: str, folder: str = "") -> bool:
+    """Tell whether a text names a place outside the project. Relative paths start in `folder`; links are followed."""
+    text = _unquoted(text)
+    if not project.rstrip("/") or re.search(_ELSEWHERE, text, re.MULTILINE):
+        return True
+    root = os.path.realpath(project)
+    text = re.sub(rf"(?<![\w./]){re.escape(project)}(?![^\s/;])", _ROOT, text)  # it may contain blanks
+    text = re.sub(_NOT_A_PATH, " ", text, flags=re.MULTILINE)
+    words = {word.replace(_ROOT, root) for word in re.split(r"\s-\w+(?=[/~.])|[\s\0=:,;|&<>(){}\[\]`@]", text)}
+    return any(
+        word.startswith("~") or not f"{os.path.realpath(os.path.join(root, folder, word))}/".startswith(f"{root}/")
+        for word in words
+    )
+
+
+def _unquoted(text: str) -> str:
+    text += "\n" + re.sub(r"\\\n(  \| )?", "", text)  # also as a shell joins its lines
+    return re.sub(r"[\"'\\]", "", text).replace("\t", " ")
