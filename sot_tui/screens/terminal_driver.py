@@ -263,7 +263,7 @@ class TerminalDriver(LinuxDriver):
                     os.read(self._stop.readable, _AT_ONCE_BYTES)
                 elif ready and _in_background(self.fileno):
                     self.exit_event.wait(_FOREGROUND_POLL_S)  # the input is the shell's
-                elif ready:
+                elif ready and select.select([self.fileno], [], [], 0)[0]:  # the shell may have just read it: `fg`
                     parser.exact = self.exact
                     try:
                         data = os.read(self.fileno, _AT_ONCE_BYTES)
