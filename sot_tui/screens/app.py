@@ -243,6 +243,8 @@ class SotApp(App[None]):
     async def _give(self, event: Event) -> None:
         """Hand out an event whose turn it is: to the terminal that is typed into, else as Textual does."""
         self._awake = _USED_TICKS
+        if isinstance(self._driver, TerminalDriver):
+            self.desk.screen_lag = self._driver.output.lag(event.time)
         if isinstance(event, Key | Paste):
             self.desk.typed_at, self.app_focus = event.time, True
             what = event.text if isinstance(event, Paste) else key_for_row(event)

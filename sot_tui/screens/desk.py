@@ -93,6 +93,8 @@ class Desk:
     keys: OwnKeys = field(default_factory=OwnKeys)
     typed_at: float = 0.0
     """When the key or click that is being answered was made, by the monotonic clock."""
+    screen_lag: float = 0.0
+    """Seconds by which the terminal's picture was behind at that time, because its output was blocked."""
     clicked_at: float | None = None
     set_theme: str = ""
     """The theme that the settings name."""

@@ -51,6 +51,8 @@ _QUEUED_WRITES = 1024
 """Beyond this, even titles and alerts are dropped."""
 _LAST_WRITE_S = 5.0
 """How long an exiting dashboard waits for its terminal to take the remaining output."""
+_STALL_S = 0.5
+"""A write that takes longer is a stall. Keys that arrive up to this long after one may have been pressed during it."""
 _FOREGROUND_POLL_S = 0.25
 """Shells send no signal when they bring a running job to the foreground."""
 
@@ -76,16 +78,29 @@ class TerminalOutput:
         self._descriptor, self._encoding = descriptor, encoding
         self.flush = on_drained
         """The writer thread calls this whenever its queue is empty."""
+        self._writing_since: float | None = None
+        self._last_stall = (0.0, 0.0)
+
+    def lag(self, at: float) -> float:
+        """Return how far the terminal's picture was behind when a key arrived at the monotonic time `at`."""
+        since, (stall_start, stall_end) = self._writing_since, self._last_stall
+        if stall_start < at < stall_end + _STALL_S:
+            return at - stall_start
+        return 0.0 if since is None else max(0.0, at - since)
 
     def write(self, text: str) -> None:
         """Write the whole text, however long the terminal takes."""
         data = memoryview(text.encode(self._encoding, "backslashreplace"))
+        start = self._writing_since = get_time()
         with suppress(OSError):
             while data and not _in_background(self._descriptor):
                 try:
                     data = data[os.write(self._descriptor, data) :]
                 except BlockingIOError:  # another program left the terminal non-blocking
                     select.select([], [self._descriptor], [])
+        if (end := get_time()) - start > _STALL_S:
+            self._last_stall = (start, end)
+        self._writing_since = None
 
 
 class _Renamed(events.Key):
@@ -168,8 +183,9 @@ class TerminalDriver(LinuxDriver):
         super().__init__(app, debug=debug, mouse=mouse, size=size)
         # Textual draws on stderr, which the user may have redirected to a file.
         stream = self._file if self._file is not None and self._file.isatty() else sys.__stdout__
-        if stream is not None:
-            self._file = TerminalOutput(stream.fileno(), stream.encoding, self._on_drained)  # type: ignore[assignment]
+        assert stream is not None  # noqa: S101  (`cli` has checked that it is a terminal)
+        self.output = TerminalOutput(stream.fileno(), stream.encoding, self._on_drained)
+        self._file = self.output  # type: ignore[assignment]  # the writer thread needs no more of a file
         self._skipped_frame = False
         self._foreground_poll: asyncio.TimerHandle | None = None
         self._loop = asyncio.get_running_loop()

@@ -113,7 +113,7 @@ class Answerer:
         if desk.was_clicked and pane.display and guards.is_too_soon(desk, pane.request_view.moved_at):
             return True
         if self._selection.by_user and self._shown[1] == pane.asked:
-            return desk.typed_at < shown_at
+            return desk.typed_at - desk.screen_lag < shown_at
         return guards.is_too_soon(desk, shown_at)
 
     # -- answering -----------------------------------------------------------------------------------------------------

@@ -17,7 +17,7 @@ ONLY_IN_TERMINAL = "No number answers this. Press enter to go to its terminal"
 
 def is_too_soon(desk: Desk, shown_at: float) -> bool:
     """Tell whether the current key or click came too soon after `shown_at` to be a reaction to what appeared."""
-    return desk.typed_at < shown_at + dialogs.READ_SECS
+    return desk.typed_at - desk.screen_lag < shown_at + dialogs.READ_SECS
 
 
 def no_such_answer(question: Question, key: str) -> str:
