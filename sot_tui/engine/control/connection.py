@@ -42,7 +42,7 @@ class _Out(NamedTuple):
     """Done when the peer has taken it, or is gone: whether any of it was sent. None for an event."""
 
 
-class Connection:
+class PeerConnection:
     """One peer."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, pid: int) -> None:

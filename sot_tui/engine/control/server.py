@@ -26,7 +26,7 @@ from sot_tui.comm import registry
 from sot_tui.engine.client import RestWrites
 from sot_tui.engine.control import listener as listeners
 from sot_tui.engine.control.admission import Admission, Denied, Hello, Role
-from sot_tui.engine.control.connection import Connection, Dropped
+from sot_tui.engine.control.connection import Dropped, PeerConnection
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.mail.filer import Filer
 from sot_tui.engine.mail.hub import Hub
@@ -133,12 +133,12 @@ class Server:
         self._admission = Admission(site.version, site.host, site.home.path)
         self._hub = Hub(site.home, site.environ, site.host, self._pool.run, told)
         self._ops = ops()
-        self._connections: dict[Connection, None] = {}
+        self._connections: dict[PeerConnection, None] = {}
         self._kept_by: dict[asyncio.Task[None], tuple[int, socket.socket]] = {}
         """One for each connection from the moment it is accepted: many of them can come in one burst."""
         self._not_begun: set[socket.socket] = set()
         """Those whose task has not run yet; one that is cancelled before it has closes nothing."""
-        self._admitted: dict[Connection, None] = {}
+        self._admitted: dict[PeerConnection, None] = {}
         self._somebody = asyncio.Event()
         self._gone: deque[tuple[str, float]] = deque(maxlen=GONE_LIMIT)
         self._ring: deque[tuple[int, bytes]] = deque()
@@ -297,7 +297,7 @@ class Server:
         except OSError:
             accepted.close()
             return
-        connection = Connection(reader, asyncio.StreamWriter(transport, protocol, reader, loop), pid)
+        connection = PeerConnection(reader, asyncio.StreamWriter(transport, protocol, reader, loop), pid)
         self._connections[connection] = None
         writing = asyncio.create_task(connection.write(), name="sot-connection-out")
         try:
@@ -318,7 +318,7 @@ class Server:
                 await writing
             await connection.close()
 
-    async def _served(self, connection: Connection) -> None:
+    async def _served(self, connection: PeerConnection) -> None:
         async with asyncio.timeout(HELLO_SECS):
             first = await connection.frame()
         if first is None:
@@ -357,7 +357,7 @@ class Server:
             await asyncio.wait(connection.under_way)
         await connection.flushed()
 
-    def _admit(self, connection: Connection, hello: Hello, first: Frame) -> None:
+    def _admit(self, connection: PeerConnection, hello: Hello, first: Frame) -> None:
         """Answer the hello, tell again what the peer has missed, and count it among those that are told."""
         connection.hello = hello
         self._admitted[connection] = None
@@ -395,7 +395,7 @@ class Server:
         missed = [data for revision, data in self._ring if revision > hello.last_seen_revision]
         return missed if len(missed) == self.revision - hello.last_seen_revision else None
 
-    async def _handed_off(self, connection: Connection, first: Frame) -> None:
+    async def _handed_off(self, connection: PeerConnection, first: Frame) -> None:
         """Answer a connection that wants to be handed on: none of what it may ask for is served here."""
         await connection.send(self._welcome(first, pending=False))
         async with asyncio.timeout(HELLO_SECS):
@@ -407,7 +407,7 @@ class Server:
             payload = {"error": f"a handoff connection cannot ask for {frame.op}", "code": "bad_request"}
         await connection.send(wire.encode(frame.number, "res", frame.op, payload))
 
-    def _leave(self, connection: Connection) -> None:
+    def _leave(self, connection: PeerConnection) -> None:
         self._connections.pop(connection, None)
         if connection not in self._admitted:
             return
@@ -427,7 +427,7 @@ class Server:
 
     # -- a request ---------------------------------------------------------------------------------------------------
 
-    def _begin(self, connection: Connection, frame: Frame) -> None:
+    def _begin(self, connection: PeerConnection, frame: Frame) -> None:
         if self._group is None or self._draining:
             connection.pending.release()
             return
@@ -436,7 +436,7 @@ class Server:
             tasks.add(task)
             task.add_done_callback(tasks.discard)
 
-    async def _request(self, connection: Connection, frame: Frame) -> None:
+    async def _request(self, connection: PeerConnection, frame: Frame) -> None:
         try:
             async with self._shares.setdefault(connection.pid, asyncio.Semaphore(OF_A_PROCESS)):
                 reply = await self._reply(connection, frame)

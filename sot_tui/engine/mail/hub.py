@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.comm.home import Home
-    from sot_tui.engine.control.connection import Connection
+    from sot_tui.engine.control.connection import PeerConnection
     from sot_tui.engine.executors import InThread
     from sot_tui.engine.mail.filer import Request
     from sot_tui.wire.client import Frame
@@ -38,7 +38,7 @@ _ANY_NUMBER = (1 << 53) - 1
 class _Link:
     """One box that holds a link to this daemon."""
 
-    connection: Connection
+    connection: PeerConnection
     turns: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(OFFERS_LIMIT))
 
     @property
@@ -75,7 +75,7 @@ class Hub:
 
     # -- who is linked -----------------------------------------------------------------------------------------------
 
-    def joined(self, connection: Connection) -> None:
+    def joined(self, connection: PeerConnection) -> None:
         """Count a connection among the links; of two links of one box the newer counts, and the older is dropped."""
         link = _Link(connection)
         older, self._links[link.host.lower()] = self._links.get(link.host.lower()), link
@@ -84,7 +84,7 @@ class Hub:
             older.connection.drop("a newer link of its box took its place")
         self._told(f"{_shown(link)} is linked", True)
 
-    def left(self, connection: Connection) -> None:
+    def left(self, connection: PeerConnection) -> None:
         """Count a connection no more, and wait for none of its answers."""
         host = connection.hello.host.lower()
         link = self._links.get(host)
@@ -164,7 +164,7 @@ class Hub:
             answer = Silent(link.host)
         return link.host, answer
 
-    def heard(self, connection: Connection, frame: Frame) -> None:
+    def heard(self, connection: PeerConnection, frame: Frame) -> None:
         """Take an answer of a link; one that is late, another's, or no answer at all is passed over."""
         waited = self._waited.get(frame.number)
         if waited is None or waited.link.connection is not connection or frame.op != OP or waited.answer.done():

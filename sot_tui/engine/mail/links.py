@@ -15,7 +15,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.base.text import visible
-from sot_tui.engine.control.connection import PENDING_LIMIT, Connection, Dropped
+from sot_tui.engine.control.connection import PENDING_LIMIT, Dropped, PeerConnection
 from sot_tui.engine.duties import give_up
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.mail.filer import Filer
@@ -155,7 +155,7 @@ class Link:
         """Speak to the hub until one side ends; return why, "" when the bridge just ended."""
         if process.stdin is None or process.stdout is None:
             return "ssh has no pipes"
-        connection = Connection(process.stdout, process.stdin, process.pid)
+        connection = PeerConnection(process.stdout, process.stdin, process.pid)
         pings = _Pings(connection)
         serving = asyncio.create_task(self._serve(connection, pings, well), name="sot-link")
         pinging = asyncio.create_task(pings.send(), name="sot-link-pings")
@@ -173,7 +173,7 @@ class Link:
             await give_up(serving, pinging, writing)
             connection.drop("")
 
-    async def _answered(self, connection: Connection) -> None:
+    async def _answered(self, connection: PeerConnection) -> None:
         """Let the offers under way be filed and answered, for a while: the engine ends."""
         if self._filing:
             await asyncio.wait(self._filing, timeout=LEAVE_SECS)
@@ -181,7 +181,7 @@ class Link:
             async with asyncio.timeout(END_SECS):
                 await connection.flushed()
 
-    async def _serve(self, connection: Connection, pings: _Pings, well: Callable[[], None]) -> str:
+    async def _serve(self, connection: PeerConnection, pings: _Pings, well: Callable[[], None]) -> str:
         """Say hello, and serve what the hub asks, until it ends; return why it does, "" for an end without a word."""
         hello = wire.hello(
             wire.Caller(self._host, f"sotd-{self._host}", "link"), f"sotd-hub-link-{self._home.procs.pid()}"
@@ -206,14 +206,14 @@ class Link:
             return str(dropped)
         return ""
 
-    async def _begin(self, connection: Connection, frame: Frame) -> None:
+    async def _begin(self, connection: PeerConnection, frame: Frame) -> None:
         """Begin to answer a request; while too many are under way, none is read."""
         await self._turns.acquire()
         task = asyncio.create_task(self._answer(connection, frame), name="sot-link-offer")
         self._filing.add(task)
         task.add_done_callback(self._filing.discard)
 
-    async def _answer(self, connection: Connection, frame: Frame) -> None:
+    async def _answer(self, connection: PeerConnection, frame: Frame) -> None:
         try:
             payload = await self._reply(frame)
             await connection.send(wire.encode(frame.number, "res", frame.op, payload))
@@ -239,7 +239,7 @@ class Link:
         return {"error": f"{frame.op} payload: {words}", "code": "handler_error"}
 
 
-async def _greeted(connection: Connection) -> str | None:
+async def _greeted(connection: PeerConnection) -> str | None:
     """Wait for the answer to the hello; return why there is no link then, None when there is one."""
     while True:
         frame = await connection.frame(greeting=True)
@@ -257,7 +257,7 @@ async def _greeted(connection: Connection) -> str | None:
 class _Pings:
     """The pings of one connection, by which each side knows that the other is still there."""
 
-    def __init__(self, connection: Connection) -> None:
+    def __init__(self, connection: PeerConnection) -> None:
         self._connection = connection
         self._began = asyncio.Event()
         self._sent = self._answered = _HELLO
