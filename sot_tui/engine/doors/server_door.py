@@ -1,4 +1,4 @@
-"""What Codex' servers ask, kept among the requests. Their connections belong to the thread that looks at sessions."""
+"""Keeps the open requests of Codex's servers among the engine's requests."""
 
 from __future__ import annotations
 
@@ -18,23 +18,24 @@ if TYPE_CHECKING:
 
 
 class ServerDoor:
-    """Follows the looks; `speak` runs work in that thread."""
+    """The connections belong to the thread that scans sessions; `speak` runs a function there."""
 
     def __init__(self, requests: Requests, speak: InThread) -> None:
         self._requests, self._speak = requests, speak
-        self._waiting: dict[tuple[Server, Asked], Waiting] = {}
+        self._waiting: dict[int, Waiting] = {}
+        """By the identity of the `Asked`, which is not hashable. Each entry's `send` keeps that object alive."""
 
     def seen(self, found: Sequence[tuple[Server, Asked]]) -> None:
-        """Take what a look has found."""
-        for gone in self._waiting.keys() - found:
-            self._requests.remove(self._waiting.pop(gone))
+        """Add and remove requests, so that they match those that a scan has found."""
+        for settled in self._waiting.keys() - {id(asked) for _, asked in found}:
+            self._requests.remove(self._waiting.pop(settled))
         for server, asked in found:
-            if (server, asked) not in self._waiting:
+            if id(asked) not in self._waiting:
                 name = needs.id_of(asked.thread, asked.turn, asked.item, asked.number)
                 send = partial(self._send, server, asked)
-                one = Waiting(name, asked.session, asked.asker, needs.SERVER, asked.since, asked.form, send)
-                self._waiting[server, asked] = one
-                self._requests.add(one)
+                request = Waiting(name, asked.session, asked.asker, needs.SERVER, asked.since, asked.form, send)
+                self._waiting[id(asked)] = request
+                self._requests.add(request)
 
     async def _send(self, server: Server, asked: Asked, reply: Reply) -> str:
         try:
