@@ -188,3 +188,63 @@ def test_dialog_when_it_has_no_door_then_a_person_answers_by_keys_and_no_row_doe
     assert not is_taken(machine, need["id"], text="words")
     machine.run("answer", need["id"], "2")
     row.shows("got 2")
+
+
+def test_zero_refuses_and_any_later_answer_is_too_late(machine, waiting):
+    hook, name = waiting
+    machine.run("answer", name, "0")
+    assert hook.decision() == {"behavior": "deny", "message": "The user refused this.", "interrupt": True}
+    late = subprocess.run([COMMAND, "answer", name, "1"], capture_output=True, text=True, check=False)
+    assert (late.returncode, "too late" in late.stderr) == (1, True)
+
+
+def test_yes_to_a_diff_is_refused_once_the_file_has_changed(machine, claude):
+    machine.start()
+    until(door_of(machine).exists)
+    path = machine.write("rates", "keep\ntax\n")
+    claude.becomes("waiting")
+    hook = claude.hook("ask", tool_name="Write", tool_input={"file_path": str(path), "content": "keep\n"})
+    (shown,) = until(machine.asked)
+    path.write_text("keep\nnew work\n")
+    assert not is_taken(machine, shown["id"], 1)
+    (current,) = machine.asked()
+    assert (shown["text"][-5:], current["text"][-10:]) == ("\n-tax", "\n-new work")
+    assert is_taken(machine, current["id"], 1)
+    assert hook.decision() == {"behavior": "allow"}
+
+
+def test_one_conversation_in_two_processes_has_each_request_once(machine, claude):
+    machine.start()
+    twin = Claude(machine)
+    twin.id = claude.id
+    row = machine.row("none", *twin.command)
+    hooks = {None: claude.ask(), row.id: twin.ask()}
+    needs = until(lambda: len({need["id"] for need in machine.asked()}) == 2 and machine.asked())
+    assert sorted(need["row"] or "" for need in needs) == ["", row.id]
+    for need, number in zip(needs, (1, 2), strict=True):
+        assert is_taken(machine, need["id"], number)
+        assert hooks[need["row"]].decision()["behavior"] == ("allow" if number == 1 else "deny")
+
+
+@pytest.mark.parametrize(
+    ("event", "fields", "words"),
+    [
+        ("ask", {"agent_id": "a1", "tool_name": "Bash", "tool_input": {"command": "make lint"}}, "make lint"),
+        ("form", {"hook_event_name": "Elicitation", "message": "Which database?"}, "Which database?"),
+    ],
+)
+def test_request_whose_dialog_follows_its_hook_is_listed_without_answers(machine, claude, event, fields, words):
+    def listed():
+        return [need for need in machine.ask("tui.needs")["needs"] if words in need["text"]]
+
+    machine.start()
+    until(door_of(machine).exists)
+    claude.becomes("busy")
+    assert claude.hook(event, **fields).result() == SILENT
+    claude.becomes("waiting")
+    (need,) = until(listed)
+    assert (need["answers"], need["door"], need["words"]) == ([], None, None)
+    assert not is_taken(machine, need["id"], 1)
+    assert not is_taken(machine, need["id"], 0)
+    claude.becomes("busy")
+    until(lambda: not listed())

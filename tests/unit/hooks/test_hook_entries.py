@@ -251,3 +251,11 @@ def test_entry_when_it_only_looks_like_the_notifiers_then_it_is_the_persons_own(
     if command not in {"sot-tui notify test", "sot-tui notify"}:  # these push
         both = hook_entries.installed(settings, "claude", "sot-tui", notify=True)
         assert set(PUSHES) <= set(commands(both))
+
+
+def test_install_without_the_optional_form_hook_is_still_complete() -> None:
+    current = hook_entries.installed({}, "claude", "sot-tui")
+    earlier = {"hooks": {event: groups for event, groups in current["hooks"].items() if event != "Elicitation"}}
+    assert hook_entries.missing(earlier, "claude", "sot-tui") == []
+    assert hook_entries.is_complete(earlier, "claude", "sot-tui")
+    assert hook_entries.installed(earlier, "claude", "sot-tui") == current

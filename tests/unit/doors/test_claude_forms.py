@@ -1,0 +1,127 @@
+"""Claude Code's answers by what is known of its dialog, and the previews of its edits."""
+
+import json
+import os
+import subprocess
+
+import pytest
+
+from sot_tui.agents.doors import diffs, file_edits, hook_forms, request_form
+from sot_tui.agents.doors.claude_choices import Dialog
+from sot_tui.base.disk import Disk
+
+RULE = {"type": "addRules", "behavior": "allow", "destination": "localSettings", "rules": [{"toolName": "Bash"}]}
+FOLDER = {"type": "addDirectories", "directories": ["/else"], "destination": "session"}
+EDITS = {"type": "setMode", "mode": "acceptEdits", "destination": "session"}
+AUTO = "Yes, and switch to auto mode · auto mode handles these prompts for you"
+
+
+def event(tool, *suggestions, **tool_input):
+    return {"tool_name": tool, "tool_input": tool_input, "permission_suggestions": list(suggestions), "cwd": "/shop"}
+
+
+def decision(form, digit):
+    return form.after([digit - 1], "").data["hookSpecificOutput"]["decision"]
+
+
+@pytest.mark.parametrize(
+    ("asked", "dialog", "effects"),
+    [
+        (event("Bash"), Dialog(), "allow deny"),
+        (event("Bash", EDITS), Dialog(), "allow deny"),
+        (event("Bash", RULE, FOLDER, EDITS), Dialog(), "allow lasting deny"),
+        (event("Bash", RULE), Dialog(rules_are_managed=True), "allow deny"),
+        (event("Bash", RULE) | {"permission_mode": "auto"}, Dialog(), "allow deny"),
+        (event("NewTool", RULE), Dialog(), "allow deny"),
+        (event("Edit", EDITS, FOLDER, file_path="/else/a"), Dialog(), "allow mode deny"),
+        (event("ExitPlanMode", plan="# Go"), Dialog(), "mode mode deny"),
+        (event("ExitPlanMode"), Dialog(), "mode deny"),
+        (event("Bash", RULE), Dialog(("Yes", "No")), "allow deny"),
+        (event("Bash"), Dialog(("Yes", AUTO, "No")), "allow mode deny"),
+        (event("Bash", RULE), Dialog(("Yes", "Yes, and do something new", "No")), ""),
+        (event("Skill", RULE), Dialog(("Yes", "Yes, and don't ask again a", "Yes, and don't ask again b", "No")), ""),
+        (event("ExitPlanMode", plan="x"), Dialog(("Yes, clear context and auto-accept edits", "Tell Claude what")), ""),
+    ],
+)
+def test_answers_follow_the_dialog_and_zero_always_refuses(asked, dialog, effects):
+    form = hook_forms.form_of("claude", asked, dialog)
+    assert (" ".join(form.effects), len(form.options), bool(form.words)) == (effects, len(form.effects), bool(effects))
+    assert not hook_forms.allows(form.refusal)
+
+
+def test_lasting_answer_applies_what_the_dialog_would():
+    command = hook_forms.form_of("claude", event("Bash", FOLDER, EDITS))
+    assert decision(command, 2)["updatedPermissions"] == [FOLDER]
+    for path, rule in (("/shop/.claude/a", "/.claude/**"), ("/home/.claude/a", "~/.claude/**")):
+        form = hook_forms.form_of("claude", event("Write", EDITS, file_path=path), Dialog((), "/home/.claude"))
+        assert decision(form, 2)["updatedPermissions"][0]["rules"] == [{"toolName": "Edit", "ruleContent": rule}]
+
+
+def preview(path, tool, **tool_input):
+    key = "notebook_path" if tool == "NotebookEdit" else "file_path"
+    file = file_edits.read(Disk(), str(path), "/")
+    return hook_forms.form_of("claude", event(tool, **{key: str(path)}, **tool_input), file=file)
+
+
+def change(old, new, **more):
+    return {"old_string": old, "new_string": new, **more}
+
+
+NOTEBOOK = json.dumps({"cells": [{"id": "a", "source": ["x = 1\n", "y = 2"]}]})
+
+
+@pytest.mark.parametrize(
+    ("text", "tool", "tool_input", "changed"),
+    [
+        (None, "Write", {"content": "a\n"}, "+a"),
+        ("a\nb\n", "Write", {"content": "a\n"}, "-b"),
+        ("a\r\nb\r\n", "Edit", change("a\nb", "a\nc"), "-b|+c"),
+        ("a\nb\na\n", "Edit", change("a", "c", replace_all=True), "-a|+c|-a|+c"),
+        ("a\n", "MultiEdit", {"edits": [change("a", "b"), change("b", "c")]}, "-a|+c"),
+        (NOTEBOOK, "NotebookEdit", {"cell_id": "a", "new_source": "x = 1\ny = 3"}, "-y = 2|+y = 3"),
+        (NOTEBOOK, "NotebookEdit", {"cell_id": "cell-0", "edit_mode": "delete"}, "-x = 1|-y = 2"),
+        (NOTEBOOK, "NotebookEdit", {"cell_id": "a", "edit_mode": "insert", "new_source": "z"}, "+z"),
+    ],
+)
+def test_edit_is_a_diff_against_the_current_file(tmp_path, text, tool, tool_input, changed):
+    if text is not None:
+        (tmp_path / "file").write_text(text)
+    form = preview(tmp_path / "file", tool, **tool_input)
+    old_name, _, *hunks = form.lines[form.body_start :]
+    assert (form.body_format, form.action, old_name == "--- /dev/null") == ("diff", "edit", text is None)
+    assert "|".join(line for line in hunks if line[0] in "+-") == changed
+
+
+@pytest.mark.parametrize(
+    ("make", "why"),
+    [
+        (os.mkfifo, "not a regular file"),
+        (os.mkdir, "not a regular file"),
+        (lambda path: path.write_bytes(b"\x89PNG\0"), "binary"),
+        (lambda path: path.write_bytes(b"a" * (file_edits.MOST_BYTES + 1)), "larger than"),
+        (lambda path: path.symlink_to(path), "could not be read"),
+    ],
+)
+def test_file_that_cannot_be_compared_is_never_shown_as_new(tmp_path, make, why):
+    make(tmp_path / "file")
+    form = preview(tmp_path / "file", "Write", content="text")
+    assert why in form.lines[1]
+    assert (form.body_format, form.action, form.lines[-1]) == ("", "", "content: text")
+
+
+@pytest.mark.parametrize("changed", [(0,), (5, 7), (3, 40, 5999), (0, 5999), tuple(range(10, 4000, 9))])
+@pytest.mark.parametrize("end", ["", "\n"])
+def test_diff_is_one_that_git_applies(tmp_path, changed, end):
+    old = "".join(f"line {number}\n" for number in range(6000))
+    new = "\n".join("other\nlines" if number in changed else f"line {number}" for number in range(6000)) + end
+    (tmp_path / "file").write_text(old)
+    patch = "\n".join(diffs.unified("a/file", old, "b/file", new)) + "\n"
+    subprocess.run(["git", "apply", "--unidiff-zero"], cwd=tmp_path, input=patch, text=True, check=True)
+    assert (tmp_path / "file").read_text() == new
+
+
+def test_request_that_is_too_long_keeps_its_start_and_loses_its_answers():
+    form = hook_forms.form_of("claude", event("Bash", command="make " * request_form.MOST_CHARS)).without_answers()
+    assert (form.is_whole, form.has_answers, form.action) == (True, False, "")
+    assert "too long" in form.lines[0]
+    assert form.lines[2].startswith("command: make")
