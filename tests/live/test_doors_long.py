@@ -32,16 +32,17 @@ def test_two_answers_when_given_at_one_moment_then_one_counts_and_none_reaches_t
         until(lambda number=number: f"echo {number}." in one.text() and "1. Yes" in one.text(), one.text)
         time.sleep(0.6)
         no = next(answer["number"] for answer in need["answers"] if answer["label"] == "No")
+        refusal = {"text": "skip it"} if agent == "claude" else {"numbers": [no]}  # Claude Code's No ends the turn
         key = threading.Timer(chance.uniform(0, 0.05), one.type, ["1"])
         key.start()
         time.sleep(chance.uniform(0, 0.03))
-        said = machine.do("answer_need", id=need["id"], numbers=[no])
+        said = machine.do("answer_need", id=need["id"], **refusal)
         key.join()
         after = one.asks(f"echo {number + 1}.")
         one.type("\x15")  # a key that came too late is a draft, and a draft holds a dialog back
         time.sleep(0.3)
         assert not machine.do("answer_need", id=need["id"], numbers=[1])["good"]
-        assert machine.do("answer_need", id=after["id"], numbers=[no])["good"], one.text()
+        assert machine.do("answer_need", id=after["id"], **refusal)["good"], one.text()
         ran = "".join(path.read_text() for path in machine.project.glob("ran")).split()
         assert ran.count(f"{number}.") <= 1
         assert all(int(word[:-1]) % 2 == 0 for word in ran)
