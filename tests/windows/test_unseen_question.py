@@ -1,0 +1,36 @@
+"""A key that is pressed at a frozen picture must not answer a question that came later."""
+
+import time
+
+import pytest
+
+from sot_tui.screens.terminal.question import READ_SECS
+from tests.doors.conftest import claude, machine
+from tests.doors.scripted import door_of
+from tests.e2e.conftest import open_dashboard
+from tests.machine import until
+from tests.windows.conftest import blocked, keep_drawing
+
+__all__ = ["claude", "machine", "open_dashboard"]
+pytestmark = pytest.mark.e2e
+
+
+def test_number_when_the_question_came_while_the_terminal_was_blocked_then_it_is_refused(
+    machine, claude, open_dashboard
+):
+    terminal = open_dashboard(120, 40)
+    until(door_of(machine).exists)
+    with blocked(terminal):
+        keep_drawing(terminal)
+        hook = claude.ask()
+        until(machine.asked)
+        time.sleep(2)  # for the list to show it
+        terminal.press("Space")
+        time.sleep(2 + READ_SECS)
+        terminal.press("1")
+        time.sleep(2)  # for a wrong answer to arrive
+        assert not hook.is_over()
+    terminal.shows("make clean")
+    time.sleep(1)
+    terminal.answer("make clean", "1")
+    assert hook.decision()["behavior"] == "allow"
