@@ -212,10 +212,9 @@ def _upgrade_daemon() -> str | None:
         if is_current and not os.path.exists(paths.upgrade_marker(os.environ)):
             return None
         from sot_tui.comm.home import home_here
-        from sot_tui.wire import daemon_lock
+        from sot_tui.wire import versions
 
-        home = home_here()
-        if not (daemon_lock.holder(home, os.environ).pid or os.path.exists(paths.upgrade_marker(os.environ))):
+        if not versions.is_upgrade_due(home := home_here(), os.environ):
             return None
     except (OSError, SotError):
         return None  # no engine has run yet, or the verb reports what is wrong

@@ -450,6 +450,8 @@ async def _finish_start(app: SotApp, connection: Connection, home: Home) -> None
     await app.shown.wait()
     connection.start().add_done_callback(lambda _: app.exit())  # `close` raises the error that ended it
     await connection.wait_ready()
+    if connection.upgrade_news:
+        app.desk.tell(connection.upgrade_news)
     await asyncio.sleep(_FURTHER_AFTER_SECS)
     try:
         await opener.import_all()

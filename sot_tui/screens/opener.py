@@ -7,10 +7,10 @@ own subclasses, so it opens them through `desk.open`.
 from __future__ import annotations
 
 import asyncio
-import pkgutil
-from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING
+
+from sot_tui.base import preload
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -31,9 +31,8 @@ def later_sheets() -> list[Path]:
 
 
 async def import_all() -> None:
-    """Import every screen now, so that an upgrade cannot mix two versions in a running dashboard."""
-    for module in pkgutil.walk_packages([str(_FOLDER)], f"{__package__}."):
-        import_module(module.name)
+    """Import every screen and the whole engine now, so that an upgrade cannot mix two versions in a dashboard."""
+    for _ in preload.steps("sot_tui.screens.app"):
         await asyncio.sleep(0)
 
 

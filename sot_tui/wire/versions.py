@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import os
 import re
 
-from sot_tui.base import about
+from sot_tui.base import about, paths
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.wire import client, daemon_lock
 
@@ -27,6 +28,11 @@ def is_older(engine: daemon_lock.HeldBy) -> bool:
         return True
     theirs, ours = _rank(engine.version, engine.built), _rank(about.version(), about.build_time())
     return bool(theirs and ours) and theirs < ours
+
+
+def is_upgrade_due(home: Home, environ: Mapping[str, str]) -> bool:
+    """Tell whether an older engine runs, or another command is just replacing one."""
+    return is_older(daemon_lock.holder(home, environ)) or os.path.exists(paths.upgrade_marker(environ))
 
 
 def _rank(version: str, built: str) -> tuple[int, ...]:

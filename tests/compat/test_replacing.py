@@ -141,6 +141,14 @@ def test_command_when_an_older_dashboard_hosts_then_it_only_says_what_to_do(mach
     assert engine() == dashboard
 
 
+def test_dashboard_when_the_daemon_is_older_then_it_replaces_it_unless_read_only(machine, install):
+    start(machine, install(1))
+    machine.plain(f"{COMMAND} --readonly").shows("read-only")
+    assert engine().pid == str(machine.daemon.pid)
+    machine.plain(COMMAND).shows(UPGRADED)
+    assert (engine().what, engine().version) == ("daemon", about.version())
+
+
 @pytest.fixture
 def systemctl(machine):
     """Put a `systemctl` on the path that restarts the daemon as systemd would, and return its log."""

@@ -96,7 +96,7 @@ def restart(home: Home, environ: Mapping[str, str]) -> str:
 
 def upgrade(home: Home, environ: Mapping[str, str]) -> str | None:
     """Replace an older daemon if the user runs this process. Returns one line for the user, if there is any news."""
-    if person.why_not(home, environ, os.getpid()):
+    if not versions.is_upgrade_due(home, environ) or person.why_not(home, environ, os.getpid()):
         return None
     try:
         with _one_at_a_time(home, environ):

@@ -63,6 +63,8 @@ class Connection:
         """The newest fleet. It is replaced only between callbacks of the UI loop, never during one."""
         self.parting_message = ""
         """What to tell the user after `close`, such as whether their agents keep running."""
+        self.upgrade_news: str | None = None
+        """After `wait_ready`: what was done about an older daemon, if there was one."""
         self.ended: asyncio.Future[None] | None = None
         """After `start`: done when the connection was closed, or its engine has crashed."""
         self._ui_loop = asyncio.get_running_loop()
@@ -179,8 +181,11 @@ class Connection:
             if early is not None:
                 self._first_fleet = early
                 self._notify_ui()
+            from sot_tui.engine.upkeep import restart  # noqa: PLC0415  (see above)
             from sot_tui.engine.window.host_or_client import HostOrClient  # noqa: PLC0415  (see above)
 
+            if not self._readonly:
+                self.upgrade_news = await asyncio.to_thread(restart.upgrade, home, environ)
             role = HostOrClient(
                 home, environ, self._use, self._closing, readonly=self._readonly, no_person=self._no_person
             )

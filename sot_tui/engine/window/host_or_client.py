@@ -17,7 +17,6 @@ from sot_tui.engine.duties import until, until_any
 from sot_tui.engine.executors import Pool
 from sot_tui.engine.hand_over import Leaving
 from sot_tui.engine.hosting import Hosting, why_only_look
-from sot_tui.engine.rows import open_terminal  # noqa: F401  (loaded now, before an upgrade can replace its files)
 from sot_tui.engine.service import Engine
 from sot_tui.engine.socket_client import SocketClient, Unserved
 from sot_tui.fleet.values import Stance
