@@ -149,6 +149,9 @@ class AgentList(Lines):
             return None
         is_wide = self.size.width >= layout.BELOW_FROM
         wraps = is_wide and bool(label.title) and show.width(f"{label.heading}  {label.runs}") > first_room
+        if line.mark.name:  # the user chose this name, so it gets a row of its own rather than be cut
+            pin, place = " *" * line.mark.pinned, label.runs if is_wide else label.agent
+            wraps = show.width(f"{label.heading}{pin}  {place}".rstrip()) > first_room
         word_rows = len(list(show.folded(words, room - _cells(self._size_of(line))))) if words else 1
         return Height(1 + wraps, min(word_rows, layout.MOST_WORD_ROWS))
 
@@ -185,9 +188,9 @@ class AgentList(Lines):
         if slot.kind is Kind.LINE:
             middle = self._one_row(line, heading, room, width)
         elif heading_rows > 1 and not slot.part:
-            middle = _heading_pieces(line, columns.split_title(heading, room)[0], room)
+            middle = _heading_pieces(line, columns.split_title(heading, room, keep_whole=bool(line.mark.name))[0], room)
         elif heading_rows > 1:
-            rest = columns.split_title(heading, room)[1]
+            rest = columns.split_title(heading, room, keep_whole=bool(line.mark.name))[1]
             place = columns.place_beside_heading(line.label, Heading(rest, ""), width - 3, narrow=narrow)
             text = show.fit(rest, width - 3 - show.width(place))
             return [bar, Piece(f"  {text}", _title_style(line)), Piece(place, "dim")]

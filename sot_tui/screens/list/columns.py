@@ -47,8 +47,10 @@ class Height(NamedTuple):
     words: int
 
 
-def split_title(heading: Heading, room: int) -> tuple[Heading, str]:
-    """Return as much of a heading as fits into one row, and the rest of its title."""
+def split_title(heading: Heading, room: int, *, keep_whole: bool) -> tuple[Heading, str]:
+    """Return as much of a heading as fits into one row, and the rest of its title, which may be all of it."""
+    if keep_whole and show.width(heading.title) <= room:
+        return heading._replace(title=""), heading.title
     start, rest = wrapped(heading.title, room - show.width(heading.name) - len(SEPARATOR), 2)
     return heading._replace(title=start), rest
 
