@@ -44,7 +44,7 @@ def text_rows(question: Question, width: int, *, tinted: bool = True) -> tuple[R
     start = request.body_start if request and body_format in {"diff", "markdown"} else len(question.lines)
     rendered = []
     if request and request.asker:
-        rendered += _plain([f"Asked by its sub-agent or teammate {request.asker}"], room, "b")
+        rendered += _plain([f"Asked by {request.asker}, not by the main agent"], room, "b")
     head, body = question.lines[:start], question.lines[start:]
     rendered += _plain(head[:1], room, "$state-blocked") + _plain(head[1:], room)
     if body:
