@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.app import App
 from textual.css.query import NoMatches
-from textual.events import Event, InputEvent, Key, MouseEvent, Paste
+from textual.events import Event, InputEvent, Key, MouseDown, MouseEvent, Paste
 from textual.message import Message
 from textual.notifications import Notify
 from textual.worker import Worker, WorkerFailed, WorkerState
@@ -245,7 +245,9 @@ class SotApp(App[None]):
         self._awake = _USED_TICKS
         if isinstance(self._driver, TerminalDriver):
             self.desk.screen_lag = self._driver.output.lag(event.time)
-        if isinstance(event, Key | Paste):
+        if isinstance(event, MouseDown):  # its action can run before the event has bubbled up to the screen
+            self.desk.typed_at = self.desk.clicked_at = event.time
+        elif isinstance(event, Key | Paste):
             self.desk.typed_at, self.app_focus = event.time, True
             what = event.text if isinstance(event, Paste) else key_for_row(event)
             if self.nav.router.route(what):

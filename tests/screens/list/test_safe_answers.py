@@ -1,6 +1,7 @@
 """The dashboard's precautions around an answer: 0, confirmation, clicks, diffs, plans and ticks."""
 
 import pytest
+from textual.events import MouseDown, MouseUp
 
 from sot_tui.agents.doors.request_form import OWN_WORDS
 from sot_tui.base.errors import SotError
@@ -208,6 +209,16 @@ async def test_a_click_on_an_answer_that_has_just_appeared_does_nothing(scene, w
         await click_words(one, words)
         assert sent(one) == []
         assert "only just appeared" in one.says("#message")
+
+
+async def test_a_click_is_judged_by_its_own_time_when_press_and_release_arrive_together():
+    async with cockpit({"api": "? make"}) as one:
+        y, line = next((y, line) for y, line in enumerate(one.screen_text().split("\n")) if "1. Yes" in line)
+        for event in (MouseDown, MouseUp):
+            one.app.post_message(event(None, line.index("Yes"), y, 0, 0, 1, False, False, False))
+        await press(one)
+        await one.until(lambda: sent(one) or one.says("#message").strip())
+        assert sent(one) == ["1"]
 
 
 async def test_a_click_on_the_full_screen_answers_and_confirms():
