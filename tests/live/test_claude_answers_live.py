@@ -21,7 +21,7 @@ from tests.live.set_ups import COLOURS
 from tests.live.stand_in import Call
 from tests.machine import until
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.timeout(1200)]  # one process answers some thirty requests
 
 MANUAL, EDITS, AUTO, PLAN = "manual mode", "accept edits", "auto mode", "plan mode"
 SHIFT_TAB, ESCAPE = "\x1b[Z", "\x1b"
@@ -63,7 +63,9 @@ class Claude:
         prompt = f"case {next(_numbers)}."
         self.api.calls[prompt] = call
         self.terminal.say(prompt)
-        until(lambda: any(prompt in json.dumps(turn["messages"][-3:]) for turn in self.turns()[-4:]), self.terminal.text)
+        until(
+            lambda: any(prompt in json.dumps(turn["messages"][-3:]) for turn in self.turns()[-4:]), self.terminal.text
+        )
 
     def run(self, call):
         """Make a call that needs no permission."""
@@ -338,7 +340,9 @@ def test_background_subagents_and_teammates_are_one_need_each_until_settled(star
     claude.start(jobs[0][0]._replace(beside=jobs[1][0]))
     claude.terminal.shows("from the general-purpose agent")
     listed(jobs[0][1], jobs[1][1])
-    (_, _, first_has_run), (_, second, second_has_run) = sorted(jobs, key=lambda job: job[1] not in claude.terminal.text())
+    (_, _, first_has_run), (_, second, second_has_run) = sorted(
+        jobs, key=lambda job: job[1] not in claude.terminal.text()
+    )
     claude.press("3")
     (need,) = listed(second)
     if need["answers"]:
