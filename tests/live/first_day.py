@@ -23,14 +23,22 @@ _READY = {"claude": "mode on", "codex": "stand-in"}
 _NOT_A_NEW_USERS = ("SOT_", "PYTHON", "PYTEST", "VIRTUAL_ENV", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "COLUMNS", "LINES")
 
 
+def build_wheel(source):
+    subprocess.run([sys.executable, "-m", "hatchling", "build", "-t", "wheel"], cwd=source, check=True)
+    return next(source.glob("dist/*.whl"))
+
+
+def pip_install(environment, wheel):
+    pip = [sys.executable, "-m", "pip", "--python", environment / "bin/python", "--disable-pip-version-check"]
+    subprocess.run([*pip, "install", "--quiet", wheel], env=_DEVELOPER_ENVIRONMENT, check=True)
+
+
 def install_wheel(folder):
     """Build the wheel and install it as pipx would. Return a folder that holds only its commands."""
     source, environment, commands = clone(folder / "source"), folder / "environment", folder / "bin"
     commit(source)
-    subprocess.run([sys.executable, "-m", "hatchling", "build", "-t", "wheel"], cwd=source, check=True)
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", environment], check=True)
-    pip = [sys.executable, "-m", "pip", "--python", environment / "bin/python", "--disable-pip-version-check"]
-    subprocess.run([*pip, "install", "--quiet", *source.glob("dist/*.whl")], env=_DEVELOPER_ENVIRONMENT, check=True)
+    pip_install(environment, build_wheel(source))
     shutil.rmtree(source)
     commands.mkdir()
     for name in ("sot-tui", "sotd"):
