@@ -8,22 +8,21 @@ import time
 
 import pytest
 
-from tests.asking.conftest import server
-from tests.asking.ntfy_server import Phone
+from tests.asking.conftest import phone, server
 from tests.live.set_ups import COLOURS
 from tests.live.stand_in import Call
 from tests.machine import until
 from tests.windows.conftest import blocked, keep_drawing
 
-__all__ = ["server"]
+__all__ = ["phone", "server"]
 BLOCK_SECS = float(os.environ.get("BLOCK_SECS", "5"))
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
 
 
 def test_question_when_the_hosts_terminal_is_blocked_then_it_is_pushed_and_answered_elsewhere(
-    machine, server, set_up, open_dashboard, monkeypatch
+    machine, phone, set_up, open_dashboard, monkeypatch
 ):
-    api, phone = set_up("claude", hooks=True), Phone(server.url)
+    api = set_up("claude", hooks=True)
     machine.write("../config/sot/agents/claude.toml", 'start = ["--permission-mode", "default"]')
     host = open_dashboard(120, 40)
     until(lambda: machine.ask("ping"))
