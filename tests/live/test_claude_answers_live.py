@@ -208,7 +208,7 @@ def mcp_tool(claude, number):
     return Call(f"mcp__shop__make{number}", {}), (claude.machine.project / f"make{number}").exists
 
 
-def plan(claude, number):
+def plan(claude, _number):
     claude.run(Call("EnterPlanMode", {}))
     claude.machine.write(re.findall(r"\.claude/plans/[\w-]+\.md", json.dumps(claude.turns()[-1]))[-1], "# Tax\n\n- add")
     approvals = claude.api.heard("approved your plan")

@@ -60,7 +60,7 @@ def _common_start(old: Sequence[str], new: Sequence[str]) -> int:
 
 
 def _range(start: int, stop: int) -> str:
-    return f"{start + (stop > start)},{stop - start}"
+    return str(stop) if stop - start == 1 else f"{start + (stop > start)},{stop - start}"
 
 
 def _marked(mark: str, lines: Sequence[str]) -> Iterator[str]:

@@ -6,11 +6,9 @@ lacks is always a refusal, and comes last.
 
 from __future__ import annotations
 
-import difflib
-import json
 import shlex
 
-from sot_tui.agents.doors import request_form
+from sot_tui.agents.doors import diffs, request_form
 from sot_tui.agents.doors.effects import ALLOW_LASTING, ALLOW_ONCE, DENY
 from sot_tui.agents.doors.request_form import NO, PERMISSION, STOP, YES, Form, Reply, as_text, listed
 from sot_tui.agents.sessions.session import at
@@ -150,24 +148,14 @@ def _unified_diff(change: object) -> Iterator[str]:
     path, text, replaces = as_text(at(change, "path")), as_text(at(change, "diff")), at(change, "replaces")
     kind, target = at(change, "kind", "type"), written_path(change)
     if kind == "add":
-        yield from _file_diff("/dev/null" if replaces is None else path, as_text(replaces), path, text)
+        yield from diffs.unified("/dev/null" if replaces is None else path, as_text(replaces), path, text)
     elif kind == "delete":
-        yield from _file_diff(path, text, "/dev/null", "")
+        yield from diffs.unified(path, text, "/dev/null", "")
     else:
         if replaces is not None:
-            yield from _file_diff(target, as_text(replaces), "/dev/null", "")
-        yield from _header(path, target or path)
+            yield from diffs.unified(target, as_text(replaces), "/dev/null", "")
+        yield from diffs.header(path, target or path)
         yield from _lines(text.removesuffix(f"\n\nMoved to: {target}") if target else text)
-
-
-def _file_diff(old_path: str, old: str, new_path: str, new: str) -> list[str]:
-    hunks = list(difflib.unified_diff(_lines(old), _lines(new), lineterm=""))[2:]
-    return [*_header(old_path, new_path), *hunks]
-
-
-def _header(*paths: str) -> tuple[str, str]:
-    old, new = (path if path.isprintable() else json.dumps(path) for path in paths)
-    return f"--- {old}", f"+++ {new}"
 
 
 def _lines(text: str) -> list[str]:
