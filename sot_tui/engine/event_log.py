@@ -108,7 +108,7 @@ def _lock_line(before: Fleet, after: Fleet) -> Said | None:
 
 def describe_origin(origin: Origin) -> str:
     """Return where a command came from, such as "by a command (pid 4242, pts/3)"."""
-    process = ", ".join(filter(None, (origin.pid and f"pid {origin.pid}", origin.terminal)))
+    process = ", ".join(filter(None, (f"pid {origin.pid}" if origin.pid else "", origin.terminal)))
     return f"{_ORIGINS[origin.via]} ({process})" if process else _ORIGINS[origin.via]
 
 

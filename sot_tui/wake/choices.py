@@ -25,7 +25,7 @@ _CUT = re.compile(r"[↑↓] \d+ more\b|\[… \d+ lines?\]|\.\.\. (?:\w+ )?\d+ .
 """How agents say that a part of a dialog has no room."""
 
 _NAMED_KEY = re.compile(r"(enter|esc|shift\+tab) to (.+)", re.IGNORECASE)
-_TAKES_TEXT = re.compile(r"Type (?:something|your own)|Tell \w+ what")
+_TAKES_TEXT = re.compile(r"Type (?:something|your own)|Tell \w+ what|None of the above +Optionally")
 _MORE_THAN_NO = re.compile(r"\(esc\b|always|again|future|\bblock|\btell\b", re.IGNORECASE)
 """A No that is remembered or opens a text field, or whose own key is Esc."""
 _SPACE_TICKS = re.compile(r"\bspace (?:to )?(?:toggle|select)", re.IGNORECASE)

@@ -148,18 +148,15 @@ def _unified_diff(change: object) -> Iterator[str]:
     path, text, replaces = as_text(at(change, "path")), as_text(at(change, "diff")), at(change, "replaces")
     kind, target = at(change, "kind", "type"), written_path(change)
     if kind == "add":
-        yield from diffs.unified("/dev/null" if replaces is None else path, as_text(replaces), path, text)
+        yield from diffs.unified(diffs.NO_FILE if replaces is None else path, as_text(replaces), path, text)
     elif kind == "delete":
-        yield from diffs.unified(path, text, "/dev/null", "")
+        yield from diffs.unified(path, text, diffs.NO_FILE, "")
     else:
         if replaces is not None:
-            yield from diffs.unified(target, as_text(replaces), "/dev/null", "")
+            yield from diffs.unified(target, as_text(replaces), diffs.NO_FILE, "")
         yield from diffs.header(path, target or path)
-        yield from _lines(text.removesuffix(f"\n\nMoved to: {target}") if target else text)
-
-
-def _lines(text: str) -> list[str]:
-    return text.removesuffix("\n").split("\n") if text else []
+        hunks = (text.removesuffix(f"\n\nMoved to: {target}") if target else text).removesuffix("\n")
+        yield from hunks.split("\n") if hunks else ()
 
 
 def _rights_form(fields: Mapping[str, Any]) -> Form:

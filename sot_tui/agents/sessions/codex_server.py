@@ -10,11 +10,12 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import codex
-from sot_tui.agents.doors import server_forms
-from sot_tui.agents.doors.request_form import MOST_CHARS, Form, Reply, listed
+from sot_tui.agents.doors import file_edits, server_forms
+from sot_tui.agents.doors.request_form import Form, Reply, listed
 from sot_tui.agents.report import BLOCKED, ERROR, IDLE, SERVER, WORKING, Report
 from sot_tui.agents.sessions.session import BY_SERVER, Session, at, moment, text
 from sot_tui.agents.sessions.websocket import WebSocket
+from sot_tui.base.disk import Disk
 from sot_tui.base.errors import Refused
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -179,14 +180,10 @@ class Server:
 def _with_replaced_text(change: Any) -> Any:
     """Add the text of the file that a change would overwrite: Codex reports that as a new file."""
     path = server_forms.written_path(change)
-    if not os.path.lexists(path):
+    if not path:
         return change
-    try:
-        with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:  # a pipe must not block the look
-            old = (file.read(MOST_CHARS + 1) or b"").decode("utf-8", "replace")
-    except OSError as error:
-        old = f"(this file exists, and could not be read: {error.strerror})"
-    return {**change, "replaces": old}
+    file = file_edits.read(Disk(), path, "")
+    return {**change, "replaces": f"(not shown: {file.problem})\n" if file.problem else file.text}
 
 
 def _input(words: str) -> list[dict[str, str]]:
