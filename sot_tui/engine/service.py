@@ -22,7 +22,6 @@ from sot_tui.engine.commands import Context, Running
 from sot_tui.engine.core import Core
 from sot_tui.engine.desk_store import DeskStore
 from sot_tui.engine.doors import away, commands as door_commands
-from sot_tui.engine.doors.plan_door import PlanDoor
 from sot_tui.engine.doors.requests import Requests
 from sot_tui.engine.duties import Duties, until
 from sot_tui.engine.executors import Pool
@@ -136,8 +135,9 @@ class Engine:
         self._mailroom = Mailroom(home, environ, self._store)
         self._requests = Requests(self.core)
         dialogs = Dialogs(home.clock)
-        plans = PlanDoor(self._requests, dialogs, lambda: self.rows)
-        self._sessions = SessionWatch(self.core, self._requests, self.config.of("agent_folders"), tick_s, plans)
+        self._sessions = SessionWatch(
+            self.core, self._requests, self.config.of("agent_folders"), tick_s, dialogs, lambda: self.rows
+        )
         self._prompts: Dispatcher | None = None
         self._evidence: RowEvidence | None = None
         running = Running(

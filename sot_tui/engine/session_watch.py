@@ -19,7 +19,9 @@ from sot_tui.agents.sessions.discovery import Machine
 from sot_tui.base import paths, processes
 from sot_tui.comm import registry
 from sot_tui.engine import folder_changes
+from sot_tui.engine.doors.plan_door import PlanDoor
 from sot_tui.engine.doors.server_door import ServerDoor
+from sot_tui.engine.doors.subagent_dialogs import SubagentDialogs
 from sot_tui.engine.duties import until
 from sot_tui.engine.next_fleet import Faulted, Mended
 from sot_tui.engine.upkeep.watched_turns import WatchedTurns
@@ -33,8 +35,9 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.codex_server import Asked, Server
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.core import Core
-    from sot_tui.engine.doors.plan_door import PlanDoor
     from sot_tui.engine.doors.requests import Requests
+    from sot_tui.engine.rows.dialogs import Dialogs
+    from sot_tui.engine.rows.supervisor import Rows
     from sot_tui.fleet.values import Fleet
 
 T = TypeVar("T")
@@ -52,7 +55,15 @@ FOLLOW_UP_SECS = 0.5
 class SessionWatch:
     """The duty."""
 
-    def __init__(self, core: Core, requests: Requests, more_folders: str, tick_s: float, plans: PlanDoor) -> None:
+    def __init__(
+        self,
+        core: Core,
+        requests: Requests,
+        more_folders: str,
+        tick_s: float,
+        dialogs: Dialogs,
+        rows: Callable[[], Rows | None],
+    ) -> None:
         self._core, self._tick_s = core, tick_s
         self._machine = Machine(core.home, core.environ, more_folders)
         self._hint = asyncio.Event()
@@ -62,8 +73,8 @@ class SessionWatch:
         self._turns = WatchedTurns(core.home, core.environ)
         self._watched: list[Session] = []
         """The sessions whose turn the last look found to have ended before the user's eyes."""
-        self._door = ServerDoor(requests, self.speak)
-        self._plan_door, self._plan_finder = plans, PlanFinder(core.home.disk, core.environ)
+        self._door = ServerDoor(requests, self.speak, SubagentDialogs(core, dialogs, rows))
+        self._plan_door, self._plan_finder = PlanDoor(requests, dialogs, rows), PlanFinder(core.home.disk, core.environ)
         self._next_look = asyncio.Event()
 
     async def look_again(self) -> None:

@@ -13,7 +13,7 @@ from sot_tui.fleet.values import Fleet
 
 def test_request_is_listed_once_and_removed_when_it_is_settled(comm_home):
     core = Core(Home(str(comm_home)), os.environ, Fleet(home=str(comm_home), host="box"))
-    door, form = ServerDoor(Requests(core), None), server_forms.form_of(server_forms.COMMAND, {"command": "ls"})
+    door, form = ServerDoor(Requests(core), None, None), server_forms.form_of(server_forms.COMMAND, {"command": "ls"})
     found = [(object(), Asked(1, "thread", "turn", "item", 1.0, form, "thread", ""))]
     door.seen(found)
     door.seen(found)

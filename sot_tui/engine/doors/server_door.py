@@ -14,14 +14,15 @@ if TYPE_CHECKING:
     from sot_tui.agents.doors.request_form import Reply
     from sot_tui.agents.sessions.codex_server import Asked, Server
     from sot_tui.engine.doors.requests import Requests
+    from sot_tui.engine.doors.subagent_dialogs import SubagentDialogs
     from sot_tui.engine.executors import InThread
 
 
 class ServerDoor:
     """The connections belong to the thread that scans sessions; `speak` runs a function there."""
 
-    def __init__(self, requests: Requests, speak: InThread) -> None:
-        self._requests, self._speak = requests, speak
+    def __init__(self, requests: Requests, speak: InThread, leftovers: SubagentDialogs) -> None:
+        self._requests, self._speak, self._leftovers = requests, speak, leftovers
         self._waiting: dict[int, Waiting] = {}
         """By the identity of the `Asked`, which is not hashable. Each entry's `send` keeps that object alive."""
 
@@ -38,7 +39,12 @@ class ServerDoor:
                 self._requests.add(request)
 
     async def _send(self, server: Server, asked: Asked, reply: Reply) -> str:
+        leftover = await self._leftovers.find(asked.session, asked.asker) if asked.asker else None
         try:
-            return "" if await self._speak(partial(server.answer, asked, reply)) else TOO_LATE
+            if not await self._speak(partial(server.answer, asked, reply)):
+                return TOO_LATE
         except OSError:
             return NOT_KNOWN
+        if leftover:
+            await self._leftovers.close(leftover)
+        return ""

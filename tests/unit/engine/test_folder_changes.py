@@ -10,7 +10,6 @@ import pytest
 from sot_tui.comm.home import Home
 from sot_tui.engine import folder_changes
 from sot_tui.engine.core import Core
-from sot_tui.engine.doors.plan_door import PlanDoor
 from sot_tui.engine.doors.requests import Requests
 from sot_tui.engine.duties import give_up
 from sot_tui.engine.rows.dialogs import Dialogs
@@ -87,8 +86,9 @@ async def test_sessions_when_their_folder_is_made_anew_then_it_is_watched_anew(c
     folder = Path.home() / ".claude/sessions"
     folder.mkdir(parents=True)
     core = Core(Home(str(comm_home)), os.environ, Fleet(stance=Stance.VIEWER))
-    plans = PlanDoor(Requests(core), Dialogs(core.home.clock), lambda: None)
-    task = asyncio.create_task(SessionWatch(core, Requests(core), "", 900, plans).run(lambda: None))
+    task = asyncio.create_task(
+        SessionWatch(core, Requests(core), "", 900, Dialogs(core.home.clock), lambda: None).run(lambda: None)
+    )
     try:
         await until(lambda: steps, "it watches")
         folder.rmdir()
