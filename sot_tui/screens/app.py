@@ -67,6 +67,7 @@ _REST_TICKS = 5
 """Seconds between two updates of the ages after that, and between two looks at what other windows have marked."""
 _UNPAINTED_SECS = 1.0
 """Seconds after which the engine starts even if no paint was reported."""
+_PREVIEW_SECS = 0.5
 _SWITCH_SECS = 0.001
 """How long a busy UI thread may keep the interpreter from the engine thread, which asks after every system call."""
 _TOAST_SECS = 6.0
@@ -450,12 +451,13 @@ async def _leave_with_terminal(app: SotApp) -> None:
 async def _finish_start(app: SotApp, connection: Connection, home: Home) -> None:
     """After the first frame, start the engine and then load the remaining screens."""
     await app.shown.wait()
-    connection.start().add_done_callback(lambda _: app.exit())  # `close` raises the error that ended it
-    await connection.wait_ready()
-    if connection.upgrade_news:
-        app.desk.tell(connection.upgrade_news)
-    await asyncio.sleep(_FURTHER_AFTER_SECS)
     try:
+        await _paint_preview(app, connection)
+        connection.start().add_done_callback(lambda _: app.exit())  # `close` raises the error that ended it
+        await connection.wait_ready()
+        if connection.upgrade_news:
+            app.desk.tell(connection.upgrade_news)
+        await asyncio.sleep(_FURTHER_AFTER_SECS)
         await opener.import_all()
         from sot_tui.screens.dialogs import set_up
 
@@ -463,10 +465,20 @@ async def _finish_start(app: SotApp, connection: Connection, home: Home) -> None
         await set_up.offer(app.desk, home)
     except Exception as error:  # noqa: BLE001  (`main` raises it)
         app.crash = app.crash or error
+        connection.start()  # closing the app waits for commands
         app.exit()
     # Loaded modules stay. Scanning them in every collection would delay a key now and then.
     gc.freeze()
     gc.enable()
+
+
+async def _paint_preview(app: SotApp, connection: Connection) -> None:
+    """Paint the registry's names before the engine's imports compete for the interpreter, unless the disk is slow."""
+    painted = asyncio.Event()
+    with suppress(TimeoutError):
+        async with asyncio.timeout(_PREVIEW_SECS):
+            if app.is_running and await connection.preview() and app.call_after_refresh(painted.set):
+                await painted.wait()
 
 
 def _signs(config: Config) -> AsciiSigns | None:

@@ -67,6 +67,8 @@ class Slow:
             time.sleep(600)
         raise AttributeError(name)
 sys.modules["sot_tui.engine.window.host_or_client"] = Slow()
+from sot_tui.screens import app
+app._PREVIEW_SECS = 600
 cli.main([])
 """
     with Pane([sys.executable, "-c", code], os.environ, str(comm_home)) as pane:

@@ -69,12 +69,12 @@ class Connection:
         """After `start`: done when the connection was closed, or its engine has crashed."""
         self._ui_loop = asyncio.get_running_loop()
         self._listeners: list[Callable[[], None]] = []
-        self._viewer_pool = Pool("viewer", 4)
+        self._pool = Pool("window", 4)
         self._refresh_timer: asyncio.TimerHandle | None = None
         self._closed = False
+        self._preview: Fleet | None = None
         # Written by the engine thread, read by both.
         self._transport: Transport | None = None
-        self._first_fleet = self.fleet
         self._notified = False
         # Used on the engine thread only.
         self._loop = asyncio.new_event_loop()
@@ -85,6 +85,18 @@ class Connection:
         self._thread = threading.Thread(target=self._run_loop, name="sot-engine", daemon=True)
 
     # -- the UI thread -----------------------------------------------------------------------------------------------
+
+    async def preview(self) -> bool:
+        """Before `start`: list the registry's names, since loading the engine takes long. Tell whether it did."""
+        if not self._readonly:
+            home, environ = self._home, self._environ
+            self._preview = await self._pool.run(
+                lambda: from_registry.before_engine(home, environ, config.read(environ))
+            )
+        if self._preview is not None:
+            self.fleet = self._preview
+            self._call_listeners()
+        return self._preview is not None
 
     def start(self) -> asyncio.Future[None]:
         """Start the engine thread if it does not run yet. Return `ended`."""
@@ -105,14 +117,15 @@ class Connection:
         self._closed = True
         if self.ended is None:
             self._loop.close()
+            self._pool.close()
             return
         self._loop.call_soon_threadsafe(self._closing.set)
         try:
             await self.ended
         finally:
             self._loop.call_soon_threadsafe(self._released.set)
-            await self._viewer_pool.run(lambda: self._thread.join(TAKEOVER_SECS))
-            self._viewer_pool.close()
+            await self._pool.run(lambda: self._thread.join(TAKEOVER_SECS))
+            self._pool.close()
             if self._refresh_timer is not None:
                 self._refresh_timer.cancel()
 
@@ -144,7 +157,7 @@ class Connection:
         await self.wait_ready()
         from sot_tui.engine.rows.open_terminal import viewer_of  # noqa: PLC0415  (loaded with the engine)
 
-        return await viewer_of(self._home.disk, self._environ, row, self._viewer_pool.run)
+        return await viewer_of(self._home.disk, self._environ, row, self._pool.run)
 
     def _submit(self, work: Coroutine[object, object, T]) -> asyncio.Future[T]:
         try:
@@ -154,7 +167,8 @@ class Connection:
             raise Refused("this dashboard is closing") from None
 
     def _copy_fleet(self) -> None:
-        self.fleet = self._first_fleet if self._transport is None else self._transport.fleet
+        if self._transport is not None:
+            self.fleet = self._transport.fleet
 
     def _refresh(self) -> None:
         self._copy_fleet()
@@ -176,12 +190,7 @@ class Connection:
     async def _run(self) -> None:
         try:
             home, environ = self._home, self._environ
-            # Importing the engine takes a third of the start, so the registry's names are listed first.
-            early = None if self._readonly else from_registry.before_engine(home, environ, config.read(environ))
-            if early is not None:
-                self._first_fleet = early
-                self._notify_ui()
-            from sot_tui.engine.upkeep import restart  # noqa: PLC0415  (see above)
+            from sot_tui.engine.upkeep import restart  # noqa: PLC0415  (slow: after the first frame)
             from sot_tui.engine.window.host_or_client import HostOrClient  # noqa: PLC0415  (see above)
 
             if not self._readonly:
@@ -189,7 +198,7 @@ class Connection:
             role = HostOrClient(
                 home, environ, self._use, self._closing, readonly=self._readonly, no_person=self._no_person
             )
-            self.parting_message = await role.run(early)
+            self.parting_message = await role.run(self._preview)
         finally:
             self._use(None)
             self._finished = True
