@@ -61,9 +61,9 @@ def test_edit_is_a_unified_diff_of_every_file():
     form = form_of(EDIT, {"reason": None, "grantRoot": None}, changes, "/p")
     assert form.lines[form.body_start :] == (
         *("--- /dev/null", "+++ /p/new", "@@ -0,0 +1,2 @@", "+one", "+--- two"),
-        *("--- /p/old", "+++ /p/old", "@@ -1,1 +1,1 @@", "-before", "+after"),
-        *('--- "/p/x\\n+y"', "+++ /dev/null", "@@ -1,1 +0,0 @@", "-gone"),
-        *("--- /p/b", "+++ /dev/null", "@@ -1,1 +0,0 @@", "-lost"),
+        *("--- /p/old", "+++ /p/old", "@@ -1 +1 @@", "-before", "+after"),
+        *('--- "/p/x\\n+y"', "+++ /dev/null", "@@ -1 +0,0 @@", "-gone"),
+        *("--- /p/b", "+++ /dev/null", "@@ -1 +0,0 @@", "-lost"),
         *("--- /p/a", "+++ /p/b", "@@ -1 +1 @@", "-b", "+B"),
     )
     assert (form.body_format, form.action, form.folder, form.escalates) == ("diff", "edit", "/p", False)
