@@ -55,6 +55,8 @@ class StandIn:
         self.calls = dict(calls or {})
         self.script: list[Call] = []
         """Calls that answer the next turns, whatever was said."""
+        self.reply = REPLY
+        """What Codex is told where no tool is called."""
         self.asked_at: list[float] = []
         self.open = threading.Event()
         """Answers wait while it is not set."""
@@ -65,7 +67,7 @@ class StandIn:
             self.open.wait()
             return (0.0, self.script.pop(0)) if turns and self.script else _answer(pause_s, self.calls, turns)
 
-        asked_at = self.asked_at
+        asked_at, stand_in = self.asked_at, self
 
         class Handler(BaseHTTPRequestHandler):
             def do_POST(self) -> None:
@@ -86,7 +88,7 @@ class StandIn:
                 elif kind == "messages" and not said.get("stream"):
                     self._json(_message(said))
                 else:
-                    self._stream(_events(kind, said, call, is_long=slow > 0), slow)
+                    self._stream(_events(kind, said, call, stand_in.reply, is_long=slow > 0), slow)
 
             def end_headers(self) -> None:
                 for name, value in plan.headers().items():
@@ -146,10 +148,10 @@ _TURNS = {"messages": "messages", "responses": "input", "streamGenerateContent":
 """The last word of each API's path, and under which key its requests hold the conversation."""
 
 
-def _events(kind: str, said: dict[str, Any], call: Call | None, *, is_long: bool) -> list[dict[str, Any]]:
+def _events(kind: str, said: dict[str, Any], call: Call | None, reply: str, *, is_long: bool) -> list[dict[str, Any]]:
     if kind == "messages":
         return _claude(said, call, is_long=is_long)
-    return _codex(call) if kind == "responses" else _gemini(call)
+    return _codex(call, reply) if kind == "responses" else _gemini(call)
 
 
 def _send(file: BufferedIOBase, events: list[dict[str, Any]], pause_s: float) -> None:
@@ -218,14 +220,17 @@ def _claude_call(call: Call, index: int = 1) -> list[dict[str, Any]]:
     ]
 
 
-def _codex(call: Call | None) -> list[dict[str, Any]]:
+def _codex(call: Call | None, reply: str) -> list[dict[str, Any]]:
     item: dict[str, Any] = {
         "type": "message", "role": "assistant", "id": f"item_{uuid.uuid4().hex}",
-        "content": [{"type": "output_text", "text": REPLY}],
+        "content": [{"type": "output_text", "text": reply}],
     }  # fmt: skip
     if call:
         item = {"type": "function_call", "id": f"item_{uuid.uuid4().hex}", "call_id": f"call_{uuid.uuid4().hex}"}
-        item |= {"name": call.tool, "arguments": json.dumps(call.arguments)}
+        namespace, _, name = call.tool.rpartition("/")
+        item |= {"name": name, "arguments": json.dumps(call.arguments)} | (
+            {"namespace": namespace} if namespace else {}
+        )
     usage = {"input_tokens": 1, "output_tokens": 1, "total_tokens": 2}
     return [
         {"type": "response.created", "response": {"id": "resp_1"}},
