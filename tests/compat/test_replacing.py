@@ -16,12 +16,11 @@ from sot_tui.base import about, paths, processes
 from sot_tui.comm.home import home_here
 from sot_tui.wire import daemon_lock, versions
 from sot_tui.wire.daemon_lock import HeldBy
+from tests.asking import ntfy_server
+from tests.asking.crew import Member
 from tests.compat.release import archive
-from tests.doors.conftest import claude
 from tests.e2e.box import COMMAND
 from tests.machine import until
-
-__all__ = ["claude"]
 
 SOTD = str(Path(sys.executable).with_name("sotd"))
 UPGRADED = "Upgraded the background daemon"
@@ -68,7 +67,7 @@ def test_command_when_a_released_daemon_has_lost_its_files_then_it_is_replaced(m
     row = machine.row("none", "sh", "-c", "echo pid$$.; exec cat")
     agent = until(lambda: re.search(r"pid\d+\.", row.text()))[0]
     hook = claude.ask()
-    (request,) = until(machine.asked)
+    until(machine.asked)
     machine.site.unlink()
 
     assert claude.start(COMMAND, "list").result()[0] == 0
@@ -77,7 +76,7 @@ def test_command_when_a_released_daemon_has_lost_its_files_then_it_is_replaced(m
 
     listed = run("needs", "--json")
     assert re.fullmatch(f"sot-tui: {UPGRADED}.*\n", listed.stderr)
-    assert [(need["id"], need["door"]) for need in json.loads(listed.stdout)["needs"]] == [(request["id"], "hook")]
+    (request,) = json.loads(listed.stdout)["needs"]
     assert machine.daemon.wait() == 0
     assert run("answer", request["id"], "1").returncode == 0
     assert hook.decision()["behavior"] == "allow"
@@ -87,6 +86,37 @@ def test_command_when_a_released_daemon_has_lost_its_files_then_it_is_replaced(m
     assert "--while-rows" in processes.words_of(new)
     assert processes.folder_of(new) == str(machine.project)
     assert subprocess.check_output([SOTD, "stop"], text=True) == "Daemon stopped. 1 agent is still running\n"
+
+
+def test_buttons_and_queued_prompts_when_the_daemon_is_replaced_then_they_stay(machine, install, claude, monkeypatch):
+    machine.write(".local/bin/claude", "#!/bin/sh\nexec cat\n").chmod(0o700)
+    with ntfy_server.serving() as server:
+        monkeypatch.setenv("STEWARD_NTFY_URL", server.url)
+        monkeypatch.setenv("STEWARD_NTFY_TOKEN", ntfy_server.TOKEN)
+        phone, old = ntfy_server.Phone(server.url), str(install("6117d3b6"))
+        assert run("notify", "answers", "on", PYTHONPATH=old).returncode == 0
+        start(machine, old)
+        until(lambda: machine.ask("tui.person")["live"])
+        row = machine.row("claude")
+        assert machine.do("send_prompt", to=f"row:{row.id}", text="later")["good"]
+        with monkeypatch.context() as before_the_upgrade:
+            before_the_upgrade.setenv("PYTHONPATH", old)
+            asker = Member(machine.folder, "asker")
+            question = asker.ask("@operator")
+        push = phone.gets("which branch?")
+        hook = claude.ask()
+        phone.gets("make clean")
+        assert engine().pid == str(machine.daemon.pid)
+
+        assert UPGRADED in run("list").stderr
+        phone.tap(push, "v2")
+        assert asker.wait("@operator", question) == (0, "answered", "v2")
+        assert row.line()["queue"]["count"] == 1
+        # That release numbered a permission's answers differently, so its buttons are void and the push comes again.
+        phone.tap(phone.gets("make clean"), "Yes")
+        phone.tap(phone.gets("make clean", 2), "No")
+        assert hook.decision()["behavior"] == "deny"
+        subprocess.run([SOTD, "stop"], check=True)
 
 
 def test_commands_when_they_race_then_one_replaces_the_daemon_and_all_reach_the_new_one(machine, install):
