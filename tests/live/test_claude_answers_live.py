@@ -382,7 +382,8 @@ def test_one_conversation_in_two_terminals_has_a_request_on_each_line(start_clau
     assert second.answer(need, "1").returncode == 0
     until(jobs[1][1])
     second.wait_until_idle()
-    assert (jobs[0][1](), ["tool1" in need["text"] for need in first.needs()]) == (False, [True])
+    until(lambda: ["tool1" in need["text"] for need in first.needs()] == [True], first.needs)
+    assert not jobs[0][1]()
     second.start(jobs[0][0])  # the same command: its end in one terminal settles nothing in the other
     until(lambda: len(machine.asked()) == 2)
     second.press("1")
