@@ -101,7 +101,7 @@ class Pusher:
         """Set when answers from away were switched on or off."""
         self.buttons_fail = False
         """While their duty fails, needs are pushed without buttons."""
-        self._paused_until = 0.0
+        self._paused_until, self._started = 0.0, home.clock.now()
         self._listens, self._works, self._disk = Executor("notify"), Executor("push"), Executor("notify-disk")
         self._book: Book | None = None
         self._seen: object = None
@@ -274,9 +274,18 @@ class Pusher:
         book = engine_pushes.with_lock(book, fleet.lock, self.host, now, self._wedged_s)
         read_marks = cache(MarksFile(self._home, self._environ).read)
         needs = unhooked_needs.pushes(
-            fleet, self.host, now, cache(self._hooks_push), dialogs=not self._with_buttons, read_marks=read_marks
+            fleet,
+            self.host,
+            now,
+            cache(self._hooks_push),
+            dialogs=not self._with_buttons,
+            read_marks=read_marks,
+            started=self._started,
         )
+        dialogs = list(unhooked_needs.server_dialogs(fleet, now))
+        book = engine_pushes.with_dialogs(book, dialogs, has_buttons=self._with_buttons)
         book = engine_pushes.with_needs(book, needs, unhooked_needs.over(fleet))
+        book = engine_pushes.with_dialogs(book, dialogs, has_buttons=self._with_buttons)  # those just claimed
         for key, _, title, words in untold_changes.limits(fleet, now, book.needs):
             push = engine_pushes.Push(key, engine_pushes.NEED, f"{title} · {self.host}", words, now)
             book = engine_pushes.with_needs(book, [push], set())

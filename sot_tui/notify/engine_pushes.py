@@ -154,6 +154,15 @@ def with_needs(book: Book, pushes: Iterable[Push], over: set[str]) -> Book:
     return book._replace(needs=needs, waiting=(*book.waiting, *new)[-WAITING:])
 
 
+def with_dialogs(book: Book, dialogs: Iterable[tuple[str, str, bool]], *, has_buttons: bool) -> Book:
+    """Return the book with both keys of each dialog that was pushed under either of them, or with buttons."""
+    known = book.needs
+    for *keys, is_due in dialogs:
+        if (has_buttons and is_due) or any(key in known for key in keys):
+            known = (*known, *(key for key in keys if key not in known))
+    return book._replace(needs=known[-NEEDS:])
+
+
 def due(book: Book, now: float) -> Push | None:
     """Return the push that is to be sent next."""
     return next((push for push in book.waiting if not push.begun and push.after <= now), None)

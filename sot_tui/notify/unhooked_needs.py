@@ -11,6 +11,7 @@ from sot_tui.agents.report import ERROR, REPORT, SCREEN, TITLE
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import labels, state as rules
 from sot_tui.fleet.evidence import COMMAND_SECS
+from sot_tui.fleet.needs import SERVER
 from sot_tui.fleet.own_marks import Marks
 from sot_tui.fleet.state import Why
 from sot_tui.notify import engine_pushes, event, text
@@ -36,11 +37,13 @@ def pushes(
     *,
     dialogs: bool = True,
     read_marks: Callable[[], Marks] = Marks,
+    started: float = 0.0,
 ) -> Iterator[engine_pushes.Push]:
     """Yield a push for each such need there is; the same need has the same key.
 
     `hooks_push` tells whether an event's hook pushes. Without `dialogs`, those that can be
-    answered from here are left to the pushes with buttons.
+    answered from here are left to the pushes with buttons. A dialog waits as long after the engine has `started`
+    as after it opened, since only its request, which comes later than its state, shows that it was pushed before.
     """
     for key in dict.fromkeys((*map(rules.row_key, fleet.rows), *fleet.sessions)):
         one = rules.line_of(fleet, key)
@@ -50,6 +53,7 @@ def pushes(
             and need
             and need.since
             and (dialogs or need.why is not Why.BLOCKED or not _has_buttons(fleet, one))
+            and (need.why is not Why.BLOCKED or now - started >= DIALOG_SECS)
             and now - need.since < NEWS_SECS
             and _is_untold(fleet, one, need, now, hooks_push)
         ):
@@ -57,10 +61,29 @@ def pushes(
             title = f"{text.head(text.plain(labels.label_of(fleet, one, read_marks()).heading), 64)} · {host}"
             about = engine_pushes.FINISHED if need.why is Why.DONE else engine_pushes.NEED
             body = text.head(text.plain(words), text.COMPOSED_BYTES)
-            # A screen or a title does not say since when: that dialog is one need until it is seen to be gone.
-            undated = need.why is Why.BLOCKED and rules.verdict(fleet, one, now).source in {SCREEN, TITLE}
-            known_as = _open_dialog(key) if undated else f"{about}:{key}:{need.since:.3f}"
-            yield engine_pushes.Push(known_as, about, title, body, now)
+            yield engine_pushes.Push(_push_key(fleet, key, one, need, now), about, title, body, now)
+
+
+def server_dialogs(fleet: Fleet, now: float) -> Iterator[tuple[str, str, bool]]:
+    """Yield, for each dialog at Codex's server, its push's key, a key that survives a restart, and whether it is due.
+
+    The server does not say since when a dialog is open, so each engine dates it anew.
+    """
+    for key in dict.fromkeys((*map(rules.row_key, fleet.rows), *fleet.sessions)) if fleet.requests else ():
+        one = rules.line_of(fleet, key)
+        if one and (need := rules.need(fleet, one, now)) and need.since and need.why is Why.BLOCKED:
+            for request in rules.requests_of(fleet, one)[:1]:
+                if request.door == SERVER:
+                    lasting_key = f"{engine_pushes.NEED}:request:{request.id}"
+                    is_due = fleet.away or now - request.since >= DIALOG_SECS
+                    yield _push_key(fleet, key, one, need, now), lasting_key, is_due
+
+
+def _push_key(fleet: Fleet, line: str, one: Agent, need: Need, now: float) -> str:
+    # A screen or a title does not say since when: that dialog is one need until it is seen to be gone.
+    if need.why is Why.BLOCKED and rules.verdict(fleet, one, now).source in {SCREEN, TITLE}:
+        return _open_dialog(line)
+    return f"{engine_pushes.FINISHED if need.why is Why.DONE else engine_pushes.NEED}:{line}:{need.since:.3f}"
 
 
 def shows_dialog(fleet: Fleet, one: Agent) -> bool:

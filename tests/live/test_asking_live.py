@@ -4,6 +4,8 @@ import time
 
 import pytest
 
+from sot_tui.engine import pushing
+from sot_tui.notify import unhooked_needs
 from tests.asking.conftest import claude, phone, server, start
 from tests.asking.crew import Member
 from tests.asking.ntfy_server import labels
@@ -185,3 +187,25 @@ def test_codex_when_let_out_of_its_sandbox_then_it_answers_only_what_it_was_aske
         machine.run("wait", "@Api-box", "--timeout=60")
     assert not waits.is_over()
     assert other.wait("@operator", names[1], 0)[1] == "timeout"
+
+
+@pytest.mark.parametrize("answers", ["on", "off"])
+@pytest.mark.parametrize("kind", ["command", "question"])
+def test_codex_dialog_when_the_daemon_restarts_then_it_is_not_pushed_again(machine, phone, session, answers, kind):
+    machine.run("notify", "answers", answers)
+    one = session("codex")
+    question = Call("request_user_input", {"questions": [{**COLOURS, "id": "a"}]})
+    one.api.calls["do it"] = command("codex", "touch once") if kind == "command" else question
+    one.say("do it")
+
+    def urgent():
+        return [push for push in phone.pushes() if push["priority"] == 5 and "ooks" not in push["message"]]
+
+    pushed = until(urgent, one.text)
+    until(lambda: "Need:request:" in (machine.folder / "state/sot/tui/pushes.json").read_text())
+    machine.stop()
+    machine.start()
+    until(machine.asked)
+    time.sleep(unhooked_needs.DIALOG_SECS + 2 * pushing.TICK_SECS)  # nothing marks the absence of a push
+    assert urgent() == pushed
+    assert not {push["sequence_id"] for push in pushed} & set(phone.removed())
