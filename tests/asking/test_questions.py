@@ -107,7 +107,7 @@ def test_list_when_the_person_is_asked_then_a_key_words_or_a_reply_answer_and_no
     until(
         lambda: (
             re.search(r"in another window \(pid \d+, pts/\d+\): sent “main”", events(machine))
-            and "by a reply: sent “v2”" in events(machine)
+            and re.search(r"by a command \(pid \d+.*\): sent “v2”", events(machine))
         )
     )
     terminal.press("q")

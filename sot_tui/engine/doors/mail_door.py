@@ -56,5 +56,5 @@ def answer_in(fleet: Fleet, sent: Send) -> AnswerNeed | None:
     for asked in fleet.mail_of(fleet.operator).questions:
         if quote and words and (asked.id, asked.session) == (quote[1], sent.to):
             numbers = (int(words),) if re.fullmatch("[1-9]", words) else ()
-            return AnswerNeed(asked.id, numbers, "" if numbers else words, "by a reply")
+            return AnswerNeed(asked.id, numbers, "" if numbers else words)
     return None

@@ -288,7 +288,7 @@ class Phone:
         else:
             await self._save()
             need = waiting[offer.need]
-            outcome = await self._do(AnswerNeed(need.asked.id, (number,), way=WAY))
+            outcome = await self._do(AnswerNeed(need.asked.id, (number,)))
             self._dialogs = {key: one for key, one in self._dialogs.items() if one != need}
             self._book.settle(offer, "" if outcome.good else f"Too late or refused: {visible(outcome.sentence, 400)}")
         await self._save()

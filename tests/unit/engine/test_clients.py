@@ -345,7 +345,7 @@ async def test_origin_when_a_command_arrives_then_its_handler_knows_the_way_and_
         await at.client.do(DropDraft("slot"))
         await burst(at.engine.server.site.path, "tui.do", {"command": "drop_draft", "fields": {"slot": "slot"}})
     window = Origin(Via.HOST) if kind == "local" else Origin(Via.WINDOW, os.getpid())
-    assert origins == [window, Origin(Via.SOCKET, os.getpid())]
+    assert [origin._replace(terminal="") for origin in origins] == [window, Origin(Via.SOCKET, os.getpid())]
 
 
 async def test_caller_when_it_is_turned_away_then_the_log_names_it_and_nothing_is_done(comm_home):
@@ -353,8 +353,6 @@ async def test_caller_when_it_is_turned_away_then_the_log_names_it_and_nothing_i
         await until(engine.serving.is_set, "the socket")
         request = {"command": SetAway.spec.name, "fields": {"away": True}}
         assert (await burst(engine.server.site.path, "tui.do", request))["code"] == "not_a_person"
-        (line,) = (
-            line for line in (await engine.do(ReadEvents())).lines if line.what is What.OPERATOR and not line.good
-        )
+        (line,) = (line for line in (await engine.do(ReadEvents())).lines if line.what is What.WIRE and not line.good)
         assert str(os.getpid()) in line.text
         assert not engine.fleet.away
