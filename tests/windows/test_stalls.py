@@ -123,20 +123,30 @@ SotApp.action_keys = action_keys
     host.shows("latecomer")
 
 
+def open_shell(windows):
+    """Open a shell with job control; without one, the kernel discards the signals that stop a job."""
+    shell = open_with(windows, "import os; os.execvpe('bash', ['bash', '--norc'], {**os.environ, 'PS1': 'shell> '})")
+    shell.shows("shell>")
+    return shell
+
+
 def test_host_when_sent_job_control_signals_then_it_keeps_running(windows):
-    host = windows.open()
+    shell = open_shell(windows)
+    shell.press(f"{sys.executable} -m sot_tui", "Enter")
     pid = windows.served_by(0)
-    session = Session(windows)
-    for number in (signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU):
-        os.kill(pid, number)
-    host.press("C-z", "C-s")
-    wakes(session)
+    try:
+        for number in (signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU):
+            os.kill(pid, number)
+        shell.press("C-z", "C-s", "?")
+        shell.shows("Keys in")
+        wakes(Session(windows))
+    finally:
+        os.kill(pid, signal.SIGKILL)
 
 
 @pytest.mark.parametrize("way", ["started with &", "stopped, then bg"])
 def test_host_when_in_the_background_then_it_works_leaves_the_shell_alone_and_returns_at_fg(windows, way):
-    shell = open_with(windows, "import os; os.execvpe('bash', ['bash', '--norc'], {**os.environ, 'PS1': 'shell> '})")
-    shell.shows("shell>")
+    shell = open_shell(windows)
     shell.press(f"stty tostop; {sys.executable} -m sot_tui {'&' if '&' in way else ''}", "Enter")
     pid = windows.served_by(0)
     try:

@@ -1,8 +1,8 @@
-"""The person's own editor, on a private file, in the dashboard's place on the terminal.
+"""Runs the user's editor on a private file, in place of the dashboard.
 
-The command of the settings, `$VISUAL` or `$EDITOR` is split into words and run without a shell. The engine goes on
-meanwhile (its stamps, its counts), so nothing here blocks, and nothing is painted until the terminal is back. Ctrl+Z in
-the editor stops the editor alone, which is woken again at once: stopping the dashboard would stop the engine with it.
+The command (the `editor` setting, `$VISUAL` or `$EDITOR`) is split into words and run without a shell, in its own
+process group. Nothing is painted until it ends. Ctrl+Z stops only the editor, which is resumed at once, because there
+is no shell to type `fg` in.
 """
 
 from __future__ import annotations

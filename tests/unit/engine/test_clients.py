@@ -288,6 +288,15 @@ async def test_operator_when_the_engine_has_no_window_of_its_own_then_is_there_w
     pool.close()
 
 
+async def test_window_when_the_engine_is_silent_then_warns_until_it_answers(comm_home, pool, monkeypatch):
+    monkeypatch.setattr(socket_client, "LATE_SECS", 1)
+    async with client_of("socket", put(comm_home), pool) as at:
+        at.client._writer.transport.pause_reading()
+        await until(lambda: "what is shown may be old" in at.client.fleet.stance_why, "the warning")
+        at.client._writer.transport.resume_reading()
+        await until(lambda: at.client.fleet.stance is Stance.HOST, "its end")
+
+
 async def test_window_when_its_process_is_no_person_s_then_is_not_let_in(comm_home: Path, pool: Pool) -> None:
     home = put(comm_home)
     async with Engine(home, environ(), no_person=lambda _home, _pid: "it runs below claude, an agent") as engine:
