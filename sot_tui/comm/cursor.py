@@ -1,10 +1,9 @@
-"""The read cursor: how many lines of an inbox were shown, in every form it was ever written.
+"""The read cursor, which records how many lines of an inbox have been shown. No I/O.
 
-A cursor reads `<count> <crc>-<len>`: how many lines were shown, and the cksum of the last one, newline and NULs
-excluded (FRM-06). A mismatch means that line was truncated away, so the reader rewinds by one and reports it (FRM-07).
-Two older forms are accepted: a bare count (FRM-08), and a timestamp, which covers the inbox up to the first line with a
-later ts (FRM-04). A line counts once it has its newline (FRM-10). Pure: nothing here opens a file. A count never skips
-a line that was not shown.
+The format is `<count> <crc>-<len>`: the number of lines shown, and the cksum of the last one without its newline and
+NULs (FRM-06). A mismatch means that line was truncated away, so the reader rewinds by one and reports it (FRM-07). Two
+older formats are accepted: a bare count (FRM-08), and a timestamp, which covers the inbox up to the first line with a
+later ts (FRM-04). Only newline-terminated lines count (FRM-10). A cursor never skips a line that was not shown.
 """
 
 from __future__ import annotations
@@ -15,24 +14,24 @@ from sot_tui.base.light_typing import NamedTuple
 _MIRROR = bytes(int(f"{byte:08b}"[::-1], 2) for byte in range(256))
 
 _FEW_LINES = 100
-"""So many newlines are found one by one sooner than by halving."""
+"""Within this many lines of the end, scanning backwards is faster than a binary search."""
 _COUNT_DIGITS = 18
-"""A count of more digits than this is past the end of any inbox."""
+"""A count with more digits than this is past the end of any inbox."""
 
 
 class Offset(NamedTuple):
-    """Where reading goes on."""
+    """The line of an inbox at which reading resumes."""
 
     lines: int
-    """Lines that were shown; the next one is the first unread."""
+    """Number of lines already shown. The next one is the first unread line."""
     total: int
-    """Whole lines in the inbox."""
+    """Number of complete lines in the inbox."""
     stepped_back: bool = False
     """The last line shown has since been truncated away; the reader reports it."""
 
 
 def offset(cursor: bytes, inbox: bytes) -> Offset:
-    """Return how many lines of `inbox` the cursor's bytes say were shown; the last, unterminated line is none."""
+    """Return how many lines of `inbox` have been shown according to `cursor`, ignoring an unterminated last line."""
     total = inbox.count(b"\n")
     if is_moment(cursor):
         before = _segments_up_to(_words(cursor).partition(b" ")[0], inbox)
@@ -42,34 +41,34 @@ def offset(cursor: bytes, inbox: bytes) -> Offset:
 
 
 def count_in(cursor: bytes) -> int:
-    """Return the count that a cursor says, which may be past the end of any inbox; 0 for none and for a moment."""
-    said = _words(cursor).partition(b" ")[0]
-    digits = said.lstrip(b"0")
+    """Return a cursor's line count, which may be past the end of the inbox. An empty or timestamp cursor gives 0."""
+    first_field = _words(cursor).partition(b" ")[0]
+    digits = first_field.lstrip(b"0")
     if not digits.isdigit():
         return 0
     return int(digits) if len(digits) <= _COUNT_DIGITS else 10**_COUNT_DIGITS
 
 
 def placed(cursor: bytes, total: int, line: bytes) -> Offset:
-    """Return how many lines a cursor that is no moment says were shown, of `total`.
+    """Return the read position for a count cursor (not a timestamp) in an inbox of `total` lines.
 
-    `line` is the last of them, without its newline; it does not matter where the count is 0 or past the end.
+    `line` is the last line shown, without its newline. It is ignored if the count is 0 or past the end.
     """
     count = count_in(cursor)
-    hashed = _words(cursor).partition(b" ")[2]
+    stored_hash = _words(cursor).partition(b" ")[2]
     if count <= total:
-        if not hashed or not count or line_hash(line) == hashed.decode("latin-1"):
+        if not stored_hash or not count or line_hash(line) == stored_hash.decode("latin-1"):
             return Offset(count, total)
         return Offset(count - 1, total, stepped_back=True)
-    if count == total + 1 and hashed:
+    if count == total + 1 and stored_hash:
         return Offset(total, total, stepped_back=True)
-    return Offset(0, total)  # past the end: this inbox is another one
+    return Offset(0, total)  # past the end, so the inbox was replaced
 
 
 def is_moment(cursor: bytes) -> bool:
-    """Tell whether a cursor is of the old form, a timestamp, to which every line of the inbox has to be compared."""
-    words = _words(cursor)
-    return bool(words) and not words.partition(b" ")[0].isdigit()
+    """Return whether a cursor has the old timestamp format, which must be compared with every line of the inbox."""
+    content = _words(cursor)
+    return bool(content) and not content.partition(b" ")[0].isdigit()
 
 
 def _words(cursor: bytes) -> bytes:
@@ -77,23 +76,23 @@ def _words(cursor: bytes) -> bytes:
 
 
 def text(count: int, line: bytes) -> str:
-    """Return the cursor that says `count` lines were shown, the last of them `line`."""
+    """Return the cursor text for `count` lines shown, the last of which is `line`."""
     return f"{count} {line_hash(line)}"
 
 
 def line_hash(line: bytes) -> str:
     """Return `<crc>-<len>` of a line, without its newline and NUL bytes."""
-    kept = line.removesuffix(b"\n").replace(b"\0", b"")
-    return f"{posix_cksum(kept)}-{len(kept)}"
+    content = line.removesuffix(b"\n").replace(b"\0", b"")
+    return f"{posix_cksum(content)}-{len(content)}"
 
 
 def posix_cksum(data: bytes) -> int:
-    """Return the CRC that the command `cksum` prints for `data`.
+    """Return the CRC that the `cksum` command prints for `data`.
 
-    POSIX takes each byte's highest bit first and appends the length; zlib takes the lowest bit first. Mirrored bits
-    make one into the other, at C speed.
+    POSIX processes each byte's highest bit first and appends the length, while zlib starts at the lowest bit. Reversing
+    the bits lets zlib compute it at C speed.
     """
-    from zlib import crc32  # noqa: PLC0415  (the end of a turn without mail needs none)
+    from zlib import crc32  # noqa: PLC0415  (not needed when a turn ends without mail)
 
     length = len(data).to_bytes((len(data).bit_length() + 7) // 8, "little")
     crc = crc32((data + length).translate(_MIRROR), 0xFFFFFFFF)
@@ -101,10 +100,10 @@ def posix_cksum(data: bytes) -> int:
 
 
 def line_start(inbox: bytes, lines: int, total: int) -> int:
-    """Return where the line after the first `lines` lines begins; `inbox` has `total` of them.
+    """Return the byte offset that follows the first `lines` lines of `inbox`, which has `total` lines.
 
-    A place near the end, the common one, is found backwards; any other by halving, where `bytes.count` looks at every
-    byte about once, whatever the number of lines.
+    An offset near the end, the common case, is found by scanning backwards. Others are found by binary search, in which
+    `bytes.count` reads each byte about once, however many lines there are.
     """
     if total - lines < _FEW_LINES:
         end = len(inbox)
@@ -112,14 +111,14 @@ def line_start(inbox: bytes, lines: int, total: int) -> int:
             end = inbox.rfind(b"\n", 0, end)
         return end + 1
     low, high = 0, len(inbox)
-    left = lines
-    while left:
+    remaining = lines
+    while remaining:
         middle = (low + high) // 2
         before = inbox.count(b"\n", low, middle)
-        if before >= left:
+        if before >= remaining:
             high = middle
         elif high - low > 1:
-            low, left = middle, left - before
+            low, remaining = middle, remaining - before
         else:
             return high
     return low
@@ -131,18 +130,18 @@ def _line(inbox: bytes, number: int, total: int) -> bytes:
     return inbox[start : inbox.index(b"\n", start)]
 
 
-def _segments_up_to(moment: bytes, inbox: bytes) -> int:
-    """Return the number of non-empty segments before the first whose ts sorts after `moment`."""
+def _segments_up_to(timestamp: bytes, inbox: bytes) -> int:
+    """Return the number of non-empty lines before the first one whose `ts` is later than `timestamp`."""
     segments = [segment for segment in inbox.split(b"\n") if segment]
-    return next((place for place, line in enumerate(segments) if _is_later(line, moment)), len(segments))
+    return next((index for index, line in enumerate(segments) if _is_later(line, timestamp)), len(segments))
 
 
-def _is_later(segment: bytes, moment: bytes) -> bool:
-    """Tell whether a segment's ts sorts after `moment` in jq's order: arrays and objects are above every text."""
-    found = decode_like_jq(segment)
-    if not isinstance(found, dict):
+def _is_later(segment: bytes, timestamp: bytes) -> bool:
+    """Return whether a line's `ts` sorts after `timestamp` in jq's order, where arrays and objects come last."""
+    decoded = decode_like_jq(segment)
+    if not isinstance(decoded, dict):
         return False
-    ts = found.get("ts")
+    ts = decoded.get("ts")
     if isinstance(ts, str):
-        return ts.encode("utf-8", "surrogatepass") > moment
+        return ts.encode("utf-8", "surrogatepass") > timestamp
     return isinstance(ts, (dict, list))

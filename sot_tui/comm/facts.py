@@ -1,8 +1,8 @@
-"""Work state: the facts of a registry entry, what derives from them, and what each status verb does to them.
+"""An agent's work state, and how each status verb changes its registry entry.
 
-Each write derives an entry's `state` and `summary` afresh, by priority, from its six facts: `floor`, `dialog`,
-`question`, `waiting`, `done`, `note` (WRK-02, WRK-03). Everything here is pure and merge-only: a key that is no fact of
-the verb stays as it is. Whether a process may say a verb is not decided here.
+Every write derives the entry's `state` and `summary` again, by priority, from its six facts: `floor`, `dialog`,
+`question`, `waiting`, `done`, `note` (WRK-02, WRK-03). The functions are pure and leave unrelated keys unchanged. The
+caller checks whether a process is allowed to send a verb.
 """
 
 from __future__ import annotations
@@ -18,24 +18,24 @@ if TYPE_CHECKING:
     from sot_tui.base.clock import Stamp
 
 FACTS = ("floor", "dialog", "question", "waiting", "done", "note")
-"""The facts of an entry; a fact that is not present is not set."""
+"""The entry keys from which the work state is derived. An absent key is unset."""
 TEXT_LIMIT = 2000
-"""Characters of any text in an entry: every command of every session reads the whole registry."""
+"""Maximum characters of a string in an entry, because every command of every session reads the whole registry."""
 _RETIRED = ("sticky", "sticky_at", "turn_origin")
-"""What older clients wrote; left in an entry, it would bring an old `waiting` back for them."""
+"""Keys written by older clients. Left in an entry, they would make those clients restore a stale `waiting`."""
 
 
 class State(NamedTuple):
-    """What an entry's facts derive to."""
+    """The work state and summary derived from a registry entry."""
 
     state: str
     """`working`, `idle`, `blocked`, `waiting` or `done`."""
     summary: str
-    """One line for a person; empty when the facts hold none."""
+    """A one-line description for the user. May be empty."""
 
 
 class Verb(Enum):
-    """The words of the status verb; the value is what a session types."""
+    """The subcommands of `sot-tui status`. Each value is the word that a session types."""
 
     PROMPT = "prompt"
     """A turn starts."""
@@ -44,7 +44,7 @@ class Verb(Enum):
     DIALOG = "dialog"
     """A dialog on the agent's screen needs an answer."""
     RESUMED = "resumed"
-    """That dialog is gone."""
+    """The dialog has closed."""
     JOIN = "join"
     """A session has joined under the handle."""
     WORKING = "working"
@@ -52,23 +52,23 @@ class Verb(Enum):
     BLOCKED = "blocked"
     """The user has a question to answer."""
     WAITING = "waiting"
-    """The session waits on something."""
+    """The session is waiting for something."""
     DONE = "done"
 
 
 EVENTS = frozenset({Verb.PROMPT, Verb.STOP, Verb.DIALOG, Verb.RESUMED, Verb.JOIN})
-"""What happens to a session. The other verbs are declarations, the session's own word."""
+"""Verbs that report an event in a session. With the other verbs, the session declares its own state."""
 ROW_EVENTS = frozenset({Verb.DIALOG, Verb.RESUMED})
 """The two verbs that a daemon sends for a row (`SOT_COMM_ROW_HANDLE`, WRK-12)."""
 
 USER = "user"
-"""The floor, or the origin of a prompt, when a person started the turn."""
+"""The value of `floor`, and a prompt's origin, when the user started the turn."""
 MACHINE = "machine"
-"""The same for anything else."""
+"""The value of `floor` when anything but the user started the turn."""
 
 
 def derive(entry: dict[str, Any]) -> State:
-    """Return the work state of an entry's facts; the first matching rule wins (WRK-04)."""
+    """Derive the work state from a registry entry. The first matching rule wins (WRK-04)."""
     if _is_set(entry, "dialog"):
         return State("blocked", text_at(entry, "dialog"))
     if _is_set(entry, "question") and not _is_set(entry, "floor"):
@@ -81,74 +81,70 @@ def derive(entry: dict[str, Any]) -> State:
 
 
 def apply(entry: dict[str, Any], verb: Verb, text: str | None, origin: str, now: Stamp) -> dict[str, Any]:
-    """Return `entry` after a status verb: its facts, the state they derive to, and both stamps.
+    """Return a copy of a registry entry with a status verb applied, and its state and timestamps updated.
 
-    Args:
-        entry: the registry entry; it is not changed.
-        verb: what was said.
-        text: the text said with it; None when there was none, which is not the same as an empty one.
-        origin: who started the turn, for a prompt; anything but `user` is a machine.
-        now: the stamp of this write.
+    `text` is the verb's argument. None (no argument) differs from an empty string. `origin` is who started the turn,
+    for a prompt: anything but `user` counts as a machine.
     """
-    after = dict(entry)
+    updated = dict(entry)
     match verb:
         case Verb.PROMPT:
-            after["floor"] = USER if origin == USER else MACHINE
-            _clear(after, "dialog", *(("question", "done") if origin == USER else ()))
+            updated["floor"] = USER if origin == USER else MACHINE
+            _clear(updated, "dialog", *(("question", "done") if origin == USER else ()))
         case Verb.STOP:
-            pending = _is_set(after, "question") or _is_set(after, "waiting")
-            if after.get("floor") == USER and not pending:
-                after["done"] = True
-            _clear(after, "floor", "dialog", "stop_at")
+            pending = _is_set(updated, "question") or _is_set(updated, "waiting")
+            if updated.get("floor") == USER and not pending:
+                updated["done"] = True
+            _clear(updated, "floor", "dialog", "stop_at")
         case Verb.DIALOG:
-            after["dialog"] = text if text is not None else text_at(after, "dialog")
+            updated["dialog"] = text if text is not None else text_at(updated, "dialog")
         case Verb.RESUMED:
-            _clear(after, "dialog")
+            _clear(updated, "dialog")
         case Verb.JOIN:
-            # What a process before this one showed or was in the middle of is gone with it.
-            _clear(after, "dialog", "stop_at")
+            # The previous process's dialog and unfinished stop ended with that process.
+            _clear(updated, "dialog", "stop_at")
         case Verb.WORKING | Verb.IDLE | Verb.DONE:
-            _clear(after, "question", "waiting", "done")
+            _clear(updated, "question", "waiting", "done")
             if verb is Verb.DONE:
-                after["done"] = True
+                updated["done"] = True
             if text is not None:
-                after["note"] = text
+                updated["note"] = text
         case Verb.BLOCKED:
-            _ask(after, "question", text)
+            _ask(updated, "question", text)
         case Verb.WAITING:
-            _ask(after, "waiting", text)
-    return restamped(after, now)
+            _ask(updated, "waiting", text)
+    return restamped(updated, now)
 
 
 def restamped(entry: dict[str, Any], now: Stamp) -> dict[str, Any]:
-    """Return `entry` with both stamps new and no fact changed, as a heartbeat writes it; it is not changed itself."""
-    after = entry | {fact: bounded(text) for fact in FACTS if (text := text_at(entry, fact))}
-    _clear(after, *_RETIRED)
-    after["state"], after["summary"] = derive(after)
-    after["status_at"] = after["last_seen"] = now
-    return after
+    """Return a copy of a registry entry with new timestamps and the same facts, as a heartbeat writes it."""
+    updated = entry | {fact: bounded(text) for fact in FACTS if (text := text_at(entry, fact))}
+    _clear(updated, *_RETIRED)
+    updated["state"], updated["summary"] = derive(updated)
+    updated["status_at"] = updated["last_seen"] = now
+    return updated
 
 
 def bounded(text: str) -> str:
-    """Return a text as the registry stores it; one that is too long ends in an ellipsis."""
+    """Truncate `text` to the registry's limit, ending it with an ellipsis if it was too long."""
     return text if len(text) <= TEXT_LIMIT else text[: TEXT_LIMIT - 1] + "…"
 
 
-def _ask(after: dict[str, Any], fact: str, text: str | None) -> None:
-    """Set `question` or `waiting`; its text replaces the note, and without one it says what was last said."""
+def _ask(entry: dict[str, Any], fact: str, text: str | None) -> None:
+    """Set the `question` or `waiting` fact. New text replaces the note; without text, the previous text is reused."""
     if text is None:
-        after[fact] = text_at(after, fact if _is_set(after, fact) else "note")
+        entry[fact] = text_at(entry, fact if _is_set(entry, fact) else "note")
     else:
-        after[fact] = text
-        _clear(after, "note")
+        entry[fact] = text
+        _clear(entry, "note")
 
 
-def _clear(after: dict[str, Any], *facts: str) -> None:
+def _clear(entry: dict[str, Any], *facts: str) -> None:
     for fact in facts:
-        after.pop(fact, None)
+        entry.pop(fact, None)
 
 
 def _is_set(entry: dict[str, Any], fact: str) -> bool:
-    """Tell whether a fact is present; an empty text is, null and false are not."""
+    """Return whether a fact is set. An empty string counts as set; null and false do not."""
     value = entry.get(fact)
     return value is not None and value is not False

@@ -1,8 +1,9 @@
-"""The message frame: written as `jq -c` writes it, read for display, and counted by the one rule.
+"""Encodes and parses message frames, the JSON lines of an inbox.
 
-Each line is one object, `{"from","to","repo","msg","ts"}` (FRM-01). It is unread mail only if `to` names the inbox's
-handle and `from` does not. A poll also shows the rest, uncounted: broadcast copies, where `to` is "" (FRM-11), one's
-own lines, and those with an absent, non-string or foreign `to` (FRM-12). Reading never raises, whatever a line holds.
+Each line is one object, `{"from","to","repo","msg","ts"}`, written as `jq -c` writes it (FRM-01). It counts as unread
+mail only if `to` is the inbox's handle and `from` is not. A poll also shows the other lines without counting them:
+broadcast copies, where `to` is "" (FRM-11), the handle's own messages, and lines whose `to` is absent, not a string, or
+another handle (FRM-12). Parsing never raises.
 """
 
 from __future__ import annotations
@@ -19,69 +20,69 @@ _SURROGATE = re.compile("[\ud800-\udfff]")
 
 
 class Frame(NamedTuple):
-    """One line of an inbox as it is shown: each field as text, "" where the line has none."""
+    """A parsed inbox line. Each field is a string, empty if the line lacks it."""
 
     sender: str
-    """Who sent it (`from`)."""
+    """The `from` field."""
     to: str | None
-    """The handle it was sent to, "" for a broadcast copy, None when the line names none by a string."""
+    """The recipient's handle: "" for a broadcast copy, None if the field is absent or not a string."""
     repo: str
     """The sender's project."""
     msg: str
-    """The message; it may hold any character but NUL."""
+    """The message body. It may contain any character but NUL."""
     ts: str
-    """When it was filed, as the line says it."""
+    """The time at which the message was filed, as written in the line."""
 
 
 def frame(sender: str, to: str, repo: str, msg: str, ts: str) -> bytes:
-    """Return one inbox line with its newline; what is no text (a lone surrogate, a byte that was not UTF-8) is U+FFFD.
+    """Encode a message as one newline-terminated inbox line.
 
-    An empty `to` makes a broadcast copy.
+    An empty `to` makes a broadcast copy. Lone surrogates and invalid UTF-8 bytes become U+FFFD.
     """
     return utf8(_compact({"from": sender, "to": to, "repo": repo, "msg": msg, "ts": ts})) + b"\n"
 
 
 def parse_line(line: bytes) -> Frame | None:
-    """Return what a line (its newline does not matter) shows, or None when it is not a JSON object.
+    """Parse an inbox line, with or without its newline. Return None if it is not a JSON object.
 
-    Read as jq reads it, NUL bytes left out: every line that can be counted is shown, and some more. A missing, null or
-    false field is ""; a field that is no text is shown as compact JSON.
+    Parsing is as lenient as jq's and drops NUL bytes, so every line that counts as unread can be shown. A missing, null
+    or false field becomes "", and any other non-string field becomes compact JSON.
     """
-    found = decode_like_jq(line.replace(b"\0", b""))
-    if not isinstance(found, dict):
+    fields = decode_like_jq(line.replace(b"\0", b""))
+    if not isinstance(fields, dict):
         return None
-    to = found.get("to")
+    to = fields.get("to")
     return Frame(
-        _text(found.get("from")),
+        _text(fields.get("from")),
         _text(to) if isinstance(to, str) else None,
-        _text(found.get("repo")),
-        _text(found.get("msg")),
-        _text(found.get("ts")),
+        _text(fields.get("repo")),
+        _text(fields.get("msg")),
+        _text(fields.get("ts")),
     )
 
 
 def shown(line: bytes) -> bytes | None:
-    """Return what poll prints for a line, with one newline at its end, or None for a line that is skipped."""
-    found = parse_line(line)
-    if found is None:
+    """Format an inbox line as `poll` prints it, ending in one newline. Return None if the line is not a message."""
+    message = parse_line(line)
+    if message is None:
         return None
-    text = f"[{found.ts}] [{found.sender}:{found.repo}] {found.msg}"
+    text = f"[{message.ts}] [{message.sender}:{message.repo}] {message.msg}"
     return utf8(text.rstrip("\n")) + b"\n"
 
 
 def counts(line: bytes, handle: str) -> bool:
-    """Tell whether a line past the cursor is unread mail of `handle`: directed to it, by someone else, strict JSON."""
+    """Return whether an inbox line counts as mail for `handle`: strict JSON, addressed to it by someone else."""
     if handle.encode() not in line and b"\\u" not in line:
-        return False  # most lines of other kinds end here, before the parser
+        return False  # rules out most other lines without parsing them
     try:
-        found = decode_object(line)
+        fields = decode_object(line)
     except NotStrict:
         return False
-    return found.get("to") == handle and found.get("from") != handle
+    return fields.get("to") == handle and fields.get("from") != handle
 
 
 def _compact(value: Any) -> str:
-    # jq escapes DEL like the other control characters, the standard encoder does not.
+    # jq escapes DEL like the other control characters, but the standard encoder does not.
     return compact(value).replace("\x7f", "\\u007f")
 
 
@@ -94,7 +95,7 @@ def _text(value: Any) -> str:
 
 
 def utf8(text: str) -> bytes:
-    """Return a text's bytes; what is no text (a lone surrogate, a byte that was not UTF-8) is U+FFFD."""
+    """Encode `text` as UTF-8, replacing lone surrogates (such as undecodable input bytes) with U+FFFD."""
     try:
         return text.encode("utf-8")
     except UnicodeEncodeError:

@@ -1,8 +1,8 @@
-"""The comm home: where it is, what lies in it, and its private making.
+"""The comm home (the folder of the registry and inboxes): its location, layout and creation.
 
 Apart from `bin/` and `VERSION`, folders are created 0700 and files 0600 (LAY-18); a join tightens older ones through
-`ensure_home` (LAY-19). That function also supplies a missing registry by hard-linking a flushed skeleton into place,
-which cannot touch an existing one, even a damaged one (WRI-08).
+`ensure_home` (LAY-19). That function also creates a missing registry by hard-linking a flushed empty one into place,
+which cannot overwrite an existing registry, even a damaged one (WRI-08).
 """
 
 from __future__ import annotations
@@ -22,15 +22,15 @@ PROTOCOL_VERSION = 1
 
 _FOLDERS = ("inbox", "read", "self")
 ANOTHERS = "it holds other things, and nothing of a comm home"
-"""Why a folder is not taken for one."""
+"""The reason given when a folder is refused as a comm home."""
 _CLOSED_FOLDERS = (*_FOLDERS, "state", "probe")
 _CLOSED_FILES = frozenset(
     {"registry.json", "registry.json.tmp", ".registry.lock", "inbox-lock-manager", "gh-device-auth.json"}
 )
 _TELLING = frozenset({*_FOLDERS, "registry.json", ".registry.lock", "inbox-lock-manager"})
-"""What tells a comm home from any other folder."""
+"""Names that identify a folder as a comm home."""
 _INSTALLED = frozenset({"bin", "VERSION"})
-"""What an install puts there before anybody has joined."""
+"""Names that an installer creates before any session has joined."""
 _CLOSED_PREFIXES = (
     "registry.json.new.",
     ".registry.lock.reclaim.",
@@ -40,98 +40,88 @@ _CLOSED_PREFIXES = (
 
 
 class Home(NamedTuple):
-    """One comm home, seen through the seams: every function of this room takes it first."""
+    """The paths of one comm home, with injectable access to the disk, the clock and processes."""
 
     path: str
     """Absolute path of the folder."""
     disk: Disk = Disk()
-    """Every step on the disk."""
     clock: Clock = SystemClock()
-    """Wall and monotonic time."""
     procs: Procs = SystemProcs()
-    """Who this process is, and which processes live."""
 
     @property
     def registry(self) -> str:
-        """Path of the registry."""
         return f"{self.path}/registry.json"
 
     @property
     def lock(self) -> str:
-        """Path of the registry lock."""
         return f"{self.path}/.registry.lock"
 
     @property
     def lock_manager(self) -> str:
-        """Path of the hub's record of the inbox lock's mount."""
+        """Path of the file in which the hub records the lock manager used for inbox locks."""
         return f"{self.path}/inbox-lock-manager"
 
     @property
     def inboxes(self) -> str:
-        """Folder of the inboxes."""
         return f"{self.path}/inbox"
 
     @property
     def cursors(self) -> str:
-        """Folder of the read cursors."""
         return f"{self.path}/read"
 
     @property
     def selves(self) -> str:
-        """Folder of the identity pins."""
+        """Folder of the files that pin each session to its handle."""
         return f"{self.path}/self"
 
     @property
     def scratch(self) -> str:
-        """Folder of what one hook of a session leaves for its next."""
+        """Folder in which a session's hooks store state between runs."""
         return f"{self.path}/state"
 
     def inbox(self, handle: str) -> str:
-        """Return the path of a handle's inbox."""
         return f"{self.path}/inbox/{handle}.jsonl"
 
     def inbox_lock(self, handle: str) -> str:
-        """Return the path of a handle's inbox lock file."""
         return f"{self.path}/inbox/{handle}.lock"
 
     def cursor(self, handle: str) -> str:
-        """Return the path of a handle's read cursor."""
         return f"{self.path}/read/{handle}.cursor"
 
 
 def home_path(environ: dict[str, str] | os._Environ[str]) -> str:
-    """Return the comm home's path: `$SOT_COMM_HOME` (a relative one against the working folder), else `~/.sot-comm`."""
-    said = environ.get("SOT_COMM_HOME", "")
-    said = said if os.path.isabs(said) else typed_values.path(said, environ)
-    if not said:
-        from sot_tui.base.paths import home_folder  # noqa: PLC0415  (a session is told its comm home)
+    """Return the comm home's path: `$SOT_COMM_HOME`, resolved against the working directory, or `~/.sot-comm`."""
+    configured = environ.get("SOT_COMM_HOME", "")
+    configured = configured if os.path.isabs(configured) else typed_values.path(configured, environ)
+    if not configured:
+        from sot_tui.base.paths import home_folder  # noqa: PLC0415  (sessions have SOT_COMM_HOME set)
 
         return os.path.join(home_folder(environ), ".sot-comm")
-    return os.path.normpath(os.path.join(os.getcwd(), said)) if not os.path.isabs(said) else said
+    return os.path.normpath(os.path.join(os.getcwd(), configured)) if not os.path.isabs(configured) else configured
 
 
 def home_here() -> Home:
-    """Return the comm home of this process's environment, on the real disk, clock and processes."""
+    """Return the comm home that this process's environment selects, using the real disk, clock and processes."""
     return Home(home_path(os.environ))
 
 
 def ensure_home(home: Home) -> None:
-    """Make what is missing of the comm home, and close what an older version left open.
+    """Create any missing parts of the comm home, and tighten permissions that an older version left open.
 
-    A home folder that is 0700 already is taken as closed: nothing beneath it changes its mode. A registry that exists,
-    whatever it holds, is left alone. Raises the OSError of the first step that failed.
+    If the top folder is already 0700, no mode beneath it is changed. An existing registry is never touched, whatever it
+    contains. Raises OSError from the first step that fails.
     """
     disk = home.disk
     try:
-        was = stat.S_IMODE(disk.target_stat(home.path).st_mode)
+        mode = stat.S_IMODE(disk.target_stat(home.path).st_mode)
     except FileNotFoundError:
         paths.make_folder(Disk(), os.path.dirname(home.path) or "/")
         _make_folder(home, home.path)
-        was = FOLDER_MODE
-    if was != FOLDER_MODE:
+        mode = FOLDER_MODE
+    if mode != FOLDER_MODE:
         if is_anothers(home):
             raise OSError(errno.ENOTEMPTY, ANOTHERS)
-        # The home itself comes last: closed, it says that everything beneath it was closed too.
+        # The top folder comes last, because its mode records that everything beneath it is private.
         _close_entries(home)
         disk.chmod(home.path, FOLDER_MODE)
     for name in _FOLDERS:
@@ -140,13 +130,13 @@ def ensure_home(home: Home) -> None:
 
 
 def is_anothers(home: Home) -> bool:
-    """Tell whether the folder is used for something else: closing it (`/tmp`, a share) would shut others out."""
+    """Return whether the folder is in use for something else, like `/tmp`, so that mode 0700 would lock others out."""
     names = frozenset(home.disk.listdir(home.path))
     return not names <= _INSTALLED and _TELLING.isdisjoint(names)
 
 
 def _make_folder(home: Home, path: str) -> None:
-    """Make a folder that is 0700 whatever the umask; one that exists is left as it is."""
+    """Create a folder with mode 0700 regardless of the umask. An existing folder is left unchanged."""
     try:
         home.disk.mkdir(path)
     except FileExistsError:
@@ -156,37 +146,40 @@ def _make_folder(home: Home, path: str) -> None:
 
 
 def _close_entries(home: Home) -> None:
-    """Close the entries an older version left open.
+    """Remove group and world permissions that an older version left on the comm home's entries.
 
-    Only the protocol's own entries change (LAY-20); the closed folder shields the rest. No link is followed.
+    Only the protocol's own entries change (LAY-20); the private top folder protects the rest. Symlinks are not
+    followed.
     """
     for name in home.disk.listdir(home.path):
         path = f"{home.path}/{name}"
         if name in _CLOSED_FOLDERS:
-            for below in _names_below(home, path):
-                _close(home, f"{path}/{below}")
+            for child in _names_below(home, path):
+                _close(home, f"{path}/{child}")
         if name in _CLOSED_FOLDERS or name in _CLOSED_FILES or name.startswith(_CLOSED_PREFIXES):
             _close(home, path)
 
 
 def open_entries(home: Home) -> list[str]:
-    """Return the entries that should be private but are open to others, by their paths in the home (LAY-18).
+    """Return the relative paths in the comm home that should be private but are accessible to others (LAY-18).
 
-    A folder stands for itself and each entry below it. Raises the OSError of a look that failed.
+    Each protocol folder is checked along with its direct children. Raises OSError if a path cannot be inspected.
     """
-    found = []
+    exposed = []
     for name in sorted(home.disk.listdir(home.path)):
         if name in _CLOSED_FOLDERS or name in _CLOSED_FILES or name.startswith(_CLOSED_PREFIXES):
-            below = _names_below(home, f"{home.path}/{name}") if name in _CLOSED_FOLDERS else []
-            found += [path for path in (name, *(f"{name}/{each}" for each in sorted(below))) if _is_open(home, path)]
-    return found
+            children = _names_below(home, f"{home.path}/{name}") if name in _CLOSED_FOLDERS else []
+            exposed += [
+                path for path in (name, *(f"{name}/{child}" for child in sorted(children))) if _is_open(home, path)
+            ]
+    return exposed
 
 
 def _is_open(home: Home, path: str) -> bool:
     try:
         mode = home.disk.stat(f"{home.path}/{path}").st_mode
     except FileNotFoundError:
-        return False  # a temp file of another process, gone meanwhile
+        return False  # another process removed its temp file
     return not stat.S_ISLNK(mode) and bool(stat.S_IMODE(mode) & 0o077)
 
 
@@ -202,11 +195,11 @@ def _close(home: Home, path: str) -> None:
         elif stat.S_ISREG(mode):
             home.disk.chmod(path, FILE_MODE)
     except FileNotFoundError:
-        return  # another process removed a temp file of its own meanwhile
+        return  # another process removed its temp file
 
 
 def _make_registry(home: Home) -> None:
-    """Publish an empty registry when there is no file: a flushed skeleton, linked, so nothing is ever replaced."""
+    """Create an empty registry if there is none. It is flushed and then hard-linked, so nothing is overwritten."""
     disk = home.disk
     try:
         disk.stat(home.registry)
@@ -220,6 +213,6 @@ def _make_registry(home: Home) -> None:
         try:
             disk.link(skeleton, home.registry)
         except FileExistsError:
-            return  # another process was first, and its registry stands
+            return  # another process created it first
     finally:
         disk.unlink(skeleton)

@@ -1,11 +1,11 @@
-"""Inboxes: file a line so that it is kept, read what is new, count what is unread.
+"""Inboxes: append messages durably, read new ones, and count unread ones.
 
-A writer has the inbox open only while it holds the lock (RT1-02). It first trims any partial line that a dead writer
-left (RT1-04), and answers only after flushing its own (RT1-03). If the append fails, it restores the length it had
-found by seeking (RT1-05). On a box that may append, readers take the lock shared (RDR-01): if it is busy they must
-retry, never skip (RDR-04); on any other fault they report it and read without the lock (RDR-08). The new cursor comes
-from the bytes already read (RDR-03). No line that was answered `filed` may be lost here, and none that is torn may be
-shown.
+A writer has the inbox open only while it holds the lock (RT1-02). It first truncates any partial line that a dead
+writer left (RT1-04), and returns only after flushing its own line (RT1-03). If the append fails, it restores the length
+that it had found by seeking (RT1-05). On a machine that may append, readers take the lock shared (RDR-01). If it is
+busy they must retry, never skip (RDR-04); on any other error they report it and read without the lock (RDR-08). The new
+cursor is computed from the bytes already read (RDR-03). A line reported as `filed` must never be lost, and a partial
+line must never be shown.
 """
 
 from __future__ import annotations
@@ -24,45 +24,44 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 _BLOCK = 1 << 16
-"""Bytes of one look backwards for a newline; most lines are shorter."""
+"""Block size for scanning backwards for a newline. Most lines are shorter."""
 _READ_BLOCK = 1 << 20
-"""Bytes of one step through an inbox that is read."""
 _CURSOR_LIMIT = 4096
-"""Bytes of a cursor that are read; a real one has a hundredth of it."""
+"""Maximum bytes read from a cursor file. A valid cursor is about a hundredth of this."""
 
 
-# -- filing -----------------------------------------------------------------------------------------------------------
+# -- writing -----------------------------------------------------------------------------------------------------------
 
 
 class Filed(NamedTuple):
-    """The line is in the inbox, whole and flushed."""
+    """The message was appended to the inbox and flushed to disk."""
 
     cut_bytes: int
-    """Bytes of a dead writer's partial that were cut first; 0 when the inbox ended in a whole line."""
+    """Length of a dead writer's partial line that was truncated first, or 0."""
 
 
 class NotFiled(NamedTuple):
-    """Nothing was added."""
+    """The message could not be appended to the inbox."""
 
     reason: str
-    """The reason of the FAILED line."""
+    """The reason to print in the FAILED line."""
     cut_bytes: int = 0
-    """As in Filed: the cut stands, whatever came after it."""
+    """As in `Filed`. The truncation remains although the append failed."""
 
 
 def file_lines(
     home: Home, handle: str, lines: bytes, manager: str | None = None, wait_s: float | None = None
 ) -> Filed | NotFiled:
-    """File one line, or several at once, into the inbox of `handle`: all of them are kept, or none.
+    """Append one or more lines to the inbox of `handle`. Either all of them are stored or none is.
 
-    Each ends in its only newline. `manager` is the identity of this box's lock manager, asked of the mount when it is
-    not given; that it is the one of the record is the route's to know. `wait_s` bounds the wait for the lock,
+    Each line must end in its only newline. `manager` identifies this machine's lock manager, and is looked up from the
+    mount by default. The caller must have checked that it matches the hub's record. `wait_s` is the lock timeout,
     `$SOT_INBOX_LOCK_WAIT_SECS` by default.
     """
-    bound = inbox_lock.wait_bound(inbox_lock.WRITE_WAIT) if wait_s is None else wait_s
-    held = _take_to_write(home, handle, mounts.lock_identity(home) if manager is None else manager, bound)
+    timeout = inbox_lock.wait_bound(inbox_lock.WRITE_WAIT) if wait_s is None else wait_s
+    held = _take_to_write(home, handle, mounts.lock_identity(home) if manager is None else manager, timeout)
     if isinstance(held, inbox_lock.Busy):
-        return NotFiled(f"the inbox lock for @{handle} was held for {bound:g}s — nothing was appended")
+        return NotFiled(f"the inbox lock for @{handle} was held for {timeout:g}s — nothing was appended")
     if isinstance(held, inbox_lock.Fault):
         return NotFiled(f"the inbox lock for @{handle} failed ({held.why}) — nothing was appended")
     try:
@@ -72,7 +71,7 @@ def file_lines(
 
 
 def cut_note(handle: str, outcome: Filed | NotFiled) -> str:
-    """Return the note about a partial that was cut back, or "" when nothing was cut."""
+    """Return a note saying that a dead writer's partial line was truncated, or "" if there was none."""
     if not outcome.cut_bytes:
         return ""
     return f"note: cut {outcome.cut_bytes} bytes of an unterminated line a dead writer left in @{handle}'s inbox"
@@ -86,9 +85,12 @@ def _take_to_write(home: Home, handle: str, manager: str, wait_s: float) -> Held
 
 
 def _append(home: Home, path: str, lines: bytes) -> Filed | NotFiled:
-    """Append under the lock: cut, write, flush; on any fault the file is as long as after the cut."""
+    """Truncate any partial last line, then append and flush `lines`. A failed append is rolled back.
+
+    The caller holds the inbox lock.
+    """
     disk = home.disk
-    cut = 0
+    cut_bytes = 0
     try:
         descriptor = disk.open(path, os.O_RDWR | os.O_APPEND | os.O_CREAT)
     except OSError as error:
@@ -96,38 +98,38 @@ def _append(home: Home, path: str, lines: bytes) -> Filed | NotFiled:
     try:
         length = disk.size(descriptor)
         if length and disk.read_at(descriptor, 1, length - 1) != b"\n":
-            whole = _end_of_whole_lines(home, descriptor, length)
-            disk.truncate(descriptor, whole)
-            cut, length = length - whole, whole
-        fault = _write_kept(home, descriptor, lines, length)
+            complete_length = _end_of_whole_lines(home, descriptor, length)
+            disk.truncate(descriptor, complete_length)
+            cut_bytes, length = length - complete_length, complete_length
+        failure = _write_kept(home, descriptor, lines, length)
     except OSError as error:
-        return NotFiled(_append_failed(error), cut)
+        return NotFiled(_append_failed(error), cut_bytes)
     finally:
-        with suppress(OSError):  # the line is flushed or cut back by now; a close can add nothing to it
+        with suppress(OSError):  # already flushed or rolled back, so a failed close changes nothing
             disk.close(descriptor)
-    return NotFiled(fault, cut) if fault else Filed(cut)
+    return NotFiled(failure, cut_bytes) if failure else Filed(cut_bytes)
 
 
 def _write_kept(home: Home, descriptor: int, lines: bytes, length: int) -> str:
-    """Write and flush `lines` at `length`; on a fault cut back whatever was written of them and return the reason."""
+    """Append and flush `lines`. On failure, truncate the file to `length` and return the reason; otherwise ""."""
     disk = home.disk
     try:
         disk.write(descriptor, lines)
         disk.flush(descriptor)
         if not length:
-            # The first line: the file's name has to be kept as well, whoever made the file.
+            # This is the first line, so the directory entry must be flushed too, whoever created the file.
             disk.flush_folder(home.inboxes)
     except OSError as error:
-        left = _cut_back(home, descriptor, length)
-        return _append_failed(error) + (f"; and it could not be cut back: {left}" if left else "")
+        rollback_error = _cut_back(home, descriptor, length)
+        return _append_failed(error) + (f"; and it could not be cut back: {rollback_error}" if rollback_error else "")
     except BaseException:
-        _cut_back(home, descriptor, length)  # a signal's handler: without the flush it was not filed
+        _cut_back(home, descriptor, length)  # raised by a signal handler: an unflushed line is not filed
         raise
     return ""
 
 
 def _cut_back(home: Home, descriptor: int, length: int) -> str:
-    """Undo a failed append by restoring the earlier length; return what went wrong, or ""."""
+    """Undo a failed append by truncating the file to `length`. Return the error message, or "" on success."""
     try:
         home.disk.truncate(descriptor, length)
     except OSError as error:
@@ -138,13 +140,13 @@ def _cut_back(home: Home, descriptor: int, length: int) -> str:
 
 
 def _end_of_whole_lines(home: Home, descriptor: int, length: int) -> int:
-    """Return where the last newline before `length` ends, 0 without one."""
+    """Return the offset just after the last newline in the first `length` bytes, or 0 if there is none."""
     end = length
     while end:
         start = max(0, end - _BLOCK)
-        found = home.disk.read_at(descriptor, end - start, start).rfind(b"\n")
-        if found >= 0:
-            return start + found + 1
+        newline = home.disk.read_at(descriptor, end - start, start).rfind(b"\n")
+        if newline >= 0:
+            return start + newline + 1
         end = start
     return 0
 
@@ -157,86 +159,86 @@ def _append_failed(error: OSError) -> str:
 
 
 class Busy(NamedTuple):
-    """A writer holds the inbox: try again; nothing was skipped, the cursor stands where it was."""
+    """A writer holds the inbox lock, so the read must be retried. The cursor has not moved."""
 
     sentence: str
-    """The sentence that says so."""
 
 
 class Failed(NamedTuple):
-    """The inbox exists and could not be read: it is not empty, and its count is not 0."""
+    """The inbox exists but could not be read. This must not be treated as an empty inbox."""
 
     why: str
-    """What failed, for a sentence in brackets."""
+    """The error, worded to go in parentheses in a message."""
 
 
 class Batch(NamedTuple):
-    """What one read under the lock found past the cursor."""
+    """The inbox lines after the read cursor, taken in one read under the lock."""
 
     lines: list[bytes]
-    """The new lines, each without its newline, those that are no messages too."""
+    """The new lines without their newlines, including lines that are not valid messages."""
     start: int = 0
-    """How many lines were shown before them."""
+    """Number of lines shown before these."""
     total: int = 0
-    """Whole lines in the inbox."""
+    """Number of complete lines in the inbox."""
     missing: bool = False
-    """There is no inbox file at all."""
+    """Whether the inbox file does not exist."""
     note: str = ""
-    """What stderr is told: the cursor stepped back."""
+    """A note for stderr, if the cursor had to step back."""
     warning: str = ""
-    """What the session is told first: the lock failed, and the read ran without it."""
+    """A warning to show first, if the lock failed and the inbox was read without it."""
 
 
 class Count(NamedTuple):
-    """How much unread mail an inbox holds for its handle."""
+    """The amount of unread mail in an inbox."""
 
     unread: int
-    """Lines past the cursor that are directed to the handle by someone else."""
+    """Number of lines after the cursor that someone else addressed to the handle."""
     total: int = 0
-    """Whole lines in the inbox."""
+    """Number of complete lines in the inbox."""
     oldest: str = ""
-    """The stamp of the oldest unread line, as its sender wrote it."""
+    """The timestamp of the oldest unread message, as its sender wrote it."""
     warning: str = ""
-    """As in Batch."""
+    """A warning to show first, if the lock failed and the inbox was read without it."""
     newest: int = 0
-    """The place of the newest counted line in the inbox, from 1; 0 when none counts."""
+    """The 1-based line number of the newest unread message, or 0 if there is none."""
 
 
 def read_batch(
     home: Home, handle: str, manager: str | None = None, wait_s: float | None = None
 ) -> Batch | Busy | Failed:
-    """Read, once and under the shared lock, what is past the cursor; nothing is moved (see `write_cursor`).
+    """Read the inbox lines after the cursor, under the shared lock. Call `write_cursor` to mark them as read.
 
-    `manager` and `wait_s` are as for `unread`.
+    `manager` and `wait_s` are as for `count_unread`.
     """
-    seen = _look(home, handle, manager, wait_s, batch=True)
-    if seen is None:
+    scan = _look(home, handle, manager, wait_s, batch=True)
+    if scan is None:
         return Batch([], missing=True)
-    if not isinstance(seen, _Seen):
-        return seen
-    at = seen.place.at
+    if not isinstance(scan, _Seen):
+        return scan
+    position = scan.place.at
     note = f"note: the last line read from @{handle}'s inbox was cut back; reading from the line before it"
-    return Batch(seen.lines, at.lines, at.total, note=note if at.stepped_back else "", warning=seen.warning)
+    return Batch(
+        scan.lines, position.lines, position.total, note=note if position.stepped_back else "", warning=scan.warning
+    )
 
 
 class CursorMoved(NamedTuple):
-    """The next poll starts behind the batch."""
+    """The read cursor was saved, so the next poll starts after the batch."""
 
 
 class CursorStays(NamedTuple):
-    """The cursor could not be written; the batch will be shown again."""
+    """The read cursor could not be saved, so the same messages will be shown again."""
 
     sentence: str
-    """The sentence that says so."""
 
 
 def write_cursor(home: Home, handle: str, batch: Batch) -> CursorMoved | CursorStays:
-    """Say that every line of a batch was shown: the cursor is made of its own bytes; an empty batch moves nothing."""
+    """Advance the read cursor past `batch`, using the batch's own bytes. An empty batch changes nothing."""
     if not batch.lines:
         return CursorMoved()
-    words = cursor.text(batch.start + len(batch.lines), batch.lines[-1])
+    cursor_text = cursor.text(batch.start + len(batch.lines), batch.lines[-1])
     try:
-        _replace_cursor(home, handle, words.encode("ascii"))
+        _replace_cursor(home, handle, cursor_text.encode("ascii"))
     except OSError as error:
         return CursorStays(
             f"WARNING: the read cursor for @{handle} could not be written ({error.strerror}) — "
@@ -248,53 +250,56 @@ def write_cursor(home: Home, handle: str, batch: Batch) -> CursorMoved | CursorS
 def unread(
     home: Home, handle: str, manager: str | None = None, wait_s: float | None = None, most: int | None = None
 ) -> Count | Busy | Failed:
-    """Count the unread mail of `handle` by the one rule, under the shared lock.
+    """Count the unread messages of `handle`, under the shared lock.
 
-    `manager` is the lock manager that a writer here would share, "" where it would not append; asked when not given.
-    `wait_s` bounds the wait for the lock, `$SOT_INBOX_READ_WAIT_SECS` by default; with 0 there is one try. No line past
-    the `most` that are asked for is looked at.
+    `manager` is the lock manager that a writer on this machine would use, or "" if this machine may not append. It is
+    looked up by default. `wait_s` is the lock timeout, `$SOT_INBOX_READ_WAIT_SECS` by default; 0 means one attempt.
+    Counting stops at `limit` messages.
 
-    Only the places are found under the lock. The lines between them are whole and flushed, so they stand when it is let
-    go; no writer waits while they are parsed, and no more of them is held than one (decision 0020).
+    Only the byte offsets are found under the lock. The lines between them are complete and flushed, so they stay valid
+    after it is released. No writer waits while they are parsed, and they are streamed one at a time (decision 0020).
     """
-    seen = _look(home, handle, manager, wait_s, batch=False, counts_on=most is None)
-    if seen is None:
+    scan = _look(home, handle, manager, wait_s, batch=False, counts_on=most is None)
+    if scan is None:
         return Count(0)
-    if not isinstance(seen, _Seen):
-        return seen
-    counted, oldest, newest = seen.tally.unread, b"", seen.tally.newest
+    if not isinstance(scan, _Seen):
+        return scan
+    counted, oldest, newest = scan.tally.unread, b"", scan.tally.newest
     try:
-        lines = _lines_between(home, seen.descriptor, seen.place.start, seen.place.end)
-        for place, line in enumerate(lines, seen.place.at.lines + 1):
+        lines = _lines_between(home, scan.descriptor, scan.place.start, scan.place.end)
+        for line_number, line in enumerate(lines, scan.place.at.lines + 1):
             if frames.counts(line, handle):
-                counted, newest = counted + 1, place
+                counted, newest = counted + 1, line_number
                 oldest = oldest or line
                 if counted == most:
                     break
     except OSError as error:
         return Failed(f"{error.strerror}")
     finally:
-        _close(home, seen.descriptor)
-    first = frames.parse_line(oldest) if counted and not seen.tally.unread else None
-    since = first.ts if first else seen.tally.oldest
+        _close(home, scan.descriptor)
+    first = frames.parse_line(oldest) if counted and not scan.tally.unread else None
+    since = first.ts if first else scan.tally.oldest
     unread_cache.keep(
-        home, handle, unread_cache.Tally(seen.proof, seen.place.end, seen.place.at.total, counted, since, newest)
+        home, handle, unread_cache.Tally(scan.proof, scan.place.end, scan.place.at.total, counted, since, newest)
     )
-    return Count(counted, seen.place.at.total, since, seen.warning, newest)
+    return Count(counted, scan.place.at.total, since, scan.warning, newest)
 
 
 def read_failed(handle: str, failed: Failed) -> str:
-    """Return the line about an inbox that could not be read."""
+    """Return the FAILED line for an inbox that could not be read."""
     return f"FAILED: the inbox for @{handle} could not be read ({failed.why}); nothing was shown"
 
 
 def count_failed(handle: str, failed: Failed) -> str:
-    """Return the warning about a count that failed, which the end-of-turn hook shows (RDR-07)."""
+    """Return the warning that the end-of-turn hook shows when unread mail could not be counted (RDR-07)."""
     return f"WARNING: the unread count for @{handle} failed ({failed.why}) — run comm-poll.sh to read your mail"
 
 
 def cursor_bytes(home: Home, handle: str) -> bytes:
-    """Return the cursor's bytes; one that is missing or cannot be read is 0: lines may show again, none is lost."""
+    """Return the contents of a cursor file, or b"" if it is missing or unreadable.
+
+    An empty cursor means line 0, so messages may be shown again but none is lost.
+    """
     try:
         return home.disk.read_up_to(home.cursor(handle), _CURSOR_LIMIT)
     except OSError:
@@ -302,70 +307,75 @@ def cursor_bytes(home: Home, handle: str) -> bytes:
 
 
 def mailbox_stamp(home: Home, handle: str) -> tuple[object, ...]:
-    """Return a value that changes whenever the count of `handle` could have: two looks at the folder, no read."""
+    """Return a value that changes whenever the unread count of `handle` may have changed. Costs two stat calls."""
     return (*_stamp(home, home.inbox(handle)), *_stamp(home, home.cursor(handle)))
 
 
 class _Place(NamedTuple):
-    """Where the lines past the cursor lie."""
+    """The byte range of the inbox lines after the read cursor."""
 
     at: Offset
     start: int
-    """Where the first of them begins, in bytes."""
     end: int
-    """Where the last whole line ends."""
+    """The offset just after the last complete line."""
 
 
 class _Seen(NamedTuple):
-    """What a reader's look brought."""
+    """The result of inspecting an inbox under the shared lock."""
 
     place: _Place
     lines: list[bytes]
-    """For a batch: the lines past the cursor, without their newlines."""
+    """When reading a batch: the lines after the cursor, without their newlines."""
     descriptor: int
-    """Otherwise: the inbox, still open."""
+    """When counting: the inbox file, still open."""
     warning: str
     tally: unread_cache.Tally
-    """What was counted before `place`."""
+    """The cached count of the lines before `unread_range`."""
     proof: tuple[object, ...]
-    """For the next tally."""
+    """The fingerprint to store with the next cached count."""
 
 
 def _look(
     home: Home, handle: str, manager: str | None, wait_s: float | None, *, batch: bool, counts_on: bool = False
 ) -> _Seen | Busy | Failed | None:
-    """Look into the inbox under the shared lock, where there is one; None when there is no inbox."""
-    bound = inbox_lock.wait_bound(inbox_lock.READ_WAIT) if wait_s is None else wait_s
+    """Locate the unread lines of an inbox, under the shared lock if one applies. Return None if there is no inbox."""
+    timeout = inbox_lock.wait_bound(inbox_lock.READ_WAIT) if wait_s is None else wait_s
     path = home.inbox(handle)
     held: Held | None = None
     warning = ""
     try:
-        home.disk.close(home.disk.open(path, os.O_RDONLY))  # without an inbox no lock file is made
-        shared = (mounts.appends_here(home) or "") if manager is None else manager
-        if shared:
-            got = inbox_lock.take(home, handle, Grip.READER, shared, bound)
-            if isinstance(got, inbox_lock.Busy):
+        home.disk.close(home.disk.open(path, os.O_RDONLY))  # avoids creating a lock file for a missing inbox
+        shared_manager = (mounts.appends_here(home) or "") if manager is None else manager
+        if shared_manager:
+            lock = inbox_lock.take(home, handle, Grip.READER, shared_manager, timeout)
+            if isinstance(lock, inbox_lock.Busy):
                 return Busy(f"the inbox for @{handle} is being written; try again")
-            if isinstance(got, Held):
-                held = got
+            if isinstance(lock, Held):
+                held = lock
             else:
-                warning = _without_lock(handle, got)
-        # The cursor first: one that another poll moves meanwhile must not point past the bytes that are read here.
-        said = cursor_bytes(home, handle)
-        descriptor = home.disk.open(path, os.O_RDONLY)  # inside the lock, so that a network home shows it as it is now
+                warning = _without_lock(handle, lock)
+        # Read the cursor first: if another poll advances it meanwhile, it must not point past the bytes read here.
+        cursor_data = cursor_bytes(home, handle)
+        descriptor = home.disk.open(path, os.O_RDONLY)  # under the lock, so that NFS shows the current contents
         try:
-            tally = unread_cache.last(home, handle, descriptor, said) if counts_on else unread_cache.Tally()
-            place = _place_after(home, descriptor, tally) if tally.end else _place(home, descriptor, said)
-            # A timestamp, or a count past the end, can mean another line once the inbox has grown.
-            lasts = counts_on and not cursor.is_moment(said) and cursor.count_in(said) <= place.at.total
-            proof = unread_cache.proof(home, descriptor, said, place.end) if lasts else ()
-            lines = list(_lines_between(home, descriptor, place.start, place.end)) if batch else []
+            cached = unread_cache.last(home, handle, descriptor, cursor_data) if counts_on else unread_cache.Tally()
+            unread_range = (
+                _place_after(home, descriptor, cached) if cached.end else _place(home, descriptor, cursor_data)
+            )
+            # A timestamp cursor, or a count past the end, can refer to a different line once the inbox has grown.
+            cacheable = (
+                counts_on
+                and not cursor.is_moment(cursor_data)
+                and cursor.count_in(cursor_data) <= unread_range.at.total
+            )
+            fingerprint = unread_cache.proof(home, descriptor, cursor_data, unread_range.end) if cacheable else ()
+            lines = list(_lines_between(home, descriptor, unread_range.start, unread_range.end)) if batch else []
         except OSError:
             _close(home, descriptor)
             raise
         if batch:
             _close(home, descriptor)
-        return _Seen(place, lines, descriptor, warning, tally, proof)
+        return _Seen(unread_range, lines, descriptor, warning, cached, fingerprint)
     except FileNotFoundError:
         return None
     except OSError as error:
@@ -375,39 +385,43 @@ def _look(
             inbox_lock.release(home, held)
 
 
-def _place(home: Home, descriptor: int, said: bytes, start: int = 0) -> _Place:
-    """Return where the lines past a cursor lie; what was shown is passed over in blocks, but for its last line."""
+def _place(home: Home, descriptor: int, cursor_data: bytes, start: int = 0) -> _Place:
+    """Return the byte range of the lines after the cursor. Earlier lines are counted in blocks, not parsed."""
     size = home.disk.size(descriptor)
-    if cursor.is_moment(said):
-        whole = b"".join(_blocks(home, descriptor, 0, size))
-        at = cursor.offset(said, whole)
-        return _Place(at, cursor.line_start(whole, at.lines, at.total), whole.rfind(b"\n") + 1)
-    count = cursor.count_in(said)
-    last = -1 if count else 0  # where line `count`, the last one shown, begins
+    if cursor.is_moment(cursor_data):
+        content = b"".join(_blocks(home, descriptor, 0, size))
+        read_position = cursor.offset(cursor_data, content)
+        return _Place(
+            read_position,
+            cursor.line_start(content, read_position.lines, read_position.total),
+            content.rfind(b"\n") + 1,
+        )
+    count = cursor.count_in(cursor_data)
+    last_start = -1 if count else 0  # offset of line `count`, the last one shown
     total, position, end = 0, start, start
     for block in _blocks(home, descriptor, start, size):
-        here = block.count(b"\n")
-        if last < 0 and total + here >= count - 1:
-            last = position + cursor.line_start(block, count - 1 - total, here)
-        if here:
+        newlines = block.count(b"\n")
+        if last_start < 0 and total + newlines >= count - 1:
+            last_start = position + cursor.line_start(block, count - 1 - total, newlines)
+        if newlines:
             end = position + block.rfind(b"\n") + 1
-        total += here
+        total += newlines
         position += len(block)
-    line = next(_lines_between(home, descriptor, last, end), b"") if 0 < count <= total else b""
-    at = cursor.placed(said, total, line)
-    if not at.lines:
-        return _Place(at, 0, end)
-    return _Place(at, last + len(line) + 1 if at.lines == count else last, end)
+    line = next(_lines_between(home, descriptor, last_start, end), b"") if 0 < count <= total else b""
+    read_position = cursor.placed(cursor_data, total, line)
+    if not read_position.lines:
+        return _Place(read_position, 0, end)
+    return _Place(read_position, last_start + len(line) + 1 if read_position.lines == count else last_start, end)
 
 
-def _place_after(home: Home, descriptor: int, tally: unread_cache.Tally) -> _Place:
-    """Return where the lines lie that were appended since a tally."""
-    new = _place(home, descriptor, b"", tally.end)
-    return _Place(cursor.Offset(tally.total, tally.total + new.at.total), tally.end, new.end)
+def _place_after(home: Home, descriptor: int, cached: unread_cache.Tally) -> _Place:
+    """Return the byte range of the lines appended since a cached count."""
+    appended = _place(home, descriptor, b"", cached.end)
+    return _Place(cursor.Offset(cached.total, cached.total + appended.at.total), cached.end, appended.end)
 
 
 def _lines_between(home: Home, descriptor: int, start: int, end: int) -> Iterator[bytes]:
-    """Yield the whole lines between two places, each without its newline; a part of one at the end is none."""
+    """Yield the complete lines in a byte range, without their newlines. A partial last line is skipped."""
     parts: list[bytes] = []
     for block in _blocks(home, descriptor, start, end):
         first, *more = block.split(b"\n")
@@ -419,7 +433,7 @@ def _lines_between(home: Home, descriptor: int, start: int, end: int) -> Iterato
 
 
 def _blocks(home: Home, descriptor: int, start: int, end: int) -> Iterator[bytes]:
-    """Yield the bytes between two places, in blocks; fewer when the file was cut meanwhile."""
+    """Yield a byte range of a file in blocks, stopping early if the file was truncated meanwhile."""
     while start < end and (block := home.disk.read_at(descriptor, min(_READ_BLOCK, end - start), start)):
         yield block
         start += len(block)
@@ -430,25 +444,25 @@ def _close(home: Home, descriptor: int) -> None:
         home.disk.close(descriptor)
 
 
-def _without_lock(handle: str, fault: inbox_lock.Fault) -> str:
+def _without_lock(handle: str, failure: inbox_lock.Fault) -> str:
     return (
-        f"WARNING: the inbox lock for @{handle} failed ({fault.why}) — "
+        f"WARNING: the inbox lock for @{handle} failed ({failure.why}) — "
         "reading without it; a line may show twice, none is lost"
     )
 
 
-def _replace_cursor(home: Home, handle: str, words: bytes) -> None:
-    draft = f"{home.cursors}/.{handle}.cursor.{home.procs.pid()}.{home.procs.serial()}"
+def _replace_cursor(home: Home, handle: str, data: bytes) -> None:
+    temp_path = f"{home.cursors}/.{handle}.cursor.{home.procs.pid()}.{home.procs.serial()}"
     try:
-        home.disk.replace(draft, home.cursor(handle), words)
+        home.disk.replace(temp_path, home.cursor(handle), data)
     except FileNotFoundError:
         if not _make_missing_folder(home, home.cursors):
             raise
-        home.disk.replace(draft, home.cursor(handle), words)
+        home.disk.replace(temp_path, home.cursor(handle), data)
 
 
 def _make_missing_folder(home: Home, path: str) -> bool:
-    """Make a folder of an existing comm home that is not there; tell whether this made it."""
+    """Create a missing subfolder of an existing comm home. Return whether this call created it."""
     try:
         home.disk.mkdir(path)
     except OSError:
@@ -458,7 +472,7 @@ def _make_missing_folder(home: Home, path: str) -> bool:
 
 def _stamp(home: Home, path: str) -> tuple[int, int, int] | tuple[()]:
     try:
-        found = home.disk.stat(path)
+        status = home.disk.stat(path)
     except OSError:
         return ()
-    return (found.st_ino, found.st_size, found.st_mtime_ns)
+    return (status.st_ino, status.st_size, status.st_mtime_ns)

@@ -1,8 +1,8 @@
-"""The inbox lock, a flock on `inbox/<handle>.lock`, and the wait for it.
+"""The inbox lock: a flock on `inbox/<handle>.lock`, acquired with a timeout.
 
 Every wait has a deadline (WAI-01). With `nfs4 ...` we poll at 15-25 ms intervals, because a blocked NFSv4 client can
-sleep on after the lock is free (WAI-02, WAI-03). With `local ...` or `none@...` a release wakes the waiter, so we block
-(WAI-04), in a thread that is abandoned at the deadline and releases a late grant at once. Lock files are opened
+keep sleeping after the lock is free (WAI-02, WAI-03). With `local ...` or `none@...` a release wakes the waiter, so we
+block (WAI-04), in a thread that is abandoned at the deadline and releases a late grant at once. Lock files are opened
 read-write, since NFS needs read access for a shared lock (RDR-02), and are never unlinked.
 """
 
@@ -23,65 +23,65 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 WRITE_WAIT = "SOT_INBOX_LOCK_WAIT_SECS"
-"""The variable that bounds a writer's wait, in seconds (WAI-01)."""
+"""The environment variable for a writer's lock timeout, in seconds (WAI-01)."""
 READ_WAIT = "SOT_INBOX_READ_WAIT_SECS"
-"""The variable that bounds a reader's wait, in seconds (RDR-01)."""
+"""The environment variable for a reader's lock timeout, in seconds (RDR-01)."""
 DEFAULT_WAITS = {WRITE_WAIT: 2.0, READ_WAIT: 3.0}
-"""Seconds (WAI-01, RDR-01)."""
+"""Default timeouts in seconds (WAI-01, RDR-01)."""
 
 _TRY_SHORTEST_S, _TRY_SPREAD_S = 0.015, 0.010
-"""Between two tries under nfs4: 15-25 ms, jittered (WAI-03)."""
+"""The pause between attempts on nfs4: 15-25 ms, jittered (WAI-03)."""
 
 _LEFT_BEHIND_LIMIT = 16
-"""Threads of this process that may wait for locks nobody waits for any more; past it a waiter only tries."""
+"""Once this many abandoned threads are still blocked on locks, new callers poll instead of starting another."""
 
 _EXCLUSIVE, _SHARED, _AT_ONCE, _UNLOCK = 2, 1, 4, 8
-"""flock(2)'s operations, the same on Linux and macOS; the module fcntl is loaded by the seam."""
+"""flock(2) operations, the same on Linux and macOS. Defined here so that only `Disk` imports fcntl."""
 
 
 class Grip(Enum):
-    """Which lock: a writer's, or one that readers share."""
+    """Whether the lock is exclusive (for a writer) or shared (for readers)."""
 
     WRITER = _EXCLUSIVE
     READER = _SHARED
 
 
 class Held(NamedTuple):
-    """The lock is held until `release`."""
+    """An acquired inbox lock. Pass it to `release`."""
 
     descriptor: int
 
 
 class Busy(NamedTuple):
-    """Another process held the lock past the bound."""
+    """Another process held the inbox lock until the timeout."""
 
     waited_s: float
-    """The bound, in seconds."""
 
 
 class Fault(NamedTuple):
-    """The lock could not be taken for another reason than its holder."""
+    """The inbox lock could not be acquired because of an error, not because another process holds it."""
 
     why: str
-    """What failed, without the name of the handle."""
+    """The error, without the handle's name."""
 
 
 def wait_bound(name: str, environ: Mapping[str, str] = os.environ) -> float:
-    """Return the bound in seconds that the variable `name` sets, or its default; raise Misuse for a bad value."""
+    """Return the timeout in seconds from the environment variable `name`, or its default. Raises Misuse if invalid."""
     return seconds_said(environ, name, DEFAULT_WAITS[name])
 
 
-def take(home: Home, handle: str, grip: Grip, manager: str, wait_s: float) -> Held | Busy | Fault:
-    """Take the inbox lock of `handle` within `wait_s` seconds; there is always one try.
+def take(home: Home, handle: str, mode: Grip, manager: str, wait_s: float) -> Held | Busy | Fault:
+    """Acquire the inbox lock of `handle` within `wait_s` seconds, trying at least once.
 
-    `manager` is the lock manager's identity, which chooses how to wait. A free lock, the common case, starts no thread.
+    `manager` identifies the lock manager, which decides between polling and blocking. No thread is started if the lock
+    is free, which is the common case.
     """
     deadline = home.clock.monotonic() + wait_s
-    must_try = manager.startswith(NFS_MANAGER) or len(_Waiter.left_behind) >= _LEFT_BEHIND_LIMIT
+    must_poll = manager.startswith(NFS_MANAGER) or len(_Waiter.left_behind) >= _LEFT_BEHIND_LIMIT
     try:
-        held = _take_by_trying(home, handle, grip, deadline if must_try else None)
-        if held is None and wait_s > 0 and not must_try:
-            held = _Waiter(home, handle, grip).take_by(deadline)
+        held = _take_by_trying(home, handle, mode, deadline if must_poll else None)
+        if held is None and wait_s > 0 and not must_poll:
+            held = _Waiter(home, handle, mode).take_by(deadline)
     except _CannotOpenError:
         return Fault("cannot open its lock file")
     except OSError as error:
@@ -90,13 +90,14 @@ def take(home: Home, handle: str, grip: Grip, manager: str, wait_s: float) -> He
 
 
 def release(home: Home, held: Held) -> None:
-    """Let the lock go.
+    """Release an inbox lock.
 
-    Unlocked first: a child that is just being started shares the descriptor for a moment, and the lock with it.
+    It is unlocked before it is closed, because a child process that is being spawned briefly shares the descriptor, and
+    with it the lock.
     """
-    with suppress(OSError):  # the close lets it go too
+    with suppress(OSError):  # closing releases it too
         home.disk.lock(held.descriptor, _UNLOCK)
-    with suppress(OSError):  # a descriptor is gone after its close, whatever the close said
+    with suppress(OSError):  # the descriptor is gone even if close fails
         home.disk.close(held.descriptor)
 
 
@@ -111,37 +112,40 @@ def _open(home: Home, handle: str) -> int:
         raise _CannotOpenError from error
 
 
-def _take_by_trying(home: Home, handle: str, grip: Grip, deadline: float | None) -> Held | None:
-    """Try without blocking, once, or again and again until `deadline`; raise OSError for any other fault."""
+def _take_by_trying(home: Home, handle: str, mode: Grip, deadline: float | None) -> Held | None:
+    """Try the lock without blocking: once, or repeatedly until `deadline`.
+
+    Returns None if it stays busy. Raises OSError for any other failure.
+    """
     descriptor = _open(home, handle)
     taken = False
     try:
         while True:
             try:
-                home.disk.lock(descriptor, grip.value | _AT_ONCE)
+                home.disk.lock(descriptor, mode.value | _AT_ONCE)
             except BlockingIOError:
-                left = 0.0 if deadline is None else deadline - home.clock.monotonic()
-                if left <= 0:
+                remaining = 0.0 if deadline is None else deadline - home.clock.monotonic()
+                if remaining <= 0:
                     return None
             else:
                 taken = True
                 return Held(descriptor)
-            home.clock.sleep(min(left, _TRY_SHORTEST_S + _TRY_SPREAD_S * os.urandom(1)[0] / 255))
+            home.clock.sleep(min(remaining, _TRY_SHORTEST_S + _TRY_SPREAD_S * os.urandom(1)[0] / 255))
     finally:
         if not taken:
             home.disk.close(descriptor)
 
 
 class _Waiter:
-    """A thread that blocks for the lock on a descriptor of its own, and lets a grant go that comes too late."""
+    """A thread that blocks on an inbox lock with its own descriptor, and releases it if granted after the deadline."""
 
     left_behind: ClassVar[set[_Waiter]] = set()
-    """Waiters of this process that still block though their deadline has passed."""
+    """Threads of this process that are still blocked after their deadline."""
 
-    def __init__(self, home: Home, handle: str, grip: Grip) -> None:
+    def __init__(self, home: Home, handle: str, mode: Grip) -> None:
         import threading  # noqa: PLC0415  (a free lock needs no thread)
 
-        self._home, self._handle, self._grip = home, handle, grip
+        self._home, self._handle, self._grip = home, handle, mode
         self._ended = threading.Event()
         self._turn = threading.Lock()
         self._given_up = False
@@ -150,12 +154,12 @@ class _Waiter:
         self._thread = threading.Thread(target=self._block, name=f"inbox-lock-{handle}", daemon=True)
 
     def take_by(self, deadline: float) -> Held | None:
-        """Return the lock, or None when it is not granted by `deadline`; raise what the thread met."""
+        """Return the lock, or None if it is not granted by `deadline`. Re-raises the thread's exception, if any."""
         self._thread.start()
         try:
             self._ended.wait(max(0.0, deadline - self._home.clock.monotonic()))
             held = self._give_up()
-        except BaseException:  # a signal's handler: nobody will use the lock, granted or not
+        except BaseException:  # raised by a signal handler: nobody will use the lock
             unused = self._give_up()
             if unused is not None:
                 release(self._home, unused)
@@ -165,7 +169,7 @@ class _Waiter:
         return held
 
     def _give_up(self) -> Held | None:
-        """Wait no more: whatever was granted until now is the caller's, whatever comes later nobody's."""
+        """Stop waiting and return the lock if it was already granted. The thread releases any later grant."""
         with self._turn:
             if not self._ended.is_set():
                 self._given_up = True
@@ -174,13 +178,13 @@ class _Waiter:
 
     def _block(self) -> None:
         held: Held | None = None
-        fault: Exception | None = None
+        failure: Exception | None = None
         try:
             held = _take_by_blocking(self._home, self._handle, self._grip)
         except (_CannotOpenError, OSError) as error:
-            fault = error
+            failure = error
         with self._turn:
-            self._held, self._fault = held, fault
+            self._held, self._fault = held, failure
             self._ended.set()
             if not self._given_up:
                 return
@@ -189,10 +193,10 @@ class _Waiter:
             release(self._home, held)
 
 
-def _take_by_blocking(home: Home, handle: str, grip: Grip) -> Held:
+def _take_by_blocking(home: Home, handle: str, mode: Grip) -> Held:
     descriptor = _open(home, handle)
     try:
-        home.disk.lock(descriptor, grip.value)
+        home.disk.lock(descriptor, mode.value)
     except OSError:
         home.disk.close(descriptor)
         raise

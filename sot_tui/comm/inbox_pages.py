@@ -1,9 +1,8 @@
-"""Looking into an inbox without moving anything: its newest lines, older ones page by page, and a search backwards.
+"""Browses an inbox without moving its cursor: the newest lines, older pages, and a backward search.
 
-The cursor counts the complete lines already shown (FRM-02, FRM-10), so each line comes with its number and whether the
-cursor has passed it. No lock is taken, because nothing is decided here: if an append is rolled back, its line is gone
-at the next look. An inbox may hold a hundred thousand lines and a line ten million bytes: no look holds more than a
-bounded part of it.
+The cursor counts the complete lines already shown (FRM-02, FRM-10), so each line is returned with its number and
+whether it has been read. No lock is taken, because the results are only informational: if an append is rolled back, its
+line is gone at the next read. An inbox may have 100,000 lines and a line 10 MB, so each call loads only a bounded part.
 """
 
 from __future__ import annotations
@@ -21,51 +20,50 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 MOST_BYTES = 1 << 25
-"""Bytes of lines that one peek returns, besides a single line that is longer; who wants more asks for the lines before
-those that came."""
+"""Maximum bytes that one `peek_inbox` returns, unless a single line is longer. For more, request the previous page."""
 
 _BLOCK = 1 << 16
-"""Bytes of one look backwards for a newline; most lines are shorter."""
+"""Block size for scanning backwards for a newline. Most lines are shorter."""
 _CHUNK = 1 << 20
-"""Bytes of one look when newlines are only counted."""
+"""Block size for counting newlines."""
 
 
 class PeekedLine(NamedTuple):
-    """One line of somebody's inbox."""
+    """One inbox line, with its line number and whether it has been read."""
 
     number: int
-    """Its number in the inbox, from 1."""
+    """The 1-based line number."""
     line: bytes
-    """Its bytes, without the newline."""
+    """The line without its newline."""
     read: bool
     """Whether the reader's cursor has passed it."""
 
 
 class Peek(NamedTuple):
-    """Lines of an inbox, the newest last."""
+    """A page of inbox lines, newest last."""
 
     lines: list[PeekedLine]
     total: int
-    """Whole lines in the inbox."""
+    """Number of complete lines in the inbox."""
 
 
 class Stretch(NamedTuple):
-    """What a look backwards over a part of an inbox has found."""
+    """The result of searching one part of an inbox."""
 
     lines: list[PeekedLine]
-    """The wanted lines of it, the newest last."""
+    """The matching lines, newest last."""
     start: int
-    """Where the part begins, in bytes; the next look ends there, and at 0 nothing is left."""
+    """The byte offset at which the searched part begins. The next search ends there; 0 means nothing is left."""
 
 
 def peek(home: Home, handle: str, newest: int, before: int = 0, most_bytes: int = MOST_BYTES) -> Peek | Failed:
-    """Return the newest lines, or the newest of those before line `before`, without moving the cursor.
+    """Return the last `newest` lines of an inbox, or the last ones before line `before`, without moving the cursor.
 
-    They may be fewer than asked, when so many would be more than `most_bytes`. Only the end of a big inbox is looked at
-    closely; of the rest the newlines are counted.
+    Fewer are returned if they would exceed `max_bytes`. The earlier part of the inbox is only scanned to count
+    newlines.
     """
     disk = home.disk
-    said = inbox.cursor_bytes(home, handle)  # before the inbox, so that it never points past it
+    cursor_data = inbox.cursor_bytes(home, handle)  # read first, so that it never points past the inbox
     try:
         descriptor = disk.open(home.inbox(handle), os.O_RDONLY)
     except FileNotFoundError:
@@ -79,30 +77,30 @@ def peek(home: Home, handle: str, newest: int, before: int = 0, most_bytes: int 
         else:
             start, part = _tail(home, descriptor, newest, most_bytes)
             total = -1
-        ahead = _count_newlines(home, descriptor, start)
-        whole = disk.read(home.inbox(handle)) if cursor.is_moment(said) else b""
+        lines_before = _count_newlines(home, descriptor, start)
+        full_inbox = disk.read(home.inbox(handle)) if cursor.is_moment(cursor_data) else b""
     except OSError as error:
         return Failed(f"{error.strerror}")
     finally:
         with suppress(OSError):
             disk.close(descriptor)
     lines = part.split(b"\n")[:-1]
-    total = ahead + len(lines) if total < 0 else total
-    read = _read_up_to(said, whole, ahead, part, total - ahead - len(lines))
-    kept = lines[max(0, len(lines) - newest) :]
-    first = ahead + len(lines) - len(kept) + 1
-    return Peek([PeekedLine(number, line, number <= read) for number, line in enumerate(kept, first)], total)
+    total = lines_before + len(lines) if total < 0 else total
+    read = _read_up_to(cursor_data, full_inbox, lines_before, part, total - lines_before - len(lines))
+    page = lines[max(0, len(lines) - newest) :]
+    first = lines_before + len(lines) - len(page) + 1
+    return Peek([PeekedLine(number, line, number <= read) for number, line in enumerate(page, first)], total)
 
 
 def look_back(
-    home: Home, handle: str, end: int | None, most_bytes: int, wanted: Callable[[bytes], bool]
+    home: Home, handle: str, end: int | None, max_bytes: int, predicate: Callable[[bytes], bool]
 ) -> Stretch | Failed:
-    """Look through the whole lines that end at byte `end` (None: at the end of the inbox), over about `most_bytes`.
+    """Search about `max_bytes` of complete lines that end at byte `end` (None: the end of the inbox).
 
-    A line that is longer than that is looked through whole, so that every look comes nearer to the start.
+    A longer line is searched in full, so every call makes progress towards the start.
     """
     disk = home.disk
-    said = inbox.cursor_bytes(home, handle)
+    cursor_data = inbox.cursor_bytes(home, handle)
     try:
         descriptor = disk.open(home.inbox(handle), os.O_RDONLY)
     except FileNotFoundError:
@@ -111,79 +109,82 @@ def look_back(
         return Failed(f"{error.strerror}")
     try:
         size = disk.size(descriptor)
-        start, part = _end_of(home, descriptor, 0, size if end is None else min(end, size), most_bytes)
+        start, part = _end_of(home, descriptor, 0, size if end is None else min(end, size), max_bytes)
         lines = part.split(b"\n")[:-1]
-        found = [place for place, line in enumerate(lines) if wanted(line)]
-        if not found:
+        matches = [index for index, line in enumerate(lines) if predicate(line)]
+        if not matches:
             return Stretch([], start)
-        ahead = _count_newlines(home, descriptor, start)
+        lines_before = _count_newlines(home, descriptor, start)
         total = _count_newlines(home, descriptor, size)
-        whole = disk.read(home.inbox(handle)) if cursor.is_moment(said) else b""
+        full_inbox = disk.read(home.inbox(handle)) if cursor.is_moment(cursor_data) else b""
     except OSError as error:
         return Failed(f"{error.strerror}")
     finally:
         with suppress(OSError):
             disk.close(descriptor)
-    read = _read_up_to(said, whole, ahead, part, total - ahead - len(lines))
-    return Stretch([PeekedLine(ahead + at + 1, lines[at], ahead + at + 1 <= read) for at in found], start)
+    read = _read_up_to(cursor_data, full_inbox, lines_before, part, total - lines_before - len(lines))
+    return Stretch(
+        [PeekedLine(lines_before + index + 1, lines[index], lines_before + index + 1 <= read) for index in matches],
+        start,
+    )
 
 
-def _read_up_to(said: bytes, whole: bytes, ahead: int, part: bytes, behind: int) -> int:
-    """Return up to which line the cursor has passed, for the lines of a part.
+def _read_up_to(cursor_data: bytes, full_inbox: bytes, lines_before: int, part: bytes, lines_after: int) -> int:
+    """Return the number of lines that the cursor marks as read, given only `part` of the inbox.
 
-    An old cursor, a moment, is compared to every line of the whole inbox; any other to one line of the part, or to
-    none, so blank lines stand for those that are ahead of the part and behind it.
+    A timestamp cursor needs the `full_inbox`. Any other cursor is compared with at most one line of `part`, so blank
+    lines stand in for the lines before and after it.
     """
-    return cursor.offset(said, whole or b"\n" * ahead + part + b"\n" * behind).lines
+    return cursor.offset(cursor_data, full_inbox or b"\n" * lines_before + part + b"\n" * lines_after).lines
 
 
-def _tail(home: Home, descriptor: int, newest: int, most_bytes: int) -> tuple[int, bytes]:
-    """Return where at least the `newest` last lines begin, or fewer that are `most_bytes`, and the bytes from there."""
+def _tail(home: Home, descriptor: int, newest: int, max_bytes: int) -> tuple[int, bytes]:
+    """Read at least the last `newest` lines, or fewer if they exceed `max_bytes`. Return their offset and bytes."""
     end = home.disk.size(descriptor)
     blocks: list[bytes] = []
-    found = taken = 0
-    while end and found <= newest and (taken < most_bytes or found < 2):
+    newlines = bytes_read = 0
+    while end and newlines <= newest and (bytes_read < max_bytes or newlines < 2):
         start = max(0, end - _BLOCK)
         blocks.append(home.disk.read_at(descriptor, end - start, start))
-        found += blocks[-1].count(b"\n")
-        taken += end - start
+        newlines += blocks[-1].count(b"\n")
+        bytes_read += end - start
         end = start
     return _whole_lines(end, b"".join(reversed(blocks)))
 
 
-def _end_of(home: Home, descriptor: int, start: int, end: int, most_bytes: int) -> tuple[int, bytes]:
-    """Return the last whole lines between two places, at least one of them, and where they begin."""
+def _end_of(home: Home, descriptor: int, start: int, end: int, max_bytes: int) -> tuple[int, bytes]:
+    """Read the last complete lines of a byte range, at least one. Return their offset and bytes."""
     blocks: list[bytes] = []
-    at, newlines = end, 0
-    while at > start and (end - at < most_bytes or newlines < 2):
-        low = max(start, at - _BLOCK)
-        blocks.append(home.disk.read_at(descriptor, at - low, low))
+    offset, newlines = end, 0
+    while offset > start and (end - offset < max_bytes or newlines < 2):
+        low = max(start, offset - _BLOCK)
+        blocks.append(home.disk.read_at(descriptor, offset - low, low))
         newlines += blocks[-1].count(b"\n")
-        at = low
+        offset = low
     part = b"".join(reversed(blocks))
-    return (at, part) if at == start else _whole_lines(at, part)
+    return (offset, part) if offset == start else _whole_lines(offset, part)
 
 
 def _whole_lines(start: int, part: bytes) -> tuple[int, bytes]:
-    """Return a part without what is the end of a line that began before it."""
+    """Drop the leading bytes of `part` that may belong to an earlier line. Return the new offset and bytes."""
     if not start:
         return 0, part
-    whole = part.index(b"\n") + 1
-    return start + whole, part[whole:]
+    skipped = part.index(b"\n") + 1
+    return start + skipped, part[skipped:]
 
 
 def _place(home: Home, descriptor: int, first: int, before: int) -> tuple[int, int, int]:
-    """Return where line `first` begins, where line `before` does (else the end), and how many whole lines there are."""
+    """Return the byte offsets of lines `first` and `before` (or the end of the file), and the total line count."""
     start, end = (0 if first <= 1 else -1), -1
     counted, size = 0, home.disk.size(descriptor)
-    for at in range(0, size, _CHUNK):
-        chunk = home.disk.read_at(descriptor, min(_CHUNK, size - at), at)
-        here = chunk.count(b"\n")
-        if start < 0 and counted + here >= first - 1:
-            start = at + cursor.line_start(chunk, first - 1 - counted, here)
-        if end < 0 and counted + here >= before - 1:
-            end = at + cursor.line_start(chunk, before - 1 - counted, here)
-        counted += here
+    for offset in range(0, size, _CHUNK):
+        chunk = home.disk.read_at(descriptor, min(_CHUNK, size - offset), offset)
+        newlines = chunk.count(b"\n")
+        if start < 0 and counted + newlines >= first - 1:
+            start = offset + cursor.line_start(chunk, first - 1 - counted, newlines)
+        if end < 0 and counted + newlines >= before - 1:
+            end = offset + cursor.line_start(chunk, before - 1 - counted, newlines)
+        counted += newlines
     end = size if end < 0 else end
     return (end if start < 0 else start), end, counted
 

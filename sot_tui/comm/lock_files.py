@@ -1,4 +1,7 @@
-"""The files of the registry lock: a lock or a marker is made by a hard link (TAK-02), and read afresh (RCL-02)."""
+"""File operations for the registry lock and its reclaim markers.
+
+Both are created by hard link (TAK-02), and read in a way that bypasses NFS caches (RCL-02).
+"""
 
 from __future__ import annotations
 
@@ -16,64 +19,64 @@ from sot_tui.comm.mounts import proves_fresh_reads
 if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 MARKER_PREFIX = ".registry.lock.reclaim."
-"""How the name of a reclaim marker begins in the comm home; the dead one's record follows (LAY-07)."""
+"""The file name prefix of a reclaim marker. The dead process's record follows it (LAY-07)."""
 
 RECORD_BYTES = 4096
-"""What is read of a lock or marker; a record is a tenth of it, so what fills it is none."""
+"""Maximum bytes read from a lock or marker. A valid record is about a tenth of this."""
 
 SHOWN_CHARACTERS = 200
-"""What is shown of a record that does not parse."""
+"""Maximum characters shown of a record that does not parse."""
 
 FRESH_FOR_S = 1.0
-"""Seconds for which the comm home's mount counts as looked at."""
+"""How long the check of the comm home's mount is cached."""
 
 FRESH_HOMES = 8
-"""Comm homes whose mount is kept in mind; a process has one."""
+"""Maximum number of comm homes in that cache. A process normally uses one."""
 
 TEMP_TRIES = 1000
-"""Temp names tried: only what dead processes of the same pid left can be in the way."""
+"""How many temp file names to try. Only leftovers of dead processes with the same pid can collide."""
 
 PASSING = frozenset({errno.EIO, errno.ESTALE, errno.EINTR, errno.EAGAIN, errno.ETIMEDOUT, errno.EBUSY})
-"""Faults that a later try may not meet; with any other one a wait would be in vain."""
+"""Errors that a retry may not hit. After any other error, waiting is pointless."""
 
 
 class LockIs(Enum):
-    """What stands at the lock's path."""
+    """The kind of thing found at the path of the registry lock or of a reclaim marker."""
 
     FREE = "free"
-    """Nothing."""
+    """Nothing is there."""
     HELD = "held"
-    """A record."""
+    """A file with a valid holder record."""
     OLDER_VERSION = "held by an older version"
-    """A folder, which names nobody and is never reclaimed."""
+    """A folder, which names no holder and is never reclaimed."""
     UNPARSABLE = "held by an unknown holder"
-    """A file whose record was read whole and does not parse, or a thing that is no file; never reclaimed."""
+    """A file whose record does not parse, or something that is not a regular file. Never reclaimed."""
     UNREADABLE = "not readable"
-    """Something that could not be read; never reclaimed."""
+    """Something that could not be read. Never reclaimed."""
 
 
 class Content(NamedTuple):
-    """What was read at the path of a lock or a marker."""
+    """The result of reading a lock file or a reclaim marker."""
 
     state: LockIs
     record: Record | None = None
     text: str = ""
-    """What stands there instead of a record, or why it could not be read."""
+    """The unparsable text, or the reason why the file could not be read."""
 
 
 class Linked(NamedTuple):
-    """What came of writing a record to a temp file and linking it."""
+    """The result of trying to create a lock file or a reclaim marker by hard link."""
 
     made: bool = False
     identity: tuple[int, int, int] | None = None
     exists: bool = False
-    """Whether the name is another's."""
+    """Whether another process's file already has that name."""
     fault: str = ""
     lasting: bool = False
-    """Whether a later try would meet the same fault."""
+    """Whether a retry would fail with the same error."""
 
 
-def link_record(home: Home, own: Taker, target: str) -> Linked:
+def link_record(home: Home, identity: Taker, target: str) -> Linked:
     """Write this process's record to a fresh temp file, link it to `target`, and remove the temp file.
 
     A link that reports failure still succeeded if the target is now our temp file: a server answers "exists" to a
@@ -82,9 +85,9 @@ def link_record(home: Home, own: Taker, target: str) -> Linked:
     disk = home.disk
     temp = ""
     try:
-        temp, descriptor = _open_temp(home, own)
+        temp, descriptor = _open_temp(home, identity)
         try:
-            disk.write(descriptor, own.line)
+            disk.write(descriptor, identity.line)
         finally:
             disk.close(descriptor)
     except OSError as error:
@@ -103,31 +106,31 @@ def link_record(home: Home, own: Taker, target: str) -> Linked:
 
 
 def _unlinked(home: Home, temp: str, target: str, error: OSError) -> Linked:
-    """Return what a link that was answered with an error came to."""
+    """Work out whether a `link` call that reported an error really failed, and whether a retry may help."""
     ours, theirs = identity_of(home, temp), identity_of(home, target)
     if ours is not None and theirs is not None and ours[:2] == theirs[:2]:
         return Linked(made=True, identity=ours)
     if isinstance(error, FileExistsError):
         return Linked(exists=True)
-    # A temp file that somebody swept away is written anew by the next try.
-    passing = error.errno in PASSING or isinstance(error, FileNotFoundError)
-    return Linked(fault=f"cannot hard-link in {home.path}: {error_text(error)}", lasting=not passing)
+    # If someone deleted the temp file, the next attempt writes a new one.
+    transient = error.errno in PASSING or isinstance(error, FileNotFoundError)
+    return Linked(fault=f"cannot hard-link in {home.path}: {error_text(error)}", lasting=not transient)
 
 
-def _open_temp(home: Home, own: Taker) -> tuple[str, int]:
-    """Make a temp file that nobody else has: two takers of one file would each find it to be the lock."""
-    taken: FileExistsError | None = None
+def _open_temp(home: Home, identity: Taker) -> tuple[str, int]:
+    """Create a temp file exclusively. Two processes that shared one would both believe that they hold the lock."""
+    last_error: FileExistsError | None = None
     for _ in range(TEMP_TRIES):
-        temp = f"{own.temp}{home.procs.serial()}"
+        temp = f"{identity.temp}{home.procs.serial()}"
         try:
             return temp, home.disk.open(temp, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
         except FileExistsError as error:
-            taken = error
-    raise taken or AssertionError
+            last_error = error
+    raise last_error or AssertionError
 
 
 def read_afresh(home: Home, path: str) -> Content:
-    """Read a lock or a marker afresh: open its folder, then open it (RCL-02)."""
+    """Read a lock file or reclaim marker, first opening its folder to refresh NFS caches (RCL-02)."""
     disk = home.disk
     try:
         disk.revalidate(home.path)
@@ -136,7 +139,7 @@ def read_afresh(home: Home, path: str) -> Content:
         return Content(LockIs.FREE)
     except IsADirectoryError:
         return Content(LockIs.OLDER_VERSION)
-    except NotRegular as error:  # it was seen whole, and no later read will find a holder in it
+    except NotRegular as error:  # retrying cannot find a holder in it
         return Content(LockIs.UNPARSABLE, text=f"{error.strerror}")
     except OSError as error:
         return Content(LockIs.UNREADABLE, text=error_text(error))
@@ -148,7 +151,7 @@ def read_afresh(home: Home, path: str) -> Content:
 
 
 def age_of_lock(home: Home) -> float | None:
-    """Return the seconds since the lock was taken, by its file's own time, or None when it is gone."""
+    """Return the registry lock's age in seconds, from its file's mtime, or None if there is no lock."""
     try:
         return max(0.0, home.clock.now() - home.disk.stat(home.lock).st_mtime)
     except FileNotFoundError:
@@ -158,59 +161,58 @@ def age_of_lock(home: Home) -> float | None:
 
 
 def identity_of(home: Home, path: str) -> tuple[int, int, int] | None:
-    """Return what tells a file from a later one of its name; None when it cannot be looked at."""
+    """Return a file's device, inode and mtime, which distinguish it from a replacement. None if stat fails."""
     try:
-        found = home.disk.stat(path)
+        status = home.disk.stat(path)
     except OSError:
         return None
-    return (found.st_dev, found.st_ino, found.st_mtime_ns)
+    return (status.st_dev, status.st_ino, status.st_mtime_ns)
 
 
 def marker_path(home: Home, record: Record) -> str:
-    """Return the path of the marker for a dead holder."""
+    """Return the path of the reclaim marker for a dead lock holder."""
     return f"{home.path}/{MARKER_PREFIX}{record.id}"
 
 
 def unlink_quietly(home: Home, path: str) -> None:
-    """Remove a file, if that can be done."""
+    """Remove a file, ignoring errors."""
     try:
         home.disk.unlink(path)
     except OSError:
-        return  # nobody waits for the file, and whoever uses its name again makes it new
+        return  # nothing waits for this file, and the next user of the name recreates it
 
 
 class Taker(NamedTuple):
-    """Who this process is on a comm home, and what follows from that."""
+    """This process's identity as a holder of the registry lock."""
 
     until: float
-    """Until when the mount counts as looked at."""
+    """The monotonic time at which this cached value expires."""
     record: Record
     line: bytes
-    """The record as a lock holds it."""
+    """The record as it is written to a lock file."""
     temp: str
-    """How the paths of this process's temp files begin."""
+    """The path prefix of this process's temp files."""
 
 
 _selves: dict[Home, Taker] = {}
-"""What was found at the last look, by comm home."""
 
 
 def taker_on(home: Home) -> Taker:
-    """Return who this process is on this comm home, looking at itself and at the mount once a second at most."""
+    """Return this process's identity for locking `home`. It depends on the mount, so it is cached for only a second."""
     now = home.clock.monotonic()
-    known = _selves.get(home)
-    if known is not None and now < known.until and known.record.pid == str(home.procs.pid()):
-        return known
+    cached = _selves.get(home)
+    if cached is not None and now < cached.until and cached.record.pid == str(home.procs.pid()):
+        return cached
     record = own_record(home.procs, fresh_reads=proves_fresh_reads(home))
     if len(_selves) >= FRESH_HOMES:
         _selves.clear()
-    found = Taker(now + FRESH_FOR_S, record, record.line.encode(), f"{home.lock}.tmp.{record.id}.")
-    _selves[home] = found
-    return found
+    identity = Taker(now + FRESH_FOR_S, record, record.line.encode(), f"{home.lock}.tmp.{record.id}.")
+    _selves[home] = identity
+    return identity
 
 
 def error_text(error: OSError) -> str:
-    """Return an error as its name and what it means, `EIO (Input/output error)`."""
+    """Format an OSError as its name and description, such as `EIO (Input/output error)`."""
     number = error.errno
     if number is None:
         return str(error)

@@ -1,4 +1,4 @@
-"""What can be said about the registry lock and its reclaim markers without taking or writing anything."""
+"""Read-only inspection of the registry lock and its reclaim markers."""
 
 from __future__ import annotations
 
@@ -15,92 +15,95 @@ if TYPE_CHECKING:
 
 
 class LockLook(NamedTuple):
-    """What a look found; it took nothing and wrote nothing, and may be outdated already."""
+    """A snapshot of the registry lock. It is taken without locking, so it may already be out of date."""
 
     state: LockIs
     record: Record | None = None
-    """The holder, where one is named."""
+    """The holder, if the lock file names one."""
     age_s: float = 0.0
-    """Seconds since the lock was taken, by the file's own time; never negative."""
+    """Seconds since the lock was acquired, from the file's mtime. Never negative."""
     verdict: str = ""
-    """The proof in plain words; empty for a free lock."""
+    """A description of whether the holder is alive. Empty if the lock is free."""
     provable: bool = False
-    """Whether this box proves the holder dead, so that `clear` may remove the lock."""
+    """Whether this machine can prove the holder dead, so that `registry_lock.clear_stale_lock` may remove the lock."""
     recovery: str = ""
-    """What a person can do: the last sentence of the FAILED line."""
+    """What the user can do: the last sentence of the FAILED line."""
     sentence: str = ""
-    """The whole FAILED line, without a prefix."""
+    """The complete FAILED line, without a prefix."""
 
 
 class Marker(NamedTuple):
-    """One reclaim marker: a process said that it clears the lock of a dead one."""
+    """A reclaim marker: a file by which a process claims the right to remove a dead process's lock."""
 
     path: str
     of: Record
-    """Whose death it marks."""
+    """The dead process."""
     state: LockIs
-    """What stands there."""
     by: Record | None = None
-    """Who made it, where that is named."""
+    """The process that created the marker, if the file names one."""
     verdict: str = ""
-    """What this box can say about its maker, in words."""
+    """A description of whether the marker's creator is alive."""
 
 
 class Markers(NamedTuple):
     """The reclaim markers of a comm home."""
 
     chain: tuple[Marker, ...] = ()
-    """Those of the lock as it stands: its holder's, the one of that one's maker, and so on."""
+    """The current lock's markers: the one for its holder, the one for that marker's creator, and so on."""
     others: int | None = 0
-    """How many more there are, kept for good (RCL-06); None when the folder could not be listed."""
+    """The number of other markers, which are kept forever (RCL-06). None if the folder could not be listed."""
 
 
 def look(home: Home) -> LockLook:
-    """Look at the lock: its holder, its age and what this box can say about it."""
-    at = read_afresh(home, home.lock)
-    age = None if at.state is LockIs.FREE else age_of_lock(home)
+    """Return the registry lock's holder and age, and whether this machine can prove the holder dead."""
+    content = read_afresh(home, home.lock)
+    age = None if content.state is LockIs.FREE else age_of_lock(home)
     if age is None:
         return LockLook(LockIs.FREE)
-    if at.record is None:
-        blocked = stopped_by_lock(at)
+    if content.record is None:
+        blocked = stopped_by_lock(content)
         verdict = {
             LockIs.OLDER_VERSION: "cannot be proved anywhere: an older version's lock names no holder",
             LockIs.UNPARSABLE: "cannot be proved anywhere: the record names no holder",
-        }.get(at.state, "cannot be proved: the record could not be read")
+        }.get(content.state, "cannot be proved: the record could not be read")
         return LockLook(
-            at.state, None, age, verdict, False, recovery_for(home, blocked), failed_line(home, blocked, age)
+            content.state, None, age, verdict, False, recovery_for(home, blocked), failed_line(home, blocked, age)
         )
-    me = taker_on(home).record
-    judged = judge(at.record, me, home.procs.start_of)
-    blocked = Blocked(End.HELD, judged.why, at.record, at.record, judged.proof)
-    left = is_own(at.record, me) and not turn_is_taken()
+    own_record = taker_on(home).record
+    judgement = judge(content.record, own_record, home.procs.start_of)
+    blocked = Blocked(End.HELD, judgement.why, content.record, content.record, judgement.proof)
+    leaked = is_own(content.record, own_record) and not turn_is_taken()
     return LockLook(
         LockIs.HELD,
-        at.record,
+        content.record,
         age,
-        "left by a thread of this process" if left else judged.words,
-        judged.dead or left,
+        "left by a thread of this process" if leaked else judgement.words,
+        judgement.dead or leaked,
         recovery_for(home, blocked),
         failed_line(home, blocked, age),
     )
 
 
 def markers(home: Home, holder: Record | None) -> Markers:
-    """Look at the reclaim markers that stand between a taker and the lock of `holder`."""
-    me = taker_on(home).record
-    passed, chain = [], []
-    while holder is not None and holder not in passed:
-        passed.append(holder)
+    """Return the chain of reclaim markers that a process must follow to reclaim the lock of `holder`."""
+    own_record = taker_on(home).record
+    visited, chain = [], []
+    while holder is not None and holder not in visited:
+        visited.append(holder)
         path = marker_path(home, holder)
-        at = read_afresh(home, path)
-        if at.state is LockIs.FREE:
+        content = read_afresh(home, path)
+        if content.state is LockIs.FREE:
             break
-        verdict = judge(at.record, me, home.procs.start_of).words if at.record else marker_of_nobody(at)
-        chain.append(Marker(path, holder, at.state, at.record, verdict))
-        holder = at.record
+        verdict = (
+            judge(content.record, own_record, home.procs.start_of).words
+            if content.record
+            else marker_of_nobody(content)
+        )
+        chain.append(Marker(path, holder, content.state, content.record, verdict))
+        holder = content.record
     try:
-        marked = [name for name in home.disk.listdir(home.path) if name.startswith(MARKER_PREFIX)]
+        marker_names = [name for name in home.disk.listdir(home.path) if name.startswith(MARKER_PREFIX)]
     except OSError:
         return Markers(tuple(chain), None)
     known = {os.path.basename(marker.path) for marker in chain}
-    return Markers(tuple(chain), len([name for name in marked if name not in known]))
+    return Markers(tuple(chain), len([name for name in marker_names if name not in known]))

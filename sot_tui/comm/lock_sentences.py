@@ -1,4 +1,4 @@
-"""Why the registry lock was not to be had, and what to do about it, in the sentences that FLD-01 to FLD-11 fix."""
+"""Error messages and recovery advice for the registry lock. FLD-01 to FLD-11 fix their wording."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ RELEASED = "it was released just then"
 
 
 class End(Enum):
-    """How a try ended without the lock, which selects the FAILED sentence."""
+    """The way in which an attempt to acquire the registry lock failed. It selects the FAILED message."""
 
     HELD = "is held by"
     UNPASSABLE = "still held"
@@ -24,26 +24,26 @@ class End(Enum):
 
 
 class Blocked(NamedTuple):
-    """Why a try ended without the lock."""
+    """The details of a failed attempt to acquire the registry lock."""
 
     end: End
     why: str
     holder: Record | None = None
     blocker: Record | None = None
-    """Whose death would open the way: the holder's, or a reclaimer's."""
+    """The process that must die before the lock can be reclaimed: the holder, or another reclaimer."""
     proof: Proof | None = None
-    """What this box says about the blocker; None when it did not judge it."""
+    """Whether this machine can prove the blocker dead. None if that was not checked."""
 
 
 def clear_recovery(home: Home, blocked: Blocked) -> str:
-    """Return what a person can do after `lock-clear` has failed."""
+    """Return advice for the user after `lock-clear` has failed."""
     if blocked.end is End.UNPASSABLE:
         return "No reclaim can clear it: if its holder is dead, remove the lock by hand."
     return recovery_for(home, blocked)
 
 
 def failed_line(home: Home, blocked: Blocked, age: float | None) -> str:
-    """Return the FAILED line of a try, without a prefix; an `age` of None means that the lock is gone since."""
+    """Return the FAILED line for a failed lock attempt, without a prefix. `age` is None if the lock is now gone."""
     holder, lock = blocked.holder, f"registry lock {home.lock}"
     if blocked.end is End.HELD and holder is not None:
         who = f"{holder.name} pid {holder.pid} start {holder.start}"
@@ -57,7 +57,7 @@ def failed_line(home: Home, blocked: Blocked, age: float | None) -> str:
 
 
 def recovery_for(home: Home, blocked: Blocked) -> str:
-    """Return the last sentence of the FAILED line: what a person can do (FLD-02 to FLD-06)."""
+    """Return the recovery advice that ends the lock's FAILED line (FLD-02 to FLD-06)."""
     blocker = blocked.blocker or blocked.holder
     if blocked.end is End.UNPASSABLE:
         return f"If its holder is dead, remove {home.lock} by hand and retry."
@@ -81,34 +81,36 @@ def recovery_for(home: Home, blocked: Blocked) -> str:
     )
 
 
-def marker_of_nobody(at: Content) -> str:
-    """Return what can be said about a marker without a readable record."""
-    if at.state is LockIs.UNREADABLE:
-        return f"cannot be proved: the marker could not be read ({at.text})"
+def marker_of_nobody(content: Content) -> str:
+    """Describe a reclaim marker that has no readable record."""
+    if content.state is LockIs.UNREADABLE:
+        return f"cannot be proved: the marker could not be read ({content.text})"
     return "cannot be proved anywhere: the marker names nobody, so no reclaim can pass it"
 
 
-def stopped_by_marker(at: Content, marker: str, holder: Record, dead: str) -> Blocked:
-    """Return why a marker without a readable record ends the walk."""
-    if at.state is LockIs.FREE:
-        return Blocked(End.HELD, f"{dead}, and its reclaim marker was removed just then", holder)
-    if at.state is LockIs.UNREADABLE:
-        return Blocked(End.HELD, f"{dead}, but its reclaim marker {marker} could not be read ({at.text})", holder)
-    nobody = "is a folder" if at.state is LockIs.OLDER_VERSION else f"names no holder ({at.text})"
-    return Blocked(End.UNPASSABLE, f"its reclaim marker {marker} {nobody}, so no reclaim can pass it", holder)
+def stopped_by_marker(content: Content, marker: str, holder: Record, stale_reason: str) -> Blocked:
+    """Return the failure for a reclaim that reached a marker with no readable record."""
+    if content.state is LockIs.FREE:
+        return Blocked(End.HELD, f"{stale_reason}, and its reclaim marker was removed just then", holder)
+    if content.state is LockIs.UNREADABLE:
+        return Blocked(
+            End.HELD, f"{stale_reason}, but its reclaim marker {marker} could not be read ({content.text})", holder
+        )
+    problem = "is a folder" if content.state is LockIs.OLDER_VERSION else f"names no holder ({content.text})"
+    return Blocked(End.UNPASSABLE, f"its reclaim marker {marker} {problem}, so no reclaim can pass it", holder)
 
 
-def stopped_by_lock(at: Content) -> Blocked:
-    """Return why a lock without a readable record ends the try."""
-    if at.state is LockIs.FREE:
+def stopped_by_lock(content: Content) -> Blocked:
+    """Return the failure for a lock file that has no readable record."""
+    if content.state is LockIs.FREE:
         return Blocked(End.NOT_TAKEN, RELEASED)
-    if at.state is LockIs.UNREADABLE:
-        return Blocked(End.NOT_TAKEN, f"its record could not be read ({at.text})")
-    if at.state is LockIs.OLDER_VERSION:
+    if content.state is LockIs.UNREADABLE:
+        return Blocked(End.NOT_TAKEN, f"its record could not be read ({content.text})")
+    if content.state is LockIs.OLDER_VERSION:
         return Blocked(End.UNPASSABLE, "held by an older version that records no holder")
-    return Blocked(End.UNPASSABLE, f"its record names no holder ({at.text})")
+    return Blocked(End.UNPASSABLE, f"its record names no holder ({content.text})")
 
 
 def whole_seconds(age: float) -> str:
-    """Return an age in whole seconds, a begun second counted: a lock that sat out a wait of 10 s is more than that."""
+    """Format an age in seconds, rounded up, so that a lock that outlasted a 10 s wait shows as more than 10 s."""
     return f"{-int(-age // 1)}s"

@@ -1,10 +1,9 @@
-"""The mount a folder lies on, and what it promises: a fresh read, and one lock manager.
+"""Finds the mount that holds a folder, and its guarantees: fresh (uncached) reads and a shared lock manager.
 
-Proving a death needs fresh reads from the topmost mount that holds the comm home (PRF-04). Writers with different lock
-managers do not exclude each other, so the folder's hub records which one it uses (RT1-06) and each writer checks its
-own against line 1 of that record (RT1-11). One parser of mountinfo serves both questions. What cannot be read, or is
-not listed, promises nothing: no rule here is true by default, and a record that another machine wrote is never
-replaced.
+Proving a process dead needs fresh reads from the topmost mount that holds the comm home (PRF-04). Writers with
+different lock managers do not exclude each other, so the folder's hub records which one it uses (RT1-06) and each
+writer checks its own against line 1 of that record (RT1-11). A mount that cannot be read, or whose type is not listed
+here, is assumed to guarantee nothing. A record that another machine wrote is never replaced.
 """
 
 from __future__ import annotations
@@ -26,46 +25,43 @@ NFS_KINDS = frozenset({"nfs", "nfs4"})
 """File systems on which a read is fresh unless the mount has `nocto` (PRF-05)."""
 
 NETWORK_KINDS = frozenset({"nfs", "nfs4", "cifs", "smb3", "9p", "afs", "ceph", "lustre", "fuse.sshfs", "virtiofs"})
-"""File systems that other machines share; what belongs to one box alone must not lie there."""
+"""File systems shared with other machines. Per-machine files must not be stored on them."""
 
 NFS_MANAGER = "nfs4 "
-"""How the identity of an NFSv4 lock manager begins; the export follows (RT1-08)."""
+"""The prefix of an NFSv4 lock manager's identity. The export follows it (RT1-08)."""
 NO_MANAGER = "none"
-"""The identity of a box without a machine id: it never matches a record (RT1-07)."""
+"""The lock manager identity of a machine without a machine id. It never matches a record (RT1-07)."""
 
 _RECORD_LIMIT = 4096
-"""Bytes of `inbox-lock-manager` that are read; a line of mountinfo, which names an export, has no more."""
+"""Maximum bytes read from `inbox-lock-manager`. The mountinfo line that names an export is never longer."""
 _OWN_DISK_KINDS = FRESH_KINDS - {"tmpfs"}
 
 _ESCAPE = re.compile(rb"\\([0-7]{3})")
 
 
 class Mount(NamedTuple):
-    """One line of mountinfo, its escapes decoded."""
+    """One line of `/proc/self/mountinfo`, with its escapes decoded."""
 
     id: str
-    """The mount's number."""
     parent: str
-    """The number of the mount it lies on; of the root mount, one that is not listed or its own."""
+    """The parent mount's id. For the root mount, this is its own id or one that is not listed."""
     point: str
-    """Where it is mounted."""
     kind: str
-    """The file system's type."""
     source: str
-    """What is mounted: a device, or `server:/export`."""
+    """A device, or `server:/export`."""
     options: frozenset[str]
     """The options of the mount and of its file system together."""
     device: str = ""
-    """The device's number as the kernel itself has it, `major:minor`; on some file systems stat tells another one."""
+    """The kernel's `major:minor` device number. On some file systems, stat reports a different one."""
 
 
 def parse_mountinfo(text: bytes) -> tuple[Mount, ...]:
-    """Return the mounts that mountinfo lists, in its order; a line of another shape is left out."""
+    """Parse the contents of mountinfo, keeping their order and skipping malformed lines."""
     mounts = []
     for line in text.split(b"\n"):
-        head, found, tail = line.partition(b" - ")
+        head, separator, tail = line.partition(b" - ")
         fields, rest = head.split(b" "), tail.split(b" ")
-        if not found or len(fields) < 6 or len(rest) < 3:
+        if not separator or len(fields) < 6 or len(rest) < 3:
             continue
         options = _text(fields[5]).split(",") + _text(rest[2]).split(",")
         mounts.append(
@@ -83,10 +79,10 @@ def parse_mountinfo(text: bytes) -> tuple[Mount, ...]:
 
 
 def mount_of(path: str, mounts: tuple[Mount, ...]) -> Mount | None:
-    """Return the mount that a real, absolute path lies on, or None when that cannot be told.
+    """Return the mount that holds a resolved absolute path, or None if it cannot be determined.
 
-    The path is walked as the kernel walks it: from the root mount, at each step into what is mounted on the mount one
-    stands on. So the one on top wins where mounts are stacked, and a mount hidden beneath a later one is never taken.
+    The path is walked from the root mount down through child mounts, as the kernel does. So the top one of stacked
+    mounts wins, and a mount that is hidden beneath a later one is never chosen.
     """
     listed = {mount.id for mount in mounts}
     roots = [
@@ -94,35 +90,38 @@ def mount_of(path: str, mounts: tuple[Mount, ...]) -> Mount | None:
     ]
     if not roots:
         return None
-    here, below = roots[-1], [mount for mount in mounts if mount.parent != mount.id and _holds(mount.point, path)]
-    for _ in below:  # each step goes one mount up; a circle, which no kernel lists, ends with the steps
-        upon = [mount for mount in below if mount.parent == here.id]
-        if not upon:
+    current, candidates = (
+        roots[-1],
+        [mount for mount in mounts if mount.parent != mount.id and _holds(mount.point, path)],
+    )
+    for _ in candidates:  # bounded, so that a cycle (which no kernel lists) cannot hang
+        children = [mount for mount in candidates if mount.parent == current.id]
+        if not children:
             break
-        nearest = min(len(mount.point) for mount in upon)
-        here = [mount for mount in upon if len(mount.point) == nearest][-1]
-    return here
+        nearest = min(len(mount.point) for mount in children)
+        current = [mount for mount in children if len(mount.point) == nearest][-1]
+    return current
 
 
 def home_mount(home: Home) -> Mount | None:
-    """Return the mount the comm home lies on (Linux), or None when it cannot be read or told."""
+    """Return the mount that holds the comm home (Linux only), or None if it cannot be determined."""
     return mount_under(home, home.path)
 
 
 def mount_under(home: Home, path: str) -> Mount | None:
-    """Return the mount that a path lies on (Linux), or None when it cannot be read or told.
+    """Return the mount that holds `path` (Linux only), or None if it cannot be determined.
 
-    Every filing asks anew. While the mounts are the same and the path leads to the same folder, so is the answer, and
-    the path is not walked again: the folder's file system is the one whose lock and reads are asked about.
+    This is called for every message sent, so the result is cached while the mount table and the folder's device and
+    inode stay the same.
     """
     disk = home.disk
     try:
         table = disk.mount_table()
         with suppress(FileNotFoundError):
             folder = disk.target_stat(path)
-            known = _known.get(path)
-            if known and known[0] is table and known[1:3] == (folder.st_dev, folder.st_ino):
-                return known[3]
+            cached = _known.get(path)
+            if cached and cached[0] is table and cached[1:3] == (folder.st_dev, folder.st_ino):
+                return cached[3]
             mount = mount_of(disk.real_path(path), parse_mountinfo(table))
             if len(_known) >= _KNOWN_LIMIT:
                 _known.clear()
@@ -134,12 +133,12 @@ def mount_under(home: Home, path: str) -> Mount | None:
 
 
 _KNOWN_LIMIT = 8
-"""Folders whose mount is kept in mind; a process asks about two or three."""
+"""Maximum number of folders whose mount is cached. A process uses two or three."""
 _known: dict[str, tuple[bytes, int, int, Mount | None]] = {}
 
 
 def proves_fresh_reads(home: Home) -> bool:
-    """Tell whether the comm home's mount makes a read fresh, so that a death can be proved on it."""
+    """Return whether reads from the comm home are never stale, which is required to prove a lock holder dead."""
     if sys.platform != "linux":
         try:
             return home.disk.is_on_local_mount(home.path)
@@ -150,21 +149,21 @@ def proves_fresh_reads(home: Home) -> bool:
 
 
 def is_fresh(mount: Mount) -> bool:
-    """Tell whether a mount is of the list on which a read is fresh; nfs and nfs4 only without `nocto`."""
+    """Return whether a mount's type guarantees fresh reads. nfs and nfs4 qualify only without `nocto`."""
     return mount.kind in FRESH_KINDS or (mount.kind in NFS_KINDS and "nocto" not in mount.options)
 
 
 class LockRecord(NamedTuple):
-    """What `inbox-lock-manager` says."""
+    """The contents of the `inbox-lock-manager` file."""
 
     manager: str
     """Line 1: the lock manager of the folder's hub."""
     writer: str
-    """Line 2: the id of the machine that wrote it; "" for an unknown writer."""
+    """Line 2: the id of the machine that wrote the file, or "" if unknown."""
 
 
 def lock_identity(home: Home) -> str:
-    """Return which lock manager a lock on an inbox is held by: `nfs4 <export>`, `local <id>`, `none@<id>` or `none`."""
+    """Identify this machine's lock manager for the inboxes: `nfs4 <export>`, `local <id>`, `none@<id>` or `none`."""
     machine = home.procs.machine_id()
     if sys.platform == "linux":
         mount = mount_under(home, home.inboxes)
@@ -176,7 +175,7 @@ def lock_identity(home: Home) -> str:
 
 
 def lock_record(home: Home) -> LockRecord | None:
-    """Return the hub's record, or None when there is none; raises OSError when it cannot be read."""
+    """Read the hub's `inbox-lock-manager` file. Returns None if it is missing, and raises OSError if unreadable."""
     try:
         lines = os.fsdecode(home.disk.read_up_to(home.lock_manager, _RECORD_LIMIT)).split("\n")
     except FileNotFoundError:
@@ -185,10 +184,10 @@ def lock_record(home: Home) -> LockRecord | None:
 
 
 def appends_here(home: Home, *, daemon: bool = False) -> str | None:
-    """Return the lock manager under which this process may append to an inbox itself, or None when it may not.
+    """Return the lock manager under which this process may append to inboxes directly, or None if it may not.
 
-    Line 1 must name this box's own mount, and bare `none` never does (RT1-07, RT1-18); a process that is not the daemon
-    appends on Linux only. A record that cannot be read matches nothing.
+    Line 1 of the hub's record must name this machine's lock manager, and bare `none` never matches (RT1-07, RT1-18).
+    Neither does an unreadable record. Processes other than the daemon append on Linux only.
     """
     if not daemon and sys.platform != "linux":
         return None
@@ -196,38 +195,41 @@ def appends_here(home: Home, *, daemon: bool = False) -> str | None:
         record = lock_record(home)
     except OSError:
         return None
-    own = lock_identity(home)
-    return own if record is not None and record.manager == own != NO_MANAGER else None
+    own_manager = lock_identity(home)
+    return own_manager if record is not None and record.manager == own_manager != NO_MANAGER else None
 
 
 class Recorded(NamedTuple):
-    """What came of a hub's look at the record when it started; also the answer of a guest, which only looks."""
+    """The result of a daemon's startup check of the `inbox-lock-manager` file."""
 
     manager: str
-    """The identity of this box's own mount."""
+    """The identity of this machine's lock manager."""
     fault: str
-    """One sentence for the log and the screen when mail cannot be filed here as things stand; else ""."""
+    """A message for the log and the screen if mail cannot be filed on this machine, otherwise ""."""
 
 
 def record_lock_manager(home: Home, *, named_hub: bool) -> Recorded:
-    """Write this hub's lock manager into `inbox-lock-manager` where the rule lets it; the engine calls it at its start.
+    """Write this machine's lock manager to `inbox-lock-manager` if it is the hub. Called when the engine starts.
 
-    `named_hub`: there is no topology, or it names this box its hub. Having the comm folder on a local disk also makes a
-    daemon the hub (RT1-12). All others are guests and write nothing (RT1-13). The inbox folder exists.
+    `named_hub` is true if there is no topology, or it names this machine as the hub. Having the comm home on a local
+    disk also makes a daemon the hub (RT1-12). All others are guests and write nothing (RT1-13). The inbox folder must
+    exist.
     """
-    own = lock_identity(home)
+    own_manager = lock_identity(home)
     if not (named_hub or is_on_own_disk(home)):
-        return Recorded(own, "")
-    if own == NO_MANAGER:
-        return Recorded(own, no_machine_id(home))
+        return Recorded(own_manager, "")
+    if own_manager == NO_MANAGER:
+        return Recorded(own_manager, no_machine_id(home))
     try:
-        return Recorded(own, _settle_record(home, own))
+        return Recorded(own_manager, _settle_record(home, own_manager))
     except OSError as error:
-        return Recorded(own, f"the inbox lock record at {home.lock_manager} could not be written: {error.strerror}")
+        return Recorded(
+            own_manager, f"the inbox lock record at {home.lock_manager} could not be written: {error.strerror}"
+        )
 
 
 def is_on_own_disk(home: Home) -> bool:
-    """Tell whether the comm home lies on this machine's own disk; what cannot be told does not."""
+    """Return whether the comm home is on a local disk. False if that cannot be determined."""
     if lock_identity(home).startswith("local "):
         return True
     try:
@@ -237,79 +239,79 @@ def is_on_own_disk(home: Home) -> bool:
 
 
 def no_machine_id(home: Home) -> str:
-    """Return why a hub without a machine id files nothing."""
+    """Return the error message for a hub that cannot file mail because it has no machine id."""
     return (
         f"this hub has no machine id, so it cannot own the inbox lock record at {home.lock_manager}: "
         "give this machine a machine id (/etc/machine-id on Linux), then restart the daemon"
     )
 
 
-def another_manager(home: Home, record: LockRecord, own: str) -> str:
-    """Return why a hub files nothing under a record that another machine wrote."""
+def another_manager(home: Home, record: LockRecord, own_manager: str) -> str:
+    """Return the error message for a hub that cannot file mail because another machine wrote the lock record."""
     writer = f"machine {record.writer}" if record.writer else "an unknown machine"
     return (
         f"the inbox lock record names {record.manager}, written by {writer}, a different lock manager from this "
-        f"hub's {own}: stop every daemon on this comm folder, delete {home.lock_manager}, then start the hub"
+        f"hub's {own_manager}: stop every daemon on this comm folder, delete {home.lock_manager}, then start the hub"
     )
 
 
-def not_this_manager(home: Home, record: LockRecord | None, own: str) -> str:
-    """Return why a hub files nothing under the record as it is (RT1-23); `own` differs from it."""
-    if own == NO_MANAGER:
+def not_this_manager(home: Home, record: LockRecord | None, own_manager: str) -> str:
+    """Return the error message for a hub whose lock manager, `own_manager`, does not match the lock record (RT1-23)."""
+    if own_manager == NO_MANAGER:
         return no_machine_id(home)
     if record is None:
         return f"no inbox lock record at {home.lock_manager}: restart this daemon to write it"
     if record.writer and record.writer == _writer(home):
         return (
-            f"this hub's inbox lock is now {own} but its record says {record.manager}: restart this daemon to "
+            f"this hub's inbox lock is now {own_manager} but its record says {record.manager}: restart this daemon to "
             "re-record it after the remount"
         )
-    return another_manager(home, record, own)
+    return another_manager(home, record, own_manager)
 
 
-def _settle_record(home: Home, own: str) -> str:
-    """Create, leave or replace the hub's record; return the fault of one that has to be left to a person."""
-    for _ in range(2):  # a second look when another daemon made the record between look and link
+def _settle_record(home: Home, own_manager: str) -> str:
+    """Create, keep or replace the hub's lock record. Return an error message if the user must fix it, otherwise ""."""
+    for _ in range(2):  # retry once if another daemon creates the record between our read and our link
         record = lock_record(home)
         if record is None:
-            if _write_record(home, own, replace=False):
+            if _write_record(home, own_manager, replace=False):
                 return ""
-        elif record.manager == own:
+        elif record.manager == own_manager:
             return ""
         elif record.writer and record.writer == _writer(home):
-            _write_record(home, own, replace=True)  # this hub's own, from before a remount
+            _write_record(home, own_manager, replace=True)  # this hub wrote it before a remount
             return ""
         else:
-            return another_manager(home, record, own)
+            return another_manager(home, record, own_manager)
     return f"the inbox lock record at {home.lock_manager} comes and goes; restart this daemon"
 
 
-def _write_record(home: Home, own: str, *, replace: bool) -> bool:
-    """Put the record in its place, flushed; False when `replace` was not asked for and another one was first."""
+def _write_record(home: Home, own_manager: str, *, replace: bool) -> bool:
+    """Write and flush the lock record. Return False if `replace` is off and another daemon created it first."""
     disk = home.disk
-    draft = f"{home.path}/.inbox-lock-manager.{home.procs.machine_id()}.{home.procs.pid()}.{home.procs.serial()}"
+    temp_path = f"{home.path}/.inbox-lock-manager.{home.procs.machine_id()}.{home.procs.pid()}.{home.procs.serial()}"
     try:
-        disk.put(draft, os.fsencode("".join(f"{line}\n" for line in (own, _writer(home)) if line)))
+        disk.put(temp_path, os.fsencode("".join(f"{line}\n" for line in (own_manager, _writer(home)) if line)))
         if replace:
-            disk.rename(draft, home.lock_manager)
+            disk.rename(temp_path, home.lock_manager)
             return True
-        disk.link(draft, home.lock_manager)
+        disk.link(temp_path, home.lock_manager)
     except FileExistsError:
         return False
     finally:
-        with suppress(OSError):  # renamed away, or litter that harms nobody
-            disk.unlink(draft)
+        with suppress(OSError):  # already renamed, or a harmless leftover
+            disk.unlink(temp_path)
     return True
 
 
 def _writer(home: Home) -> str:
-    """Return this machine's id for line 2; without one the record has an unknown writer, who equals nobody."""
+    """Return this machine's id for line 2 of the lock record, or "" (which matches no machine) if it has none."""
     machine = home.procs.machine_id()
     return "" if machine == UNREAD else machine
 
 
 def locks_at_server(mount: Mount) -> bool:
-    """Tell whether a lock on this mount excludes other boxes: NFSv4 alone, and only with `local_lock=none`."""
+    """Return whether a lock on this mount excludes other machines: only on NFSv4 with `local_lock=none`."""
     return "local_lock=none" in mount.options and any(option.startswith("vers=4") for option in mount.options)
 
 
@@ -318,5 +320,5 @@ def _holds(point: str, path: str) -> bool:
 
 
 def _text(field: bytes) -> str:
-    """Return a field with its octal escapes (blank, tab, newline, backslash) decoded."""
-    return os.fsdecode(_ESCAPE.sub(lambda found: bytes([int(found[1], 8) & 0xFF]), field))
+    """Decode the octal escapes (space, tab, newline, backslash) in a mountinfo field."""
+    return os.fsdecode(_ESCAPE.sub(lambda match: bytes([int(match[1], 8) & 0xFF]), field))

@@ -1,8 +1,8 @@
-"""Names: handles, hosts, slugs, and the handle a session derives.
+"""Validates and derives handles, host names and slugs.
 
 A session is named after its repository, not its task (NAM-01): `<base>-<host>`, case preserved (NAM-03). The project
-folder gives `<base>`, up to 20 characters of `[A-Za-z0-9._-]` (NAM-04). The box gives `<host>`, up to 12; a name that
-had to be altered gains `-<hash6>`, a hash of the original (NAM-05).
+folder gives `<base>`, up to 20 characters of `[A-Za-z0-9._-]` (NAM-04). The machine gives `<host>`, up to 12; a name
+that had to be altered gains `-<hash6>`, a hash of the original (NAM-05).
 """
 
 from __future__ import annotations
@@ -19,48 +19,48 @@ if TYPE_CHECKING:
     from sot_tui.base.process_proof import Procs
 
 BASE_LIMIT = 20
-"""Characters of a project or parent folder's name in a derived handle (NAM-04)."""
+"""Maximum characters of a project or parent folder's name in a derived handle (NAM-04)."""
 HOST_LIMIT = 12
-"""Characters of the box's name in a derived handle (NAM-05)."""
+"""Maximum characters of the host name in a derived handle (NAM-05)."""
 HANDLE_LIMIT = 64
-"""Bytes of a valid name."""
+"""Maximum bytes of a handle."""
 
 TIERS = (1, 2, 3)
 """The tiers of a derived handle, in the order in which they are tried (NAM-06)."""
 HASH_DIGITS = 6
-"""Hex digits of a SHA-256 that tell two names apart (NAM-05, NAM-06); the shell client uses the same hash."""
+"""Hex digits of SHA-256 used to distinguish names (NAM-05, NAM-06). The shell client uses the same hash."""
 
 _LETTERS = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-")
 _SLUG_LETTERS = frozenset("abcdefghijklmnopqrstuvwxyz0123456789_-")
 
 
 def is_handle(name: object) -> bool:
-    """Tell whether `name` is a valid handle: 1 to 64 bytes of `[A-Za-z0-9._-]`."""
+    """Return whether `name` is a valid handle: 1 to 64 bytes of `[A-Za-z0-9._-]`."""
     return isinstance(name, str) and 0 < len(name) <= HANDLE_LIMIT and _LETTERS.issuperset(name)
 
 
 def is_file_safe(name: str) -> bool:
-    """Tell whether a valid handle can also name files: `.` and `..` are folders everywhere."""
+    """Return whether `name` is a valid handle that can also be a file name, which rules out `.` and `..`."""
     return is_handle(name) and name not in {".", ".."}
 
 
 def not_a_handle(text: str) -> str:
-    """Return the refusal of an invalid handle (RES-03), with the text quoted and odd characters escaped."""
-    import json  # noqa: PLC0415  (only a refusal quotes)
+    """Return the error message for an invalid handle (RES-03), with the text quoted and escaped."""
+    import json  # noqa: PLC0415  (only needed for this error)
 
     return f"not a handle: {json.dumps(text, ensure_ascii=False)}"
 
 
 def declared_host(environ: Mapping[str, str], procs: Procs) -> str:
-    """Return the box's declared host: `$SOT_SELF_HOST` as written, else the machine's kept name in lower case.
+    """Return this machine's declared host name: `$SOT_SELF_HOST` as written, or the stored machine name in lower case.
 
-    Raises Misuse when the variable cannot be part of a file's name, Refused when the machine has no name.
+    Raises Misuse if the variable cannot be part of a file name, and Refused if the machine has no name.
     """
-    said = environ.get("SOT_SELF_HOST", "")
-    if said:
-        if not _names_files(said):
-            raise Misuse(f"SOT_SELF_HOST={said!r} cannot be part of a file's name")
-        return said
+    configured = environ.get("SOT_SELF_HOST", "")
+    if configured:
+        if not _names_files(configured):
+            raise Misuse(f"SOT_SELF_HOST={configured!r} cannot be part of a file's name")
+        return configured
     name = machine_name.name(environ, procs).lower()
     if not name:
         raise Refused("this machine has no host name, so no declared host; set SOT_SELF_HOST")
@@ -68,79 +68,80 @@ def declared_host(environ: Mapping[str, str], procs: Procs) -> str:
 
 
 def raw_host(environ: Mapping[str, str], procs: Procs) -> str:
-    """Return the machine's own short name with its case, a component of derived handles and of old slots."""
+    """Return the machine's short name with its case preserved, as used in derived handles and legacy slot names."""
     return environ.get("SOT_COMM_TEST_HOST", "") or machine_name.name(environ, procs)
 
 
 def reduced(name: str, limit: int) -> str:
-    """Return `name` in the letters of a handle, cut to `limit`; each run of others is one dash, with none at the ends.
+    """Restrict `name` to the characters allowed in a handle, and truncate it to `limit`.
 
-    A name of which nothing is left is `x`.
+    Each run of other characters becomes one dash, except at the ends. An empty result becomes `x`.
     """
-    letters: list[str] = []
+    chars: list[str] = []
     for char in name:
-        letter = char if char in _LETTERS else "-"
-        if letter != "-" or (letters and letters[-1] != "-"):
-            letters.append(letter)
-    return "".join(letters)[:limit].rstrip("-") or "x"
+        mapped = char if char in _LETTERS else "-"
+        if mapped != "-" or (chars and chars[-1] != "-"):
+            chars.append(mapped)
+    return "".join(chars)[:limit].rstrip("-") or "x"
 
 
 def hash6(text: str) -> str:
-    """Return the first six hex digits of the SHA-256 of a name or path, taken of its bytes."""
-    import hashlib  # noqa: PLC0415  (only a name that does not fit, or the last tier, needs it)
+    """Return the first six hex digits of the SHA-256 of a name or path."""
+    import hashlib  # noqa: PLC0415  (only needed for an altered name or the last tier)
 
     return hashlib.sha256(os.fsencode(text)).hexdigest()[:HASH_DIGITS]
 
 
-def host_piece(raw: str) -> str:
-    """Return the machine's part of a derived handle: its reduced name, with a hash of the raw one where they differ."""
-    piece = reduced(raw, HOST_LIMIT)
-    return piece if piece == raw else f"{piece}-{hash6(raw)}"
+def host_piece(host: str) -> str:
+    """Return the host part of a derived handle: the sanitized host name, plus a hash if sanitizing changed it."""
+    sanitized = reduced(host, HOST_LIMIT)
+    return sanitized if sanitized == host else f"{sanitized}-{hash6(host)}"
 
 
-def derived(root: str, raw: str, tier: int) -> str:
-    """Return the handle a project at `root` derives on the machine `raw`, at tier 1, 2 or 3.
+def derived(root: str, host: str, tier: int) -> str:
+    """Derive the handle for the project at `root` on the machine named `host`, at tier 1, 2 or 3.
 
-    First `<base>-<host>`. If a different project has that, `<base>-<parentdir>-<host>`, and finally
+    Tier 1 is `<base>-<host>`. If a different project has that, tier 2 is `<base>-<parentdir>-<host>`, and tier 3 is
     `<base>-<hash6>-<host>`, which hashes the root's full path (NAM-06).
     """
     base = reduced(os.path.basename(root), BASE_LIMIT)
     if tier == 1:
-        return f"{base}-{host_piece(raw)}"
-    between = reduced(os.path.basename(os.path.dirname(root)), BASE_LIMIT) if tier == 2 else hash6(root)
-    return f"{base}-{between}-{host_piece(raw)}"
+        return f"{base}-{host_piece(host)}"
+    qualifier = reduced(os.path.basename(os.path.dirname(root)), BASE_LIMIT) if tier == 2 else hash6(root)
+    return f"{base}-{qualifier}-{host_piece(host)}"
 
 
-def operator_handle(host: str, wanted: str) -> str:
-    """Return the handle of the person at the box `host`: the wanted one, else `operator-<host>`.
+def operator_handle(host: str, configured: str) -> str:
+    """Return the user's own handle: the `configured` one, or `operator-<host>` by default.
 
-    Raises Refused when what is wanted is no handle.
+    Raises Refused if the configured value is not a valid handle.
     """
-    handle = typed_values.handle(wanted) or f"operator-{host_piece(host)}"
+    handle = typed_values.handle(configured) or f"operator-{host_piece(host)}"
     if not is_file_safe(handle):
-        raise Refused(f"the configured operator is no handle: {wanted!r}")
+        raise Refused(f"the configured operator is no handle: {configured!r}")
     return handle
 
 
 def slug(label: str) -> str:
-    """Return a workspace label as a slug: lower case, `.` as `_`, each run of other letters one dash, none at the ends.
+    """Convert a workspace label to a lower-case slug.
 
-    A label with no usable characters gets the slug `default`.
+    `.` becomes `_`, and each run of other invalid characters becomes one dash, except at the ends. A label with no
+    usable characters gets the slug `default`.
     """
-    letters: list[str] = []
+    chars: list[str] = []
     skipped = False
     for char in label:
-        letter = "_" if char == "." else char.lower() if char.isascii() else ""
-        if letter not in _SLUG_LETTERS:
+        mapped = "_" if char == "." else char.lower() if char.isascii() else ""
+        if mapped not in _SLUG_LETTERS:
             skipped = True
             continue
-        if skipped and letters and letters[-1] != "-":
-            letters.append("-")
+        if skipped and chars and chars[-1] != "-":
+            chars.append("-")
         skipped = False
-        letters.append(letter)
-    return "".join(letters).rstrip("-") or "default"
+        chars.append(mapped)
+    return "".join(chars).rstrip("-") or "default"
 
 
 def _names_files(text: str) -> bool:
-    """Tell whether `text` can be a part of one file's name and of one line."""
+    """Return whether `text` is printable on one line and can be part of a file name."""
     return "/" not in text and text.isprintable() and text not in {".", ".."}

@@ -1,7 +1,7 @@
-"""Cuts a poll's output into pages that an agent shows its model in full. Pure.
+"""Splits the output of `poll` into pages small enough that an agent passes them to its model in full.
 
-A page holds whole messages. A message that is too large for one is shown in parts, one for each poll, and only its last
-part counts it as shown.
+A page contains complete messages. A message that is larger than a page is shown in parts, one per poll, and counts as
+read only after its last part.
 """
 
 from __future__ import annotations
@@ -13,60 +13,60 @@ if TYPE_CHECKING:
 
 PAGE_BYTES = 16_000
 PAGE_LINES = 1_500
-"""pi and opencode cut a tool's output at 2,000 lines."""
+"""pi and opencode truncate a tool's output at 2,000 lines."""
 _FOOTER_BYTES = 200
 _CONTINUED = b"[sot-comm] The long message continues: "
-"""On the same line as the text, so that no cut makes a message's words look like another message's header."""
+"""Goes on the same line as the text, so that a split cannot make part of a message look like another's header."""
 
 
 class Page(NamedTuple):
-    """What one poll prints."""
+    """The output of one poll."""
 
     text: bytes
     entries: int
     """How many entries count as shown afterwards."""
     offset: int = 0
-    """Bytes of the next entry that have been shown."""
+    """How many bytes of the next entry have been shown."""
 
 
-def fits(text: bytes, room: int = PAGE_BYTES) -> bool:
-    """Tell whether a text needs no cutting."""
-    return len(text) <= room and text.count(b"\n") <= PAGE_LINES
+def fits(text: bytes, max_bytes: int = PAGE_BYTES) -> bool:
+    """Return whether `text` fits on one page, in both bytes and lines."""
+    return len(text) <= max_bytes and text.count(b"\n") <= PAGE_LINES
 
 
-def next_page(entries: Sequence[bytes], offset: int = 0, room: int = PAGE_BYTES) -> Page:
+def next_page(entries: Sequence[bytes], offset: int = 0, max_bytes: int = PAGE_BYTES) -> Page:
     """Return the page that starts `offset` bytes into the first entry.
 
-    An entry is a message as it is printed, or empty for an inbox line that holds none.
+    Each entry is a formatted message, or empty for an inbox line that is not a message.
     """
     if offset:
         entries = [_CONTINUED + entries[0][offset:], *entries[1:]]
-    if fits(whole := b"".join(entries), room):
-        return Page(whole, len(entries))
-    room -= _FOOTER_BYTES
+    if fits(combined := b"".join(entries), max_bytes):
+        return Page(combined, len(entries))
+    max_bytes -= _FOOTER_BYTES
     text, count = b"", 0
-    while fits(text + entries[count], room):
+    while fits(text + entries[count], max_bytes):
         text += entries[count]
         count += 1
     remaining = sum(map(bool, entries[count:]))
     if text:
-        left = "1 more message remains" if remaining == 1 else f"{remaining} more messages remain"
-        return Page(text + _footer(left), count)
+        notice = "1 more message remains" if remaining == 1 else f"{remaining} more messages remain"
+        return Page(text + _footer(notice), count)
     message = entries[count]
-    end = _cut(message, room)
-    left = f"This message goes on for {len(message) - end:,} more bytes"
-    left += f", and {remaining - 1} more after it" if remaining > 1 else ""
+    end = _cut(message, max_bytes)
+    notice = f"This message goes on for {len(message) - end:,} more bytes"
+    notice += f", and {remaining - 1} more after it" if remaining > 1 else ""
     part = message[:end].removesuffix(b"\n") + b"\n"
-    return Page(part + _footer(left), count, offset + end - len(_CONTINUED) if offset else end)
+    return Page(part + _footer(notice), count, offset + end - len(_CONTINUED) if offset else end)
 
 
-def _footer(left: str) -> bytes:
-    return f"[sot-comm] {left}. Run sot-tui poll again before you act.\n".encode()
+def _footer(notice: str) -> bytes:
+    return f"[sot-comm] {notice}. Run sot-tui poll again before you act.\n".encode()
 
 
-def _cut(message: bytes, room: int) -> int:
-    """Return where a part ends: after a line if that wastes little room, else between two characters."""
-    end = len(b"\n".join(message[:room].split(b"\n")[:PAGE_LINES]))
+def _cut(message: bytes, max_bytes: int) -> int:
+    """Return where to split a long message: after a line if that wastes little space, otherwise between characters."""
+    end = len(b"\n".join(message[:max_bytes].split(b"\n")[:PAGE_LINES]))
     if (line_end := message.rfind(b"\n", 0, min(end + 1, len(message) - 1)) + 1) > end // 2:
         return line_end
     while message[end] & 0xC0 == 0x80:

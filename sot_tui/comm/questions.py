@@ -1,8 +1,8 @@
-"""Questions and their answers as ordinary mail (decision 0050).
+"""Questions and answers between agents, sent as ordinary messages (decision 0050).
 
-A frame has five fixed keys (FRM-01), so id and choices stand at the start of the body. A question is open while it is
-in an inbox and its reader has left no mark for it. Looking takes no lock and moves no cursor; what cannot be read
-raises Unreadable, and never counts as unanswered.
+A frame has five fixed keys (FRM-01), so the id and choices go at the start of the body. A question is open while it is
+in an inbox and the recipient has not recorded an answer to it. Reading takes no lock and moves no cursor. A file that
+cannot be read raises Unreadable, and is never taken to mean "unanswered".
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 ANSWER, UNANSWERED = "answer", "unanswered"
-"""The two kinds of reply, and of mark. Only the first closes a question."""
+"""The two kinds of reply. Only the first closes a question."""
 NO_ANSWER = "its turn ended without an answer"
 MOST_CHOICES, CHOICE_CHARS, TEXT_CHARS = 9, 200, 20_000
 ID = "[0-9a-f]{8}"
@@ -31,7 +31,7 @@ _STRETCH_BYTES = 1 << 22
 
 
 class Question(NamedTuple):
-    """One question in the inbox of `to`."""
+    """A question in the inbox of the handle `to`."""
 
     id: str
     asker: str
@@ -44,41 +44,42 @@ class Question(NamedTuple):
 
     @property
     def title(self) -> str:
-        """Its beginning, on one line."""
+        """The start of the question's text, on one line."""
         return " ".join(self.text[:CHOICE_CHARS].split()) + "…" * (len(self.text) > CHOICE_CHARS)
 
     @property
     def command(self) -> str:
-        """What answers it."""
+        """The shell command that answers this question."""
         return f"sot-tui answer {self.id} {'NUMBER, or ' if self.choices else ''}--text 'your words'"
 
     @property
     def body(self) -> str:
-        """The message that asks it."""
+        """The question encoded as a message body."""
         escaped = (re.sub(r'["\\]', r"\\\g<0>", choice) for choice in self.choices)
         choices = "".join(f' {number}="{choice}"' for number, choice in enumerate(escaped, 1))
         return f"[question {self.id}{choices}] {self.text}{_HOW}{self.command})"
 
-    def meaning(self, words: str) -> Reply:
-        """Return the choice whose number these words are, if there is one, else the words themselves."""
+    def meaning(self, text: str) -> Reply:
+        """Return the reply that `text` gives: the matching choice if it is a choice's number, otherwise free text."""
         numbered = {str(number): Reply(ANSWER, choice, number) for number, choice in enumerate(self.choices, 1)}
-        return numbered.get(words.strip(), Reply(ANSWER, words))
+        return numbered.get(text.strip(), Reply(ANSWER, text))
 
 
 class Reply(NamedTuple):
-    """What an asker is told."""
+    """A reply to a question: an answer, or a notice that the recipient's turn ended without one."""
 
     kind: str
     text: str
     choice: int | None = None
 
-    def body(self, asked: Question) -> str:
-        """Return the message that says it."""
-        return f"[{self.kind} {asked.id}{f' {self.choice}' if self.choice else ''}] {self.text}{_ABOUT}{asked.title})"
+    def body(self, question: Question) -> str:
+        """Encode this reply as a message body."""
+        choice = f" {self.choice}" if self.choice else ""
+        return f"[{self.kind} {question.id}{choice}] {self.text}{_ABOUT}{question.title})"
 
 
 def question_in(line: bytes, handle: str) -> Question | None:
-    """Return the question that a line of a handle's inbox puts to it, if it does."""
+    """Parse an inbox line as a question for `handle`. Return None if it is not one."""
     frame = frames.parse_line(line) if frames.counts(line, handle) else None
     head = frame and re.match(rf"\[question ({ID})((?:{_CHOICE}){{0,{MOST_CHOICES}}})\] ", frame.msg)
     if not (frame and head and names.is_file_safe(frame.sender)):
@@ -90,32 +91,35 @@ def question_in(line: bytes, handle: str) -> Question | None:
 
 
 def put_to(home: Home, handle: str, *, recent: bool = False) -> dict[str, Question]:
-    """Return the questions in an inbox by id, open or not, oldest first. A later line cannot take over an id."""
-    found = {}
-    for one in _newest_first(home, handle, b'"[question ', recent=recent):
-        if asked := question_in(one.line, handle):
-            found[asked.id] = asked._replace(line=one.number, read=one.read)
-    return dict(reversed(found.items()))
+    """Return the questions in an inbox, open or not, by id and oldest first. The first use of an id wins."""
+    by_id = {}
+    for entry in _newest_first(home, handle, b'"[question ', recent=recent):
+        if question := question_in(entry.line, handle):
+            by_id[question.id] = question._replace(line=entry.number, read=entry.read)
+    return dict(reversed(by_id.items()))
 
 
-def reply_to(home: Home, asked: Question) -> Reply | None:
-    """Return the first answer in the asker's inbox, else the word that there is none. Only who was asked counts."""
-    found = {}
-    for one in _newest_first(home, asked.asker, asked.id.encode()):
-        frame = frames.parse_line(one.line)
-        head = frame and re.match(rf"\[({ANSWER}|{UNANSWERED}) {asked.id}( [1-9])?\] ", frame.msg)
-        if frame and head and (frame.sender, frame.to) == (asked.to, asked.asker):
-            found[head[1]] = Reply(head[1], frame.msg[head.end() :].rsplit(_ABOUT, 1)[0], int(head[2] or 0) or None)
-    return found.get(ANSWER) or found.get(UNANSWERED)
+def reply_to(home: Home, question: Question) -> Reply | None:
+    """Return the first answer to a question, else an "unanswered" notice, else None.
+
+    The asker's inbox is searched, and only replies from the question's recipient count.
+    """
+    by_kind = {}
+    for entry in _newest_first(home, question.asker, question.id.encode()):
+        frame = frames.parse_line(entry.line)
+        head = frame and re.match(rf"\[({ANSWER}|{UNANSWERED}) {question.id}( [1-9])?\] ", frame.msg)
+        if frame and head and (frame.sender, frame.to) == (question.to, question.asker):
+            by_kind[head[1]] = Reply(head[1], frame.msg[head.end() :].rsplit(_ABOUT, 1)[0], int(head[2] or 0) or None)
+    return by_kind.get(ANSWER) or by_kind.get(UNANSWERED)
 
 
 def marks_file(home: Home, handle: str) -> str:
-    """Return the path of a handle's marks: a line `KIND ID` for each reply that it has sent."""
+    """Return the path of the file that has a `KIND ID` line for each reply that `handle` has sent."""
     return f"{home.scratch}/answered-{handle}.txt"
 
 
 def marked(home: Home, handle: str, kinds: Sequence[str] = (ANSWER,)) -> set[str]:
-    """Return the ids to which a handle has sent a reply of these kinds."""
+    """Return the ids of the questions to which `handle` has sent a reply of one of `kinds`."""
     try:
         marks = home.disk.read(marks_file(home, handle)).decode(errors="replace")
     except FileNotFoundError:
@@ -125,11 +129,11 @@ def marked(home: Home, handle: str, kinds: Sequence[str] = (ANSWER,)) -> set[str
     return set(re.findall(rf"(?:{'|'.join(kinds)}) ({ID})\n", marks))
 
 
-def _newest_first(home: Home, handle: str, sign: bytes, *, recent: bool = False) -> Iterator[inbox_pages.PeekedLine]:
+def _newest_first(home: Home, handle: str, needle: bytes, *, recent: bool = False) -> Iterator[inbox_pages.PeekedLine]:
     end = None
     while end != 0:
-        stretch = inbox_pages.look_back(home, handle, end, _STRETCH_BYTES, lambda line: sign in line)
-        if isinstance(stretch, inbox.Failed):
-            raise Unreadable(f"the inbox of @{handle} could not be read: {stretch.why}")
-        yield from reversed(stretch.lines)
-        end = 0 if recent else stretch.start
+        matches = inbox_pages.look_back(home, handle, end, _STRETCH_BYTES, lambda line: needle in line)
+        if isinstance(matches, inbox.Failed):
+            raise Unreadable(f"the inbox of @{handle} could not be read: {matches.why}")
+        yield from reversed(matches.lines)
+        end = 0 if recent else matches.start

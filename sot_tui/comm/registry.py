@@ -1,9 +1,9 @@
-"""The registry: read so that unreadable is never absent, and written whole or not at all.
+"""Reads the registry of sessions, and updates it atomically.
 
-Failing to read the registry never means that an entry is missing (WRI-11). A failed or empty read gets three retries
-within roughly 200 ms (WRI-13); only the open decides that there is no file (WRI-14). Every write takes the lock, reads
-afresh, and renames a flushed temp file (WRI-01, WRI-02). Nothing here ever creates, truncates or repairs a registry,
-and nothing else renames one.
+A failed read never means that an entry is missing (WRI-11). A failed or empty read gets three retries within roughly
+200 ms (WRI-13); only the open decides that there is no file (WRI-14). Every write takes the lock, reads the file again,
+and renames a flushed temp file (WRI-01, WRI-02). This module never creates, truncates or repairs a registry, and no
+other module renames one.
 """
 
 from __future__ import annotations
@@ -28,64 +28,64 @@ if TYPE_CHECKING:
 REREAD_PAUSES_S = (0.0, 0.1, 0.1)
 """Seconds before each of the three retries of a failed read, about 200 ms in all (WRI-13)."""
 REGISTRY_LIMIT = 32 << 20
-"""Bytes of a registry that are read; one of a thousand sessions has a fiftieth of it."""
+"""Maximum bytes read from the registry. A thousand sessions take about a fiftieth of this."""
 LIVE_SECS = 600
-"""Seconds for which a `last_seen` stamp makes a handle live (LIV-01); `COMM_LIVE_SECS` sets another."""
+"""Seconds for which a handle is live after its `last_seen` (LIV-01). `COMM_LIVE_SECS` overrides it."""
 
 NOT_WRITTEN = "FAILED: the registry could not be read or updated, so nothing was written"
-"""What a writer says when the registry, or its temp file, fails it (WRI-03)."""
+"""The message for a failure to read the registry or to write its temp file (WRI-03)."""
 
 
 class Unread(NamedTuple):
-    """There is no good read of the registry, which says nothing about who is in it."""
+    """The registry could not be read. This does not mean that it is empty."""
 
     missing: bool
-    """Whether there is no such file, which only an open can tell."""
+    """Whether opening the file showed that it does not exist."""
     why: str
-    """The reason, for a person."""
+    """The reason, worded for the user."""
     errno: int = 0
-    """What the kernel said; 0 when there were bytes, and they are no registry."""
+    """The system error, or 0 if the file was read but is not a valid registry."""
 
 
 class Written(NamedTuple):
-    """The change stands on the disk, or there was nothing to change."""
+    """The registry update is on disk, or there was nothing to change."""
 
     registry: Registry
-    """What stands there now."""
+    """The registry after the update."""
 
 
 class NotWritten(NamedTuple):
-    """Nothing was written."""
+    """The registry update failed and nothing was written."""
 
     sentence: str
-    """The whole FAILED or ERROR line."""
+    """The complete FAILED or ERROR line."""
 
     @property
     def locked_out(self) -> bool:
-        """Whether the lock was not to be had."""
+        """Whether the update failed because the lock could not be acquired."""
         return self.sentence.startswith("ERROR: ")
 
 
 def registry_bytes(home: Home) -> bytes | Unread:
-    """Return the registry's bytes, reading again after a failed or an empty read.
+    """Return the registry's bytes, retrying after a failed or empty read.
 
-    Another host's rename can make a read fail after its open succeeded (ESTALE); the bytes of a failed read are
-    discarded, its folder is looked at afresh, and the file is opened by its path again.
+    Another host's rename can make a read fail after its open succeeded (ESTALE). The partial data is then discarded,
+    the folder is revalidated, and the file is reopened by path.
     """
-    found = _bytes_once(home)
+    result = _bytes_once(home)
     for pause in REREAD_PAUSES_S:
-        if isinstance(found, bytes) or found.missing:
+        if isinstance(result, bytes) or result.missing:
             break
         if pause:
             home.clock.sleep(pause)
-        with suppress(OSError):  # the open says what there is to say
+        with suppress(OSError):  # the open reports any real error
             home.disk.revalidate(home.path)
-        found = _bytes_once(home)
-    return found
+        result = _bytes_once(home)
+    return result
 
 
 def read(home: Home) -> Registry | Unread:
-    """Return the registry as it stands; a parse error gets no retry (WRI-15)."""
+    """Read and parse the registry. A parse error is not retried (WRI-15)."""
     data = registry_bytes(home)
     if isinstance(data, Unread):
         return data
@@ -93,22 +93,22 @@ def read(home: Home) -> Registry | Unread:
 
 
 def replace(home: Home, change: Callable[[Registry], bool], wait: Wait) -> Written | NotWritten:
-    """Change the registry under its lock.
+    """Update the registry under its lock.
 
-    `change` is given what stands there now and changes it in place; False says that there is nothing to write. Raises
-    Misuse when the bound's variable makes no sense.
+    `change` modifies the current registry in place, and returns False if there is nothing to write. Raises Misuse if
+    `SOT_LOCK_WAIT_SECS` is invalid.
     """
-    held = take(home, wait)
-    if isinstance(held, NotTaken):
-        return NotWritten(f"ERROR: {held.sentence}")
+    lock = take(home, wait)
+    if isinstance(lock, NotTaken):
+        return NotWritten(f"ERROR: {lock.sentence}")
     try:
-        return replace_locked(home, held, change)
+        return replace_locked(home, lock, change)
     finally:
-        release(home, held)
+        release(home, lock)
 
 
-def replace_locked(home: Home, held: Held, change: Callable[[Registry], bool]) -> Written | NotWritten:
-    """Change the registry as `replace` does, for a caller that holds the lock already."""
+def replace_locked(home: Home, lock: Held, change: Callable[[Registry], bool]) -> Written | NotWritten:
+    """Like `update`, for a caller that already holds the registry lock."""
     registry = read(home)
     if isinstance(registry, Unread):
         return NotWritten(NOT_WRITTEN)
@@ -117,47 +117,50 @@ def replace_locked(home: Home, held: Held, change: Callable[[Registry], bool]) -
         return Written(registry)
     try:
         data = data_of(registry)
-    except (ValueError, RecursionError):  # something that cannot be written as JSON stands in it
+    except (ValueError, RecursionError):  # it contains a value that JSON cannot represent
         return NotWritten(NOT_WRITTEN)
-    sentence = _put(home, held, data)
-    return NotWritten(sentence) if sentence else Written(registry)
+    failure = _put(home, lock, data)
+    return NotWritten(failure) if failure else Written(registry)
 
 
 def live_secs() -> float:
-    """Return the seconds a stamp makes a handle live: `COMM_LIVE_SECS`, else ten minutes; raises Misuse."""
+    """Return how many seconds a handle stays live after it was last seen: `COMM_LIVE_SECS`, or ten minutes.
+
+    Raises Misuse if the variable is invalid.
+    """
     return seconds_said(os.environ, "COMM_LIVE_SECS", LIVE_SECS)
 
 
 def is_live(entry: object, now: float, secs: float | None = None) -> bool:
-    """Tell whether a registry entry is live, by its `last_seen`."""
-    seen = entry.get("last_seen") if isinstance(entry, dict) else None
-    return is_live_stamp(seen, now, live_secs() if secs is None else secs)
+    """Return whether a registry entry's `last_seen` is recent enough for it to count as live."""
+    last_seen = entry.get("last_seen") if isinstance(entry, dict) else None
+    return is_live_stamp(last_seen, now, live_secs() if secs is None else secs)
 
 
 def touch(home: Home, handle: str, wait: Wait = Wait.TOUCH) -> Written | NotWritten:
-    """Stamp a handle's `last_seen`, if it has an entry; a stamp is missed without harm, so a verb says nothing."""
+    """Set a handle's `last_seen` to now, if it is registered. A failure is harmless, so verbs do not report it."""
 
-    def change(registry: Registry) -> bool:
+    def set_last_seen(registry: Registry) -> bool:
         entry = registry.entry(handle)
         if entry is None:
             return False
         entry["last_seen"] = stamp(home.clock.now())
         return True
 
-    return replace(home, change, wait)
+    return replace(home, set_last_seen, wait)
 
 
 def clear_done(home: Home, handle: str, own_host: str) -> Written | NotWritten | None:
-    """Clear the `done` of a handle that a person has viewed; None says that there was nothing to clear.
+    """Clear the `done` flag of a handle after the user has viewed it. Return None if there was nothing to clear.
 
-    Only an entry of this box's own host. `done` goes, a state `done` becomes `idle`, and nothing else is touched. The
-    lock is taken only when an unlocked look says that there is something to clear.
+    Only entries of this host are changed. A `done` state becomes `idle`, and other keys are untouched. The lock is
+    taken only if an unlocked read finds something to clear.
     """
-    found: list[bool] = []
+    was_done: list[bool] = []
 
-    def change(registry: Registry) -> bool:
+    def remove_done(registry: Registry) -> bool:
         entry = _finished_here(registry, handle, own_host)
-        found.append(entry is not None)
+        was_done.append(entry is not None)
         if entry is None:
             return False
         del entry["done"]
@@ -165,35 +168,35 @@ def clear_done(home: Home, handle: str, own_host: str) -> Written | NotWritten |
             entry["state"] = "idle"
         return True
 
-    seen = read(home)
-    if isinstance(seen, Unread) or _finished_here(seen, handle, own_host) is None:
+    snapshot = read(home)
+    if isinstance(snapshot, Unread) or _finished_here(snapshot, handle, own_host) is None:
         return None
-    written = replace(home, change, Wait.TOUCH)
-    return None if found == [False] else written
+    result = replace(home, remove_done, Wait.TOUCH)
+    return None if was_done == [False] else result
 
 
 def is_of_host(entry: Mapping[str, Any], host: str) -> bool:
-    """Tell whether an entry is of the box `host`; one that names none is of none."""
-    said = entry.get("host")
-    return isinstance(said, str) and said.lower() == host.lower()
+    """Return whether a registry entry belongs to `host`, ignoring case. An entry without a host matches none."""
+    entry_host = entry.get("host")
+    return isinstance(entry_host, str) and entry_host.lower() == host.lower()
 
 
 def forget_row(registry: Registry, row: str, handle: str, own_host: str | None) -> bool:
-    """Remove what the registry says of a row that is gone; tell whether there was anything.
+    """Remove the registry entries of a row that has ended. Return whether there were any.
 
-    Entries of this box's own host that name the row, and the one of `handle`, unless that names another row.
-    Without a host, those of any box.
+    These are the entries that name the row, and the entry of `handle` unless it names another row. Only entries of
+    `own_host` are removed, or those of any host if it is None.
     """
-    gone = [
+    removed = [
         name
         for name, entry in registry.agents.items()
         if isinstance(entry, dict)
         and _is_of(entry, name, row, handle)
         and (own_host is None or is_of_host(entry, own_host))
     ]
-    for name in gone:
+    for name in removed:
         del registry.agents[name]
-    return bool(gone)
+    return bool(removed)
 
 
 def _is_of(entry: dict[str, Any], name: str, row: str, handle: str) -> bool:
@@ -201,7 +204,7 @@ def _is_of(entry: dict[str, Any], name: str, row: str, handle: str) -> bool:
 
 
 def _finished_here(registry: Registry, handle: str, own_host: str) -> dict[str, Any] | None:
-    """Return the handle's entry if it is this host's and done."""
+    """Return the handle's entry if it belongs to this host and has the `done` flag."""
     entry = registry.entry(handle)
     if entry is None or "done" not in entry:
         return None
@@ -230,28 +233,28 @@ def _unread(error: OSError) -> Unread:
     return Unread(missing=False, why=_fault(error), errno=error.errno or 0)
 
 
-def _put(home: Home, held: Held, data: bytes) -> str:
-    """Put `data` in the registry's place; return the FAILED line, or "" when it stands there.
+def _put(home: Home, lock: Held, data: bytes) -> str:
+    """Atomically replace the registry with `data`. Return the FAILED line, or "" on success.
 
-    A writer that was frozen, and whose lock a person removed by hand meanwhile, must not put its old picture over what
-    the next holder wrote.
+    The lock is checked again before the rename. If this process was frozen and the user removed its lock meanwhile, its
+    stale data must not overwrite the next holder's.
     """
     disk, temp = home.disk, f"{home.registry}.tmp"
     try:
         descriptor = open_anew(disk, temp)
     except OSError:
         return NOT_WRITTEN
-    sentence = NOT_WRITTEN
+    failure = NOT_WRITTEN
     try:
         try:
             disk.write(descriptor, data)
-            sentence = "FAILED: the registry update could not be flushed ({}), so nothing was written"
+            failure = "FAILED: the registry update could not be flushed ({}), so nothing was written"
             disk.flush(descriptor)
         finally:
             disk.close(descriptor)
         reach("registry.flushed")
-        sentence = "FAILED: the registry update could not be renamed into place ({}), so nothing was written"
-        if not still_held(home, held):
+        failure = "FAILED: the registry update could not be renamed into place ({}), so nothing was written"
+        if not still_held(home, lock):
             unlink_quietly(home, temp)
             return NOT_WRITTEN
         disk.rename(temp, home.registry)
@@ -259,15 +262,15 @@ def _put(home: Home, held: Held, data: bytes) -> str:
         if _stands(home, data):
             return ""
         unlink_quietly(home, temp)
-        return sentence.format(_fault(error))
+        return failure.format(_fault(error))
     reach("registry.renamed")
     return ""
 
 
 def _stands(home: Home, data: bytes) -> bool:
-    """Tell whether the registry is `data`: a server can answer an error to its own second try of a rename."""
-    found = _bytes_once(home)
-    return isinstance(found, bytes) and found == data
+    """Return whether the registry file equals `data`. NFS can report an error for a rename that succeeded."""
+    result = _bytes_once(home)
+    return isinstance(result, bytes) and result == data
 
 
 def _fault(error: OSError) -> str:

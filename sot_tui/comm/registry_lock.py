@@ -1,9 +1,9 @@
-"""The registry lock: take, release, and the reclaim of a dead holder's lock.
+"""The registry lock: acquiring it, releasing it, and reclaiming it from a dead holder.
 
 The lock file contains a single line, its holder's record (LCK-01). Taking it by hard link means that it appears
-complete and overwrites nothing (TAK-02). We evict only a holder that this box proves dead, after placing a marker,
-waiting a second and reading again (RCL-02), never on a timeout (PRF-07). Every failure says who holds the lock, why,
-and what to do (`lock_sentences`).
+complete and overwrites nothing (TAK-02). We evict only a holder that this machine proves dead, after placing a marker,
+waiting a second and reading again (RCL-02), never on a timeout (PRF-07). Every failure message says who holds the lock,
+why it was not reclaimed, and what to do (`lock_messages`).
 """
 
 from __future__ import annotations
@@ -44,76 +44,75 @@ if TYPE_CHECKING:
 
 
 class Wait(Enum):
-    """How long a caller waits for the lock at most: the one table of bounds, in seconds (BND-02 to BND-05)."""
+    """The timeouts for acquiring the registry lock, in seconds, by kind of caller (BND-02 to BND-05)."""
 
     RULED = 10.0
-    """join, leave, status, spawn, despawn, a row's end: `SOT_LOCK_WAIT_SECS` sets another bound."""
+    """For join, leave, status, spawn, despawn and the end of a row. `SOT_LOCK_WAIT_SECS` overrides it."""
     TOUCH = 1.0
-    """The best-effort stamps of send, poll and spawn, and the unread clear."""
+    """For the best-effort `last_seen` updates of send, poll and spawn, and for clearing `done`."""
     HEARTBEAT = 0.0
-    """The heartbeat: one try, which still reclaims a dead holder."""
+    """For the heartbeat: a single attempt, which still reclaims the lock from a dead holder."""
 
     @property
     def seconds(self) -> float:
-        """The bound in seconds; raises Misuse when `SOT_LOCK_WAIT_SECS` is no number of seconds."""
+        """The timeout in seconds. Raises Misuse if `SOT_LOCK_WAIT_SECS` is invalid."""
         if self is Wait.RULED:
             return seconds_said(os.environ, "SOT_LOCK_WAIT_SECS", self.value)
         return float(self.value)
 
 
 POLL_S = 0.05
-"""Seconds between two tries (BND-01)."""
+"""Seconds between attempts (BND-01)."""
 SETTLE_S = 1.0
-"""Seconds between a marker and the second read: what a dead holder still had under way may land (RCL-02). Nothing
-shortens it."""
+"""Seconds between placing a marker and rereading the lock, so that a dead holder's pending operations can finish
+(RCL-02). This is never shortened.
+"""
 TURN_S = 15.0
-"""Seconds that `clear`, which has no deadline, waits for a thread of this process that is inside; none is so long."""
+"""Seconds that `clear_stale_lock` waits for the thread mutex. No thread should hold it this long."""
 OVERTAKEN_S = SETTLE_S + 1.0
-"""Seconds that `clear` gives a live process that is reclaiming the same lock to finish."""
+"""Seconds that `clear_stale_lock` gives another live process to finish reclaiming the same lock."""
 
 VANISHED_TRIES = 3
-"""How often a walk tries a marker anew that was removed between two looks."""
+"""How many times a reclaim retries a marker that was removed between the link and the read."""
 
 
 class Held(NamedTuple):
-    """The lock is this caller's, and so is this process's turn, until `release`."""
+    """An acquired registry lock. The caller also holds this process's thread mutex until `release`."""
 
     record: Record
-    """What the lock says."""
+    """The holder record in the lock file."""
     identity: tuple[int, int, int] | None
-    """Device, inode and time of the lock's file, by which release knows it; None when they could not be read."""
+    """The lock file's device, inode and mtime, by which `release` recognizes it. None if stat failed."""
 
 
 class NotTaken(NamedTuple):
-    """The lock was not to be had."""
+    """The registry lock could not be acquired."""
 
     sentence: str
-    """Why, and what to do (FLD-01); without a prefix."""
+    """The reason and the recovery advice (FLD-01), without a prefix."""
     holder: Record | None = None
-    """Who held it when it was last read."""
+    """The holder when the lock was last read."""
 
 
 class Cleared(NamedTuple):
-    """A dead holder's lock is gone."""
+    """A dead holder's registry lock was removed."""
 
     sentence: str
-    """What was cleared, for a person."""
     by_another: bool = False
-    """Whether another process was first."""
+    """Whether another process removed it first."""
 
 
 class Free(NamedTuple):
-    """There was no lock."""
+    """There was no registry lock to clear."""
 
     sentence: str
-    """That, for a person."""
 
 
 class NotCleared(NamedTuple):
-    """The lock stands: its holder is not proved dead, or no reclaim can clear it."""
+    """The registry lock remains, because its holder is not proved dead or it cannot be reclaimed."""
 
     sentence: str
-    """Why, and the recovery that the FAILED line names."""
+    """The reason and the recovery advice."""
 
 
 class _Removed(NamedTuple):
@@ -123,18 +122,21 @@ class _Removed(NamedTuple):
 
 
 _turn = allocate_lock()
-"""Whose turn it is in this process. One for every comm home: two spellings of one home must never be two turns, as a
-lock that names this process is taken for one that a thread has left."""
+"""Lets one thread of this process use the registry lock at a time.
+
+A lock file that names this process is assumed to have been leaked by a thread, so all comm homes share this mutex: two
+different paths to one home must never get separate ones.
+"""
 
 
 _RECLAIMED_KEPT = 16
-"""How many reclaims are kept for whoever asks; a process that asks never has more than a few."""
+"""Maximum number of unreported reclaims to remember. A process that reports them never has more than a few."""
 _reclaimed: list[tuple[int, Record]] = []
-"""The thread and the dead holder of each take that reclaimed, until it is asked for; added to by whose turn it is."""
+"""The thread id and dead holder of each unreported reclaim. Appended to only under the thread mutex."""
 
 
 def _new_turn() -> None:
-    global _turn  # noqa: PLW0603  (the thread that had the turn is not in the child)
+    global _turn  # noqa: PLW0603  (the thread that held the mutex does not exist in the child)
     _turn = allocate_lock()
 
 
@@ -143,9 +145,9 @@ if hasattr(os, "register_at_fork"):
 
 
 def take(home: Home, wait: Wait) -> Held | NotTaken:
-    """Take the lock, reclaiming it from a dead holder, or say why not once the bound is over.
+    """Acquire the registry lock, reclaiming it from a dead holder if necessary, or return why that failed.
 
-    There is always one try and its reclaim. Raises Misuse when the bound's variable makes no sense.
+    At least one attempt, including its reclaim, is always made. Raises Misuse if `SOT_LOCK_WAIT_SECS` is invalid.
     """
     deadline = home.clock.monotonic() + wait.seconds
     if not _take_turn(home, deadline):
@@ -162,22 +164,22 @@ def take(home: Home, wait: Wait) -> Held | NotTaken:
 
 
 def reclaimed(thread: int = 0) -> list[Record]:
-    """Return, once, whose locks the takes of one thread of this process have cleared, or those of all threads.
+    """Return and forget the dead holders whose locks `thread` has reclaimed (0: any thread of this process).
 
-    Each writer clears a dead holder's lock by itself, so a person has to be told when it was one of ours.
+    Writers clear a dead holder's lock automatically, so this is how the user finds out that one of ours did.
     """
-    found = [one for one in tuple(_reclaimed) if thread in {0, one[0]}]
-    for one in found:
-        with suppress(ValueError):  # another thread has asked for it meanwhile
-            _reclaimed.remove(one)
-    return [holder for _, holder in found]
+    entries = [entry for entry in tuple(_reclaimed) if thread in {0, entry[0]}]
+    for entry in entries:
+        with suppress(ValueError):  # another thread removed it meanwhile
+            _reclaimed.remove(entry)
+    return [holder for _, holder in entries]
 
 
 def release(home: Home, held: Held) -> None:
-    """Remove the lock, and give the turn to the next thread.
+    """Remove the registry lock and release the thread mutex.
 
-    A lock that a person removed by hand, and another process took since, is not ours any more and stays. A removal
-    that fails is not told: the lock then names this process, whose next take, or whose death, clears it.
+    If the user removed our lock and another process has taken it since, it is left alone. A failed removal is not
+    reported: the lock still names this process, so our next acquire, or our death, lets it be cleared.
     """
     try:
         if still_held(home, held):
@@ -188,29 +190,29 @@ def release(home: Home, held: Held) -> None:
 
 
 def turn_is_taken() -> bool:
-    """Tell whether a thread of this process has the turn."""
+    """Return whether a thread of this process is holding, acquiring or clearing the registry lock."""
     return _turn.locked()
 
 
 def still_held(home: Home, held: Held) -> bool:
-    """Tell whether the lock is still the one that was taken; what cannot be read is taken to be.
+    """Return whether the lock file is still the one that we acquired. An unreadable file is assumed to be.
 
-    An inode is soon given to another file, so its time counts too; where they differ, the record decides.
+    Inodes are reused quickly, so the mtime is compared too. If either differs, the holder record decides.
     """
     try:
-        found = home.disk.stat(home.lock)
+        status = home.disk.stat(home.lock)
     except FileNotFoundError:
         return False
     except OSError:
         return True
-    if held.identity == (found.st_dev, found.st_ino, found.st_mtime_ns):
+    if held.identity == (status.st_dev, status.st_ino, status.st_mtime_ns):
         return True
-    at = read_afresh(home, home.lock)
-    return at.state is LockIs.UNREADABLE or at.record == held.record
+    content = read_afresh(home, home.lock)
+    return content.state is LockIs.UNREADABLE or content.record == held.record
 
 
 def clear(home: Home) -> Cleared | Free | NotCleared:
-    """Clear the lock of a holder that this box proves dead, by the reclaim path, at once and with no deadline."""
+    """Reclaim and remove the registry lock if this machine can prove its holder dead. No timeout applies."""
     if not _take_turn(home, home.clock.monotonic() + TURN_S):
         return NotCleared(
             f"NOT cleared: registry lock {home.lock} was not tried: another thread of this daemon held its turn "
@@ -223,7 +225,7 @@ def clear(home: Home) -> Cleared | Free | NotCleared:
 
 
 class _Waiter:
-    """One call's way to the lock: who it is, until when it may try."""
+    """The state of one call that acquires or reclaims the registry lock: our identity and the deadline."""
 
     def __init__(self, home: Home, deadline: float) -> None:
         self.home = home
@@ -232,7 +234,7 @@ class _Waiter:
         self.me = self.own.record
 
     def take(self) -> Held | NotTaken:
-        """Try until the lock is taken or the deadline is over."""
+        """Retry until the lock is acquired or the deadline passes."""
         blocked: Blocked | None = None
         while True:
             link = link_record(self.home, self.own, self.home.lock)
@@ -242,10 +244,10 @@ class _Waiter:
             reach("lock.failed")
             if blocked is None or not self._is_late():
                 if link.exists:
-                    got = self._reclaimed()
-                    if isinstance(got, Held):
-                        return got
-                    blocked = got
+                    result = self._reclaimed()
+                    if isinstance(result, Held):
+                        return result
+                    blocked = result
                 else:
                     blocked = Blocked(End.FAULT, link.fault)
                     if link.lasting:
@@ -258,12 +260,12 @@ class _Waiter:
         return self._not_taken(blocked)
 
     def _reclaimed(self) -> Held | Blocked:
-        """Run the reclaim step, and retake a lock that it removed at once, as part of the same try."""
-        done = self.reclaim()
-        if isinstance(done, Blocked):
-            return done
+        """Reclaim a dead holder's lock and, as part of the same attempt, acquire it immediately."""
+        result = self.reclaim()
+        if isinstance(result, Blocked):
+            return result
         reach("lock.removed")
-        _reclaimed.append((get_ident(), done.holder))
+        _reclaimed.append((get_ident(), result.holder))
         del _reclaimed[:-_RECLAIMED_KEPT]
         link = link_record(self.home, self.own, self.home.lock)
         if link.made:
@@ -274,142 +276,146 @@ class _Waiter:
         return Blocked(End.FAULT, link.fault)
 
     def reclaim(self) -> _Removed | Blocked:
-        """Remove the lock if its holder is proved dead, or is this process: one walk from marker to marker."""
-        at = read_afresh(self.home, self.home.lock)
-        holder = at.record
+        """Remove the lock if its holder is proved dead or is this process, after claiming the reclaim marker."""
+        content = read_afresh(self.home, self.home.lock)
+        holder = content.record
         if holder is None:
-            return stopped_by_lock(at)
-        own = is_own(holder, self.me)
-        if not own:
-            judged = judge(holder, self.me, self.home.procs.start_of)
-            if not judged.dead:
-                return Blocked(End.HELD, judged.why, holder, holder, judged.proof)
+            return stopped_by_lock(content)
+        is_ours = is_own(holder, self.me)
+        if not is_ours:
+            judgement = judge(holder, self.me, self.home.procs.start_of)
+            if not judgement.dead:
+                return Blocked(End.HELD, judgement.why, holder, holder, judgement.proof)
         reach("lock.judged")
-        walked = self._walk(holder, "a thread of this process left it" if own else "it is dead")
-        if isinstance(walked, Blocked):
-            return walked
+        chain = self._walk(holder, "a thread of this process left it" if is_ours else "it is dead")
+        if isinstance(chain, Blocked):
+            return chain
         reach("lock.marked")
         self.home.clock.sleep(SETTLE_S)
         reach("lock.settled")
-        at = read_afresh(self.home, self.home.lock)
-        if at.record == holder:
+        content = read_afresh(self.home, self.home.lock)
+        if content.record == holder:
             reach("lock.reread")
             try:
                 self.home.disk.unlink(self.home.lock)
             except FileNotFoundError:
-                pass  # a server may answer so to its own second try; a link replaces nothing, so going on is safe
+                pass  # NFS can report this for a retried unlink; continuing is safe, as a link replaces nothing
             except OSError as error:
-                why = f"{walked.dead}, but the lock could not be removed ({error_text(error)})"
+                why = f"{chain.dead}, but the lock could not be removed ({error_text(error)})"
                 return Blocked(End.HELD, why, holder, holder, None)
-        elif at.state is not LockIs.FREE:
-            return self._taken_meanwhile(at)
-        if walked.records == [self.me]:
-            # The only marker ever removed (RCL-06). It goes before the retake, since a holder that dies with a marker
-            # naming itself wedges the lock.
+        elif content.state is not LockIs.FREE:
+            return self._taken_meanwhile(content)
+        if chain.records == [self.me]:
+            # This is the only marker that is ever removed (RCL-06). Remove it before acquiring the lock again, since a
+            # holder that dies with a marker naming itself wedges the lock.
             unlink_quietly(self.home, marker_path(self.home, self.me))
-        if at.state is LockIs.FREE:
+        if content.state is LockIs.FREE:
             return Blocked(End.NOT_TAKEN, RELEASED)
         return _Removed(holder)
 
-    def _walk(self, holder: Record, dead: str) -> _Walked | Blocked:
-        """Take the marker of the dead holder, or of the dead reclaimer that took it, and so on.
+    def _walk(self, holder: Record, stale_reason: str) -> _Walked | Blocked:
+        """Create the reclaim marker for a dead holder, following the chain of any earlier reclaimers that also died.
 
-        A marker that names this process, left by an earlier try, is adopted: its authority is this process's own.
+        If an earlier attempt left a marker that names this process, that marker is reused.
         """
-        passed, vanished = [holder], 0
+        visited, vanished = [holder], 0
         while True:
-            marker = marker_path(self.home, passed[-1])
+            marker = marker_path(self.home, visited[-1])
             link = link_record(self.home, self.own, marker)
             if link.made:
-                return _Walked(passed, dead)
+                return _Walked(visited, stale_reason)
             if not link.exists:
-                return Blocked(End.HELD, f"{dead}, but its reclaim marker could not be taken ({link.fault})", holder)
-            at = read_afresh(self.home, marker)
-            if at.state is LockIs.FREE and vanished < VANISHED_TRIES:
-                vanished += 1  # its creator, which is alive, has removed it: the name is free again
+                return Blocked(
+                    End.HELD, f"{stale_reason}, but its reclaim marker could not be taken ({link.fault})", holder
+                )
+            content = read_afresh(self.home, marker)
+            if content.state is LockIs.FREE and vanished < VANISHED_TRIES:
+                vanished += 1  # its creator is alive and has removed it, so the name is free again
                 continue
-            if at.record is None:
-                return stopped_by_marker(at, marker, holder, dead)
-            if is_own(at.record, self.me):
-                return _Walked(passed, dead)
-            if at.record in passed:
-                named = at.record.line.rstrip("\n")
+            if content.record is None:
+                return stopped_by_marker(content, marker, holder, stale_reason)
+            if is_own(content.record, self.me):
+                return _Walked(visited, stale_reason)
+            if content.record in visited:
+                named = content.record.line.rstrip("\n")
                 why = f"its reclaim marker {marker} names {named}, which its reclaim chain already holds, so no reclaim"
                 return Blocked(End.UNPASSABLE, f"{why} can pass it", holder)
-            judged = judge(at.record, self.me, self.home.procs.start_of)
-            if not judged.dead:
-                who = f"{at.record.name} pid {at.record.pid}"
-                why = f"{dead}, but its reclaim by {who} did not finish: {judged.why}"
-                return Blocked(End.HELD, why, holder, at.record, judged.proof)
-            passed.append(at.record)
+            judgement = judge(content.record, self.me, self.home.procs.start_of)
+            if not judgement.dead:
+                who = f"{content.record.name} pid {content.record.pid}"
+                why = f"{stale_reason}, but its reclaim by {who} did not finish: {judgement.why}"
+                return Blocked(End.HELD, why, holder, content.record, judgement.proof)
+            visited.append(content.record)
             if self._is_late():
-                why = f"{dead}, but its reclaim chain was still being walked at the deadline"
-                return Blocked(End.HELD, why, holder, at.record, judged.proof)
+                why = f"{stale_reason}, but its reclaim chain was still being walked at the deadline"
+                return Blocked(End.HELD, why, holder, content.record, judgement.proof)
 
-    def _taken_meanwhile(self, at: Content) -> Blocked:
-        if at.record is None:
-            return stopped_by_lock(at)
-        return Blocked(End.HELD, "it took the lock during the reclaim", at.record, at.record, None)
+    def _taken_meanwhile(self, content: Content) -> Blocked:
+        if content.record is None:
+            return stopped_by_lock(content)
+        return Blocked(End.HELD, "it took the lock during the reclaim", content.record, content.record, None)
 
     def _is_late(self) -> bool:
         return self.home.clock.monotonic() >= self.deadline
 
     def _not_taken(self, blocked: Blocked) -> NotTaken:
-        """Say why the lock was not taken, from the last try and one more look: it may have changed hands since."""
+        """Build the failure result from the last attempt, rereading the lock in case its holder has changed."""
         home = self.home
         if blocked.end is End.FAULT:
             return NotTaken(f"registry lock {home.lock} was not taken: {blocked.why}")
-        at = read_afresh(home, home.lock)
+        content = read_afresh(home, home.lock)
         age = age_of_lock(home)
-        if at.state is LockIs.FREE or age is None:
+        if content.state is LockIs.FREE or age is None:
             return NotTaken(failed_line(home, blocked, None), blocked.holder)
-        if at.record is not None and at.record != blocked.holder:
-            blocked = Blocked(End.HELD, "it took the lock just then", at.record, at.record, None)
-        elif at.record is None and blocked.holder is not None:
-            blocked = stopped_by_lock(at)
+        if content.record is not None and content.record != blocked.holder:
+            blocked = Blocked(End.HELD, "it took the lock just then", content.record, content.record, None)
+        elif content.record is None and blocked.holder is not None:
+            blocked = stopped_by_lock(content)
         return NotTaken(failed_line(home, blocked, age), blocked.holder)
 
 
 class _Walked(NamedTuple):
-    """A walk that may act: its last marker names this process."""
+    """A chain of reclaim markers whose last marker names this process, which may therefore remove the lock."""
 
     records: list[Record]
-    """The holder, and each dead reclaimer that the walk passed."""
+    """The lock's holder, followed by each dead reclaimer in the chain."""
     dead: str
 
 
 def _take_turn(home: Home, deadline: float) -> bool:
     while not _turn.acquire(blocking=False):
-        left = deadline - home.clock.monotonic()
-        if left <= 0:
+        remaining = deadline - home.clock.monotonic()
+        if remaining <= 0:
             return False
-        home.clock.sleep(min(POLL_S, left))
+        home.clock.sleep(min(POLL_S, remaining))
     return True
 
 
 def _cleared(home: Home) -> Cleared | Free | NotCleared:
-    waiter = _Waiter(home, float("inf"))
-    until = home.clock.monotonic() + OVERTAKEN_S
+    acquirer = _Waiter(home, float("inf"))
+    deadline = home.clock.monotonic() + OVERTAKEN_S
     first = read_afresh(home, home.lock)
     if first.state is LockIs.FREE:
         return Free(f"registry lock {home.lock} is free")
     while True:
-        done = waiter.reclaim()
-        if isinstance(done, _Removed):
-            return Cleared(f"cleared registry lock {home.lock}, held by {done.holder.name} pid {done.holder.pid}")
-        another = done.proof is Proof.RUNNING and done.blocker != done.holder
-        if not another or home.clock.monotonic() >= until:
+        result = acquirer.reclaim()
+        if isinstance(result, _Removed):
+            return Cleared(f"cleared registry lock {home.lock}, held by {result.holder.name} pid {result.holder.pid}")
+        other_is_reclaiming = result.proof is Proof.RUNNING and result.blocker != result.holder
+        if not other_is_reclaiming or home.clock.monotonic() >= deadline:
             break
-        home.clock.sleep(POLL_S)  # another process is at it; it needs its second of settling too
-    released = done.end is End.NOT_TAKEN and done.why == RELEASED
-    if first.record is not None and (released or done.holder != first.record) and _was_reclaimed(home, first.record):
-        now = "" if released or not done.holder else f"; {done.holder.name} pid {done.holder.pid} holds it now"
-        return Cleared(f"registry lock {home.lock} was cleared by another writer{now}", by_another=True)
+        home.clock.sleep(POLL_S)  # let the other reclaimer finish its one-second wait
+    released = result.end is End.NOT_TAKEN and result.why == RELEASED
+    if first.record is not None and (released or result.holder != first.record) and _was_reclaimed(home, first.record):
+        holder_note = (
+            "" if released or not result.holder else f"; {result.holder.name} pid {result.holder.pid} holds it now"
+        )
+        return Cleared(f"registry lock {home.lock} was cleared by another writer{holder_note}", by_another=True)
     if released:
         return Free(f"registry lock {home.lock} is free")
-    return NotCleared(f"NOT cleared: registry lock {home.lock}: {done.why}. {clear_recovery(home, done)}")
+    return NotCleared(f"NOT cleared: registry lock {home.lock}: {result.why}. {clear_recovery(home, result)}")
 
 
 def _was_reclaimed(home: Home, record: Record) -> bool:
-    """Tell whether somebody proved this holder dead: its marker is kept for ever."""
+    """Return whether some process has proved this holder dead, which leaves a permanent reclaim marker."""
     return identity_of(home, marker_path(home, record)) is not None

@@ -1,10 +1,9 @@
-"""The registry's document: from bytes to values and back, an entry at a time.
+"""Parses and serializes the registry's JSON, one entry at a time.
 
 A readable registry is a single JSON document whose `agents` is an object (WRI-09). Whatever a writer does not touch is
-written back letter for letter: unknown keys, foreign entries, their order, numbers that no float holds, halves of
-surrogate pairs. So a writer can neither lose nor reword what another program put there, and pays only for the entry it
-changes. What is nested deeper than the daemon's own reader goes is unreadable here too, so whatever was read can be
-written again.
+written back verbatim: unknown keys, other programs' entries, their order, numbers that do not fit a float, and lone
+surrogates. So a writer cannot lose or alter another program's data, and pays only for the entry that it changes.
+Nesting deeper than the daemon's own reader allows is rejected here too, so anything that was read can be written again.
 """
 
 from __future__ import annotations
@@ -21,27 +20,26 @@ if TYPE_CHECKING:
     from typing import Any, NoReturn
 
 _INTEGER_DIGITS = 4300
-"""The longest integer that Python reads; jq and others know no limit."""
+"""The longest integer that Python parses. jq and others have no limit."""
 
 _START = re.compile(r"[ \t\n\r]*\{[ \t\n\r]*")
 _PLAIN_KEY = re.compile(r'"([^"\\\x00-\x1f]*)"[ \t\n\r]*:[ \t\n\r]*')
 _COLON = re.compile(r"[ \t\n\r]*:[ \t\n\r]*")
 _NEXT = re.compile(r"[ \t\n\r]*(?:(,)[ \t\n\r]*|\})")
 _BETWEEN = ",\n    "
-"""What stands between two entries that were written here."""
+"""The separator that this module writes between two entries."""
 _END = re.compile(r"[ \t\n\r]*\Z")
 _HALF = re.compile("[\ud800-\udfff]")
 
 
 class Number(float):
-    """A number that keeps how it was written, for what no float or int holds: `1e1000`, thirty decimals."""
+    """A JSON number that keeps its source text, so that values like `1e1000` are written back exactly."""
 
     __slots__ = ("literal",)
     literal: str
 
     @classmethod
     def read(cls, literal: str) -> Number:
-        """Return the number that a JSON literal names."""
         number = cls(literal)
         number.literal = literal
         return number
@@ -54,23 +52,23 @@ else:
 
 
 class Agents(_Entries):
-    """The entries of a registry by handle, each opened when it is asked for.
+    """The registry's entries by handle, each parsed on first access.
 
-    What is handed out may be changed in place and is written anew; the rest is written as it was read.
+    An entry that was accessed may be modified in place and is serialized again. The others are written back verbatim.
     """
 
     __slots__ = ("_members", "_opened", "_read")
 
-    def __init__(self, members: Mapping[str, str] | None = None, read: dict[str, Any] | None = None) -> None:
+    def __init__(self, members: Mapping[str, str] | None = None, parsed: dict[str, Any] | None = None) -> None:
         self._members: dict[str, str | None] = dict(members or {})
-        self._read = read or {}
+        self._read = parsed or {}
         self._opened: dict[str, Any] = {}
 
     def __getitem__(self, handle: str) -> Any:
         member = self._members[handle]
         if handle in self._opened:
             return self._opened[handle]
-        # An entry that was set has been found above: what has no text is always opened.
+        # An entry without source text was assigned, so it has already been returned above.
         value = self._read.pop(handle) if handle in self._read else _entry_of(member or "")
         self._opened[handle] = value
         return value
@@ -96,83 +94,83 @@ class Agents(_Entries):
         return f"Agents({dict(self)!r})"
 
     def as_read(self) -> dict[str, str]:
-        """Return the text of each entry that was read and not opened since, `"handle": {...}`, by handle."""
+        """Return the source text (`"handle": {...}`) of each entry that has not been accessed, by handle."""
         opened = self._opened
         return {name: text for name, text in self._members.items() if text is not None and name not in opened}
 
     def members(self) -> dict[str, str]:
-        """Return each entry as it is to be written, `"handle": {...}`, by handle."""
-        members: dict[str, Any] = self._members.copy()  # what has no text is opened, and gets it here
+        """Return the JSON text (`"handle": {...}`) to write for each entry, by handle."""
+        members: dict[str, Any] = self._members.copy()  # entries without source text get theirs below
         for handle, entry in self._opened.items():
             members[handle] = _member(handle, entry)
         return members
 
 
 class Registry(NamedTuple):
-    """A registry as it was read; what is changed in `document` is what `registry.replace` writes."""
+    """A parsed registry. `registry.update` writes back any changes made to `document`."""
 
     document: dict[str, Any]
-    """Every key of the document; `agents` is a mapping from handle to entry."""
+    """The top-level JSON object. `agents` maps each handle to its entry."""
 
     @property
     def agents(self) -> MutableMapping[str, Any]:
-        """The entries by handle, in the file's order; an entry that another program wrote may be no object."""
+        """The entries by handle, in file order. An entry written by another program may not be an object."""
         agents: MutableMapping[str, Any] = self.document["agents"]
         return agents
 
     @property
     def version(self) -> object:
-        """What the document says its protocol version is, whatever that may be; None when it says nothing."""
+        """The document's `protocol_version`, unvalidated, or None if it is absent."""
         return self.document.get("protocol_version")
 
     def as_read(self) -> dict[str, str]:
-        """Return the text of each entry that was read and not opened since: the same text is the same entry."""
+        """Return the source text of each entry that has not been accessed. Equal text means an unchanged entry."""
         agents = self.agents
         return agents.as_read() if isinstance(agents, Agents) else {}
 
     def entry(self, handle: str) -> dict[str, Any] | None:
-        """Return a handle's entry, or None when there is none or it is no object."""
-        found = self.agents.get(handle)
-        return found if isinstance(found, dict) else None
+        """Return a handle's entry, or None if it is missing or not a JSON object."""
+        value = self.agents.get(handle)
+        return value if isinstance(value, dict) else None
 
 
 class _Split(NamedTuple):
-    """A registry's bytes and where its parts are; none of it is ever changed."""
+    """A registry's bytes, split into the source text of each top-level value and each entry. Never modified."""
 
     data: bytes
     top: dict[str, str]
     plain: dict[str, Any]
-    """Those values of the top that nobody can change: numbers, texts, true, false and null."""
+    """The immutable top-level values: numbers, strings, true, false and null."""
     members: dict[str, str]
 
 
 _last = _Split(b"", {}, {}, {})
-"""The registry last read or written: the next read finds the same bytes more often than not."""
+"""The registry last read or written, cached because the next read usually finds the same bytes."""
 
 
 def parse(data: bytes) -> Registry | None:
     """Return the registry in `data`, or None unless it is a single JSON document whose `agents` is an object."""
-    global _last  # noqa: PLW0603  (one value, replaced whole; a thread sees the old or the new one)
-    known, values = _last, None
-    if known.data != data or not data:
+    global _last  # noqa: PLW0603  (replaced in one assignment, so it is thread-safe)
+    cached, values = _last, None
+    if cached.data != data or not data:
         try:
-            known, values = _split(data, known.members)
+            cached, values = _split(data, cached.members)
         except (ValueError, RecursionError):
             return None
-        _last = known
+        _last = cached
     document: dict[str, Any] = {}
-    for key, text in known.top.items():
+    for key, text in cached.top.items():
         if key == "agents":
-            document[key] = Agents(known.members, values)
+            document[key] = Agents(cached.members, values)
         else:
-            document[key] = known.plain[key] if key in known.plain else _DECODER.decode(text)
+            document[key] = cached.plain[key] if key in cached.plain else _DECODER.decode(text)
     return Registry(document)
 
 
 def data_of(registry: Registry) -> bytes:
-    """Return the bytes of a registry: one line for each key and each entry, closed by a newline.
+    """Serialize a registry with one line per top-level key and per entry, and a final newline.
 
-    Raises TypeError or ValueError for a document that is no registry: a writer's mistake, before anything is written.
+    Raises TypeError or ValueError if the document is not a valid registry, which is a bug in the caller.
     """
     global _last  # noqa: PLW0603  (as above)
     members: dict[str, str] = {}
@@ -199,15 +197,18 @@ def data_of(registry: Registry) -> bytes:
 
 
 def _split(data: bytes, known: Mapping[str, str]) -> tuple[_Split, dict[str, Any]]:
-    """Return the parts of a registry and the values of the entries that are not `known`; raises ValueError."""
+    """Split a registry into its parts, and also return the parsed values of the entries that are not in `known`.
+
+    Raises ValueError if `data` is not a valid registry.
+    """
     text = data.decode("utf-8", "strict")
     members: dict[str, str] = {}
     values: dict[str, Any] = {}
     top: dict[str, str] = {}
     others: dict[str, Any] = {}
-    at = _found(_START.match(text)).end()
-    while not text.startswith("}", at):
-        key, start = _key(text, at)
+    offset = _found(_START.match(text)).end()
+    while not text.startswith("}", offset):
+        key, start = _key(text, offset)
         agents = _START.match(text, start) if key == "agents" else None
         if agents:
             members, values, end = _members(text, agents.end(), known)
@@ -216,78 +217,78 @@ def _split(data: bytes, known: Mapping[str, str]) -> tuple[_Split, dict[str, Any
         top[key] = "" if agents else text[start:end]
         after = _found(_NEXT.match(text, end))
         if not after[1]:
-            at = after.end() - 1
+            offset = after.end() - 1
             break
-        at = after.end()
-        if text.startswith("}", at):
+        offset = after.end()
+        if text.startswith("}", offset):
             raise ValueError("a comma before the end")
-    if not text.startswith("}", at) or not _END.match(text, at + 1) or top.get("agents") != "":
+    if not text.startswith("}", offset) or not _END.match(text, offset + 1) or top.get("agents") != "":
         raise ValueError("not one document with an object .agents")
     return _Split(data, top, _plain(others), members), values
 
 
 def _plain(document: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the values of a document that can be handed out again and again, as nobody can change them."""
+    """Return the top-level values that are immutable and can therefore be shared between callers."""
     return {key: value for key, value in document.items() if isinstance(value, str | int | float | None)}
 
 
-def _members(text: str, at: int, known: Mapping[str, str]) -> tuple[dict[str, str], dict[str, Any], int]:
-    """Return the members of an object by key, as text and as values, and where it ends; `at` is past its brace.
+def _members(text: str, offset: int, known: Mapping[str, str]) -> tuple[dict[str, str], dict[str, Any], int]:
+    """Parse the JSON object whose members start at `offset`. Return their source text, their values and the end offset.
 
-    A member that stands letter for letter as it stood before is not parsed again, and its value is left out. That holds
-    for what ends in a sign of its own; a number could go on.
+    A member whose text is unchanged from `known` is not parsed again, and its value is omitted. This applies only to
+    values that end in a quote or bracket, since a number could have more digits.
     """
     members: dict[str, str] = {}
     values: dict[str, Any] = {}
-    if text.startswith("}", at):
-        return members, values, at + 1
-    before = iter(known.items())
-    guess, member = next(before, ("", ""))
+    if text.startswith("}", offset):
+        return members, values, offset + 1
+    previous = iter(known.items())
+    expected_key, member = next(previous, ("", ""))
     while True:
-        if member and member[-1] in '"}]' and text.startswith(member, at):
-            end = at + len(member)
-            members[guess] = member
+        if member and member[-1] in '"}]' and text.startswith(member, offset):
+            end = offset + len(member)
+            members[expected_key] = member
             if values:
-                values.pop(guess, None)
-            guess, member = next(before, ("", ""))
+                values.pop(expected_key, None)
+            expected_key, member = next(previous, ("", ""))
         else:
-            key, start = _key(text, at)
+            key, start = _key(text, offset)
             values[key], end = _value(text, start, DEPTH_LIMIT - 2)
-            members[key] = text[at:end]  # a key that stands twice: the last one counts, as for jq
-            if key == guess:
-                guess, member = next(before, ("", ""))
+            members[key] = text[offset:end]  # for a duplicate key the last one wins, as in jq
+            if key == expected_key:
+                expected_key, member = next(previous, ("", ""))
         if text.startswith(_BETWEEN, end):
-            at = end + len(_BETWEEN)
+            offset = end + len(_BETWEEN)
             continue
         after = _NEXT.match(text, end)
         if after is None:
             raise ValueError("the next member, or the end, was to come")
-        at = after.end()
+        offset = after.end()
         if not after[1]:
-            return members, values, at
+            return members, values, offset
 
 
-def _value(text: str, at: int, depth: int) -> tuple[Any, int]:
-    """Return the value at `at` and where it ends; raises ValueError for one that is nested deeper than `depth`."""
-    value, end = _DECODER.raw_decode(text, at)
-    if text.count("[", at, end) + text.count("{", at, end) > depth and is_deeper(value, depth):
+def _value(text: str, offset: int, depth: int) -> tuple[Any, int]:
+    """Parse the JSON value at `offset` and return it with its end. Raises ValueError if nested deeper than `depth`."""
+    value, end = _DECODER.raw_decode(text, offset)
+    if text.count("[", offset, end) + text.count("{", offset, end) > depth and is_deeper(value, depth):
         raise ValueError("nested too deep")
     return value, end
 
 
-def _key(text: str, at: int) -> tuple[str, int]:
-    """Return the key at `at` and where its value begins."""
-    plain = _PLAIN_KEY.match(text, at)
+def _key(text: str, offset: int) -> tuple[str, int]:
+    """Parse the JSON key at `offset` and return it with the offset of its value."""
+    plain = _PLAIN_KEY.match(text, offset)
     if plain:
         return plain[1], plain.end()
-    if not text.startswith('"', at):
+    if not text.startswith('"', offset):
         raise ValueError("a key was to come")
-    key, end = _DECODER.raw_decode(text, at)
+    key, end = _DECODER.raw_decode(text, offset)
     return key, _found(_COLON.match(text, end)).end()
 
 
 def _entry_of(member: str) -> Any:
-    """Return the value of a member as text, `"handle": {...}`."""
+    """Parse the value from an entry's source text, `"handle": {...}`."""
     return _DECODER.raw_decode(member, _key(member, 0)[1])[0]
 
 
@@ -302,7 +303,7 @@ def _member(handle: str, entry: Any) -> str:
 
 
 def _json(value: Any) -> str:
-    """Return a value as JSON on one line; raises TypeError or ValueError for what JSON cannot say."""
+    """Serialize a value as one line of JSON. Raises TypeError or ValueError if JSON cannot represent it."""
     if isinstance(value, str):
         return encode_basestring(value)
     if value is None or isinstance(value, bool):
@@ -312,22 +313,22 @@ def _json(value: Any) -> str:
     if isinstance(value, int):
         return int.__repr__(value)
     if isinstance(value, float):
-        if value - value != 0:  # an infinity, or no number at all
+        if value - value != 0:  # infinity or NaN
             raise ValueError("JSON has no such number")
         return float.__repr__(value)
     if isinstance(value, list | tuple):
-        return "[" + ", ".join([_json(one) for one in value]) + "]"
+        return "[" + ", ".join([_json(item) for item in value]) + "]"
     if isinstance(value, dict) and all(isinstance(key, str) for key in value):
-        return "{" + ", ".join([f"{encode_basestring(key)}: {_json(one)}" for key, one in value.items()]) + "}"
+        return "{" + ", ".join([f"{encode_basestring(key)}: {_json(item)}" for key, item in value.items()]) + "}"
     raise TypeError(f"JSON has no {type(value).__name__}")
 
 
 def _escaped(text: str) -> str:
-    """Return JSON text in which each half of a surrogate pair, which UTF-8 cannot hold, is written as its escape."""
+    """Escape the lone surrogates in JSON text, since UTF-8 cannot encode them."""
     try:
         text.encode()
     except UnicodeEncodeError:
-        return _HALF.sub(lambda half: f"\\u{ord(half[0]):04x}", text)
+        return _HALF.sub(lambda match: f"\\u{ord(match[0]):04x}", text)
     return text
 
 

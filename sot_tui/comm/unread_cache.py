@@ -1,7 +1,7 @@
-"""The last unread count of each large inbox, so that the next one reads only what was appended.
+"""Caches the unread count of each large inbox, so that the next count reads only the appended lines.
 
-An inbox only grows, or is cut back at its end (RT1-04, RT1-05). A tally therefore holds while the file, the cursor and
-the last bytes counted are the same. Tallies live in memory; without one, everything is counted again.
+An inbox only grows, or is truncated at its end (RT1-04, RT1-05). A cached count is therefore valid while the file, the
+cursor and the last bytes counted are the same. The cache is in memory only; on a miss, everything is counted again.
 """
 
 from __future__ import annotations
@@ -12,12 +12,12 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 TAIL_BYTES = 1 << 16
-"""Bytes before the end of a count that are compared. A smaller inbox gets no tally."""
+"""How many bytes before the end of a count are compared. Smaller inboxes are not cached."""
 _MOST = 4096
 
 
 class Tally(NamedTuple):
-    """A count of an inbox up to byte `end`; `total` to `newest` are as in `inbox.Count`."""
+    """An inbox's unread count up to byte `end`. The later fields are as in `inbox.UnreadCount`."""
 
     proof: tuple[object, ...] = ()
     end: int = 0
@@ -31,7 +31,7 @@ _kept: dict[str, Tally] = {}
 
 
 def proof(home: Home, descriptor: int, cursor: bytes, end: int) -> tuple[object, ...]:
-    """Return what has to stay the same for a count up to `end` to hold; nothing for a small inbox."""
+    """Return the values that must stay the same for a count up to byte `end` to be valid. Empty for a small inbox."""
     if end < TAIL_BYTES:
         return ()
     tail = home.disk.read_at(descriptor, TAIL_BYTES, end - TAIL_BYTES)
@@ -39,14 +39,14 @@ def proof(home: Home, descriptor: int, cursor: bytes, end: int) -> tuple[object,
 
 
 def last(home: Home, handle: str, descriptor: int, cursor: bytes) -> Tally:
-    """Return the last tally of an open inbox if it still holds, else an empty one."""
-    tally = _kept.get(home.inbox(handle), Tally())
-    return tally if tally.proof == proof(home, descriptor, cursor, tally.end) else Tally()
+    """Return the cached count of an open inbox if it is still valid, otherwise an empty one."""
+    count = _kept.get(home.inbox(handle), Tally())
+    return count if count.proof == proof(home, descriptor, cursor, count.end) else Tally()
 
 
-def keep(home: Home, handle: str, tally: Tally) -> None:
-    """Remember a tally that has a proof."""
+def keep(home: Home, handle: str, count: Tally) -> None:
+    """Cache a count, unless it has no fingerprint."""
     if len(_kept) >= _MOST:
         _kept.clear()
-    if tally.proof:
-        _kept[home.inbox(handle)] = tally
+    if count.proof:
+        _kept[home.inbox(handle)] = count
