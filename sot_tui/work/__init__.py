@@ -1,1 +1,1 @@
-"""What is asked of git: worktrees."""
+"""Git operations: worktrees, changes, reviews, merges and pull requests."""

@@ -1,8 +1,8 @@
-"""What has changed in a checkout (decision 0049).
+"""Lists the changed files of a checkout without writing to its repository (decision 0049).
 
-The files as they are now become a git tree, by way of a small index and an object folder of our own. Every
-comparison is then one of two trees. Nothing is written to the repository and none of its locks is taken, which rules
-out `git diff`: it rewrites the index in spite of GIT_OPTIONAL_LOCKS=0.
+The working files are saved as a git tree, using a small temporary index and our own object folder. Every comparison is
+then between two trees. None of the repository's locks is taken, which rules out `git diff`: it rewrites the index in
+spite of GIT_OPTIONAL_LOCKS=0.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 BOUND_S = 20.0
-"""Seconds for one reading."""
+"""The time limit for one `read_changes` call."""
 FILE_BYTES, ALL_BYTES, MOST_FILES = 10 << 20, 100 << 20, 3000
-"""How much uncommitted work is read. What lies beyond is listed without its lines."""
+"""Limits on how much uncommitted work is read. Files beyond them are listed without their lines."""
 NOWHERE = checkout.Checkout("", "", "", "", "", "", ())
 _STATUS = {"A": "added", "D": "deleted", "R": "renamed", "?": "added"}
 _KINDS = {"160000": "submodule", "120000": "link"}
@@ -31,203 +31,220 @@ _WATCHED = ("HEAD", "index", "logs/HEAD", "rebase-merge", "rebase-apply", "MERGE
 
 
 class File(NamedTuple):
-    """One changed file."""
+    """One changed file in a checkout."""
 
     path: str
     status: str
     note: str = ""
-    """What it is, if not plain text."""
+    """A label for anything but a plain text change, such as `binary` or `submodule`."""
     added: int | None = None
     removed: int | None = None
     old_path: str = ""
     blobs: tuple[str, str] = ("", "")
-    """Git's ids of its content before and after; zeros where there is none."""
+    """Git's ids of the content before and after. All zeros if the file does not exist on that side."""
 
 
 class Facts(NamedTuple):
-    """One reading of a folder. None is what is not known."""
+    """A snapshot of a folder's git state: its branch, its base and its changed files. None means unknown."""
 
     at: float
     notes: tuple[str, ...] = ()
     where: checkout.Checkout = NOWHERE
     base: str = ""
-    """The checkout's base, else the branch's upstream."""
+    """The checkout's base branch, or else the branch's upstream."""
     ahead: int | None = None
     behind: int | None = None
     clean: bool | None = None
     files: tuple[File, ...] | None = None
-    """What differs between `fork` and `tree`, and `unread`."""
+    """The files that differ between `fork` and `tree`, plus `omitted`."""
     fork: str = ""
-    """The last commit that it shares with its base; without one, its head."""
+    """The merge base with `base`, or the head if there is no base."""
     tree: str = ""
     unread: tuple[File, ...] = ()
-    """Uncommitted changes that `tree` does not hold."""
+    """Uncommitted changes that are not in `tree`."""
     stamps: tuple[tuple[str, object], ...] = ()
-    """Files of git as they were before the reading."""
+    """The paths and fingerprints of files in `.git`, taken before the snapshot."""
     status: bytes = b""
     took: float = 0.0
-    """What `git status` said, and in how many seconds."""
+    """The output of `git status`, and how many seconds it took."""
 
     def is_outdated(self) -> bool:
-        """Tell whether `.git` has changed since, without running git."""
-        return any(_stamp(path) != was for path, was in self.stamps)
+        """Return whether `.git` has changed since this snapshot, without running git."""
+        return any(_stamp(path) != previous for path, previous in self.stamps)
 
 
 def totals(files: tuple[File, ...]) -> tuple[int, int]:
-    """Return the lines added and removed."""
-    return sum(one.added or 0 for one in files), sum(one.removed or 0 for one in files)
+    """Return the total numbers of lines added and removed."""
+    return sum(file.added or 0 for file in files), sum(file.removed or 0 for file in files)
 
 
-def read(folder: str, bound: float = BOUND_S, store: str = "", last: Facts | None = None) -> Facts:
-    """Read a folder. The new tree is kept if a `store` is named; with `last`, only the files changed then are read."""
+def read(folder: str, timeout: float = BOUND_S, store: str = "", last: Facts | None = None) -> Facts:
+    """Take a snapshot of a folder's git state and changed files.
+
+    The new tree's objects are kept in the folder `store`, if given. With a `last` snapshot that is not outdated, only
+    the files that were changed at that time are read again.
+    """
     import tempfile  # noqa: PLC0415  (slow to import)
 
-    look, facts = Look(folder, bound), Facts(time.time())
+    reader, snapshot = Look(folder, timeout), Facts(time.time())
     try:
         if last and last.tree and not last.is_outdated():
-            facts = last._replace(files=None, tree="")
-            look.folder = facts.where.top
+            snapshot = last._replace(files=None, tree="")
+            reader.folder = snapshot.where.top
         else:
-            where = checkout.of(folder, look)
-            look.folder = where.top
-            facts = facts._replace(where=where, notes=where.notes, base=where.base, stamps=_stamps(where))
-            facts = _with_base(look, facts)
-            began = time.monotonic()
-            status = look.ask("status", "--porcelain=2", "-z", "-uall", "--no-renames", "--ignore-submodules=none")
-            facts = facts._replace(clean=not status, status=status, took=time.monotonic() - began)
+            work_tree = checkout.of(folder, reader)
+            reader.folder = work_tree.top
+            snapshot = snapshot._replace(
+                where=work_tree, notes=work_tree.notes, base=work_tree.base, stamps=_stamps(work_tree)
+            )
+            snapshot = _with_base(reader, snapshot)
+            started = time.monotonic()
+            status = reader.ask("status", "--porcelain=2", "-z", "-uall", "--no-renames", "--ignore-submodules=none")
+            snapshot = snapshot._replace(clean=not status, status=status, took=time.monotonic() - started)
         with tempfile.TemporaryDirectory(prefix="sot-changes-", ignore_cleanup_errors=True) as scratch:
-            use_store(look, facts.where, store or scratch)
-            tree, unread = _snapshot(look, facts, f"{scratch}/index")
-            return facts._replace(files=between(look, facts.fork, tree, unread), tree=tree, unread=unread)
+            use_store(reader, snapshot.where, store or scratch)
+            tree, omitted = _snapshot(reader, snapshot, f"{scratch}/index")
+            return snapshot._replace(files=between(reader, snapshot.fork, tree, omitted), tree=tree, unread=omitted)
     except Refused as refused:
         watched = [f"{folder}/.git"] * (refused.sentence == checkout.NO_REPOSITORY)
-        return Facts(facts.at, (refused.sentence,), stamps=tuple((path, _stamp(path)) for path in watched))
-    except (Unreadable, OSError) as fault:
-        return facts._replace(notes=(*facts.notes, f"changes not known: {told_by(fault)}"))
+        return Facts(snapshot.at, (refused.sentence,), stamps=tuple((path, _stamp(path)) for path in watched))
+    except (Unreadable, OSError) as error:
+        return snapshot._replace(notes=(*snapshot.notes, f"changes not known: {told_by(error)}"))
 
 
-def use_store(look: Look, where: checkout.Checkout, store: str, *others: str) -> None:
-    """Have git write objects to `store`, and find them there, in the repository and in other stores."""
-    escaped = (path.replace("\\", "\\\\").replace('"', '\\"') for path in (f"{where.common}/objects", *others))
-    look.environ["GIT_ALTERNATE_OBJECT_DIRECTORIES"] = ":".join(f'"{path}"' for path in escaped)
-    look.environ["GIT_OBJECT_DIRECTORY"] = store
+def use_store(reader: Look, work_tree: checkout.Checkout, store: str, *others: str) -> None:
+    """Make git write objects to `store`, and look for them there, in the repository and in `others`."""
+    escaped = (path.replace("\\", "\\\\").replace('"', '\\"') for path in (f"{work_tree.common}/objects", *others))
+    reader.environ["GIT_ALTERNATE_OBJECT_DIRECTORIES"] = ":".join(f'"{path}"' for path in escaped)
+    reader.environ["GIT_OBJECT_DIRECTORY"] = store
 
 
 def _stamp(path: str) -> object:
     try:
-        found = os.stat(path)
+        status = os.stat(path)
     except OSError:
         return None
-    return found.st_ino, found.st_mtime_ns, found.st_size
+    return status.st_ino, status.st_mtime_ns, status.st_size
 
 
-def _stamps(where: checkout.Checkout) -> tuple[tuple[str, object], ...]:
-    refs = (f"heads/{where.branch}", f"heads/{where.base}" if where.base else f"remotes/origin/{where.branch}")
-    paths = [f"{where.git_folder}/{name}" for name in _WATCHED]
-    paths += [f"{where.common}/{name}" for name in ("packed-refs", "reftable", *(f"refs/{ref}" for ref in refs))]
+def _stamps(work_tree: checkout.Checkout) -> tuple[tuple[str, object], ...]:
+    refs = (
+        f"heads/{work_tree.branch}",
+        f"heads/{work_tree.base}" if work_tree.base else f"remotes/origin/{work_tree.branch}",
+    )
+    paths = [f"{work_tree.git_folder}/{name}" for name in _WATCHED]
+    paths += [f"{work_tree.common}/{name}" for name in ("packed-refs", "reftable", *(f"refs/{ref}" for ref in refs))]
     return tuple((path, _stamp(path)) for path in paths)
 
 
-def _with_base(look: Look, facts: Facts) -> Facts:
-    where = facts.where
-    if look.line("rev-parse", "-q", "--verify", "HEAD") != where.head:  # it moved before the stamps were taken
-        facts = facts._replace(stamps=((where.git_folder, "moved"),))
-    if not where.head:
-        return facts._replace(fork=look.line("hash-object", "-t", "tree", "--stdin"))
-    ref = where.base and f"refs/heads/{where.base}"
-    if not ref and where.branch:
-        ref = look.line("for-each-ref", "--format=%(upstream)", f"refs/heads/{where.branch}")
-        ref = ref if ref.startswith("refs/") and look.line("rev-parse", "-q", "--verify", ref) else ""
+def _with_base(reader: Look, snapshot: Facts) -> Facts:
+    work_tree = snapshot.where
+    if reader.line("rev-parse", "-q", "--verify", "HEAD") != work_tree.head:
+        # HEAD moved before the fingerprints were taken.
+        snapshot = snapshot._replace(stamps=((work_tree.git_folder, "moved"),))
+    if not work_tree.head:
+        return snapshot._replace(fork=reader.line("hash-object", "-t", "tree", "--stdin"))
+    ref = work_tree.base and f"refs/heads/{work_tree.base}"
+    if not ref and work_tree.branch:
+        ref = reader.line("for-each-ref", "--format=%(upstream)", f"refs/heads/{work_tree.branch}")
+        ref = ref if ref.startswith("refs/") and reader.line("rev-parse", "-q", "--verify", ref) else ""
     if not ref:
-        return facts._replace(fork=where.head)
-    notes = tuple(note for note in facts.notes if note != checkout.NO_BASE)
-    facts = facts._replace(base=ref.split("/", 2)[-1], notes=notes, fork=look.line("merge-base", ref, where.head))
-    if not facts.fork:
-        return facts._replace(fork=where.head, notes=(*notes, "no common history"))
-    behind, ahead = look.line("rev-list", "--left-right", "--count", f"{ref}...{where.head}", "--").split()
-    if int(ahead) and int(behind) and (earlier := dry_run.squashed(look.line, ref, where.head)):
-        ahead = look.line("rev-list", "--count", where.head, "--not", ref, *earlier, "--")
-        facts = facts._replace(fork=look.line("merge-base", where.head, ref, *earlier), notes=(*notes, "squashed"))
-    return facts._replace(ahead=int(ahead), behind=int(behind))
+        return snapshot._replace(fork=work_tree.head)
+    notes = tuple(note for note in snapshot.notes if note != checkout.NO_BASE)
+    snapshot = snapshot._replace(
+        base=ref.split("/", 2)[-1], notes=notes, fork=reader.line("merge-base", ref, work_tree.head)
+    )
+    if not snapshot.fork:
+        return snapshot._replace(fork=work_tree.head, notes=(*notes, "no common history"))
+    behind, ahead = reader.line("rev-list", "--left-right", "--count", f"{ref}...{work_tree.head}", "--").split()
+    if int(ahead) and int(behind) and (earlier := dry_run.squashed(reader.line, ref, work_tree.head)):
+        ahead = reader.line("rev-list", "--count", work_tree.head, "--not", ref, *earlier, "--")
+        snapshot = snapshot._replace(
+            fork=reader.line("merge-base", work_tree.head, ref, *earlier), notes=(*notes, "squashed")
+        )
+    return snapshot._replace(ahead=int(ahead), behind=int(behind))
 
 
-def _snapshot(look: Look, facts: Facts, index: str) -> tuple[str, tuple[File, ...]]:
-    """Return the tree of the files as they are, and the changes that it leaves out."""
-    head = facts.where.head or facts.fork
-    if facts.clean:
+def _snapshot(reader: Look, snapshot: Facts, index: str) -> tuple[str, tuple[File, ...]]:
+    """Write the working files as a git tree. Return its id and the changes that it omits."""
+    head = snapshot.where.head or snapshot.fork
+    if snapshot.clean:
         return head, ()
-    look.environ["GIT_INDEX_FILE"] = index
-    entries = list(_entries(facts.status))
-    gone, there, unread = _sorted_out(facts.where.top, entries)
-    # What is staged also tells git how to read a file's mode and line ends.
-    if known := [f"{staged}\t{path}" for _, staged, path in entries if staged and path not in gone]:
-        look.ask("update-index", "-z", "--index-info", feed=git.joined(known))
-    look.ask("update-index", "--add", "--remove", "--replace", "-z", "--stdin", feed=git.joined(there))
-    files = {path: "" for sign, _, path in entries if sign != "?"}
-    for line in look.line("ls-files", "--stage", "-z").split("\0")[:-1]:
+    reader.environ["GIT_INDEX_FILE"] = index
+    entries = list(_entries(snapshot.status))
+    removed, to_add, omitted = _sorted_out(snapshot.where.top, entries)
+    # The staged entries also tell git how to treat each file's mode and line endings.
+    if staged_entries := [f"{staged}\t{path}" for _, staged, path in entries if staged and path not in removed]:
+        reader.ask("update-index", "-z", "--index-info", feed=git.joined(staged_entries))
+    reader.ask("update-index", "--add", "--remove", "--replace", "-z", "--stdin", feed=git.joined(to_add))
+    files = {path: "" for code, _, path in entries if code != "?"}
+    for line in reader.line("ls-files", "--stage", "-z").split("\0")[:-1]:
         mode, blob, _ = line.split(" ", 2)
         files[line.partition("\t")[2]] = f"{mode} {'commit' if mode == '160000' else 'blob'} {blob}"
-    return tree_edits.graft(look, head, files), tuple(unread)
+    return tree_edits.graft(reader, head, files), tuple(omitted)
 
 
 def _entries(status: bytes) -> Iterator[tuple[str, str, str]]:
-    """Yield how each file differs from the index (`U` for a conflict), its `MODE ID` there if any, and its path."""
+    """Parse `git status --porcelain=2 -z`.
+
+    Yields each file's status against the index (`U` for a conflict), its staged `MODE ID` if any, and its path.
+    """
     for line in os.fsdecode(status).split("\0")[:-1]:
         if line[0] == "?":
             yield "?", "", line[2:].removesuffix("/")
         else:
-            said = line.split(" ", 10 if line[0] == "u" else 8)
-            sign, blob = ("U", said[8]) if line[0] == "u" else (said[1][1], said[7])
-            yield sign, f"{said[4]} {blob}" if int(said[4]) else "", said[-1]
+            fields = line.split(" ", 10 if line[0] == "u" else 8)
+            code, blob = ("U", fields[8]) if line[0] == "u" else (fields[1][1], fields[7])
+            yield code, f"{fields[4]} {blob}" if int(fields[4]) else "", fields[-1]
 
 
 def _sorted_out(top: str, entries: list[tuple[str, str, str]]) -> tuple[set[str], list[str], list[File]]:
-    """Return the paths to take out of the index, those to read into it, and the files that are only named."""
-    gone: set[str] = set()
-    there: list[str] = []
-    unread, room = [], ALL_BYTES
-    for sign, _, path in entries:
-        whole, note = f"{top}/{path}", ""
-        if sign == ".":
+    """Split status entries into paths to remove from the index, paths to add, and files that are only listed."""
+    removed: set[str] = set()
+    to_add: list[str] = []
+    omitted, bytes_left = [], ALL_BYTES
+    for code, _, path in entries:
+        full_path, note = f"{top}/{path}", ""
+        if code == ".":
             continue
         try:
-            found = os.lstat(whole)
+            status = os.lstat(full_path)
         except (FileNotFoundError, NotADirectoryError):
-            found = None
-        if found is None or sign == "D":
-            gone.add(path)
+            status = None
+        if status is None or code == "D":
+            removed.add(path)
             continue
-        if stat.S_ISDIR(found.st_mode):
-            note = "repository" if sign == "?" else "submodule"
-        elif found.st_size > min(FILE_BYTES, room) or len(there) >= MOST_FILES:
-            note = "too large" if found.st_size > FILE_BYTES else "not read"
-        elif not stat.S_ISLNK(found.st_mode) and not (stat.S_ISREG(found.st_mode) and os.access(whole, os.R_OK)):
+        if stat.S_ISDIR(status.st_mode):
+            note = "repository" if code == "?" else "submodule"
+        elif status.st_size > min(FILE_BYTES, bytes_left) or len(to_add) >= MOST_FILES:
+            note = "too large" if status.st_size > FILE_BYTES else "not read"
+        elif not stat.S_ISLNK(status.st_mode) and not (stat.S_ISREG(status.st_mode) and os.access(full_path, os.R_OK)):
             note = "unreadable"
         if note:
-            unread.append(File(path, _STATUS.get(sign, "modified"), note))
-        if sign == "U" or note in {"", "submodule"}:
-            there.append(path)
-            room -= found.st_size
-    return gone, there, unread
+            omitted.append(File(path, _STATUS.get(code, "modified"), note))
+        if code == "U" or note in {"", "submodule"}:
+            to_add.append(path)
+            bytes_left -= status.st_size
+    return removed, to_add, omitted
 
 
-def between(look: Look, old: str, new: str, unread: tuple[File, ...] = ()) -> tuple[File, ...]:
-    """Return the files that differ between two trees, folder by folder."""
-    said = look.ask("diff-tree", "-r", "-M", "-z", "--raw", "--numstat", "--ignore-submodules=none", old, new, "--")
-    fields, files = iter(os.fsdecode(said).split("\0")[:-1]), {}
+def between(reader: Look, old: str, new: str, omitted: tuple[File, ...] = ()) -> tuple[File, ...]:
+    """Return the files that differ between two git trees, sorted by folder."""
+    output = reader.ask("diff-tree", "-r", "-M", "-z", "--raw", "--numstat", "--ignore-submodules=none", old, new, "--")
+    fields, files = iter(os.fsdecode(output).split("\0")[:-1]), {}
     for field in fields:
         if field.startswith(":"):
-            was, mode, before, after, sign = field[1:].split()
-            old_path, path = next(fields) if sign[0] == "R" else "", next(fields)
-            note = _KINDS.get(was if sign == "D" else mode, "")
-            if {was, mode} == {"100644", "100755"}:
+            old_mode, mode, before, after, code = field[1:].split()
+            old_path, path = next(fields) if code[0] == "R" else "", next(fields)
+            note = _KINDS.get(old_mode if code == "D" else mode, "")
+            if {old_mode, mode} == {"100644", "100755"}:
                 note = "mode +x" if mode == "100755" else "mode -x"
-            files[path] = File(path, _STATUS.get(sign[0], "modified"), note, None, None, old_path, (before, after))
+            files[path] = File(path, _STATUS.get(code[0], "modified"), note, None, None, old_path, (before, after))
             continue
         added, removed, path = field.split("\t", 2)
-        one = files[path or (next(fields), next(fields))[1]]
-        files[one.path] = (
-            one._replace(note="binary") if added == "-" else one._replace(added=int(added), removed=int(removed))
+        file = files[path or (next(fields), next(fields))[1]]
+        files[file.path] = (
+            file._replace(note="binary") if added == "-" else file._replace(added=int(added), removed=int(removed))
         )
-    files |= {one.path: one for one in unread if one.note != "submodule" or one.path not in files}
-    return tuple(sorted(files.values(), key=lambda one: os.path.split(one.path)))
+    files |= {file.path: file for file in omitted if file.note != "submodule" or file.path not in files}
+    return tuple(sorted(files.values(), key=lambda file: os.path.split(file.path)))

@@ -1,8 +1,8 @@
-"""The checkout that a folder lies in: its top folder, its branch and its base (decision 0049).
+"""Finds the git checkout that contains a folder: its top folder, branch and base branch (decision 0049).
 
-The base is the branch that `worktree-new` noted. Without a note, a linked worktree has the branch of the main one, as
-in `worktree-status`, and the main one has the repository's default branch. A base that does not exist is no base.
-Nothing here depends on the number of files.
+The base is the branch that `worktree-new` recorded. Otherwise a linked worktree uses the main worktree's branch, as in
+`worktree-status`, and the main worktree uses the repository's default branch. A base that does not exist is ignored.
+The cost does not depend on the number of files.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _HEADS, _ORIGIN = "refs/heads/", "refs/remotes/origin/"
 
 
 class Checkout(NamedTuple):
-    """One work tree of a repository."""
+    """One working tree of a git repository, with its branch and base branch."""
 
     top: str
     git_folder: str
@@ -30,55 +30,61 @@ class Checkout(NamedTuple):
     head: str
     """Empty before the first commit."""
     base: str
-    """A local branch; empty when there is none to compare with."""
+    """The local branch to compare with. Empty if there is none."""
     notes: tuple[str, ...]
-    """What is unusual about it, each in a word or two."""
+    """Short labels for anything unusual, such as `detached` or `shallow`."""
 
 
-def of(folder: str, look: Look | None = None) -> Checkout:
-    """Return the checkout around a folder; raises Refused where there is none, Unreadable where git does not say."""
+def of(folder: str, reader: Look | None = None) -> Checkout:
+    """Return the git checkout that contains `folder`. Raises Refused if there is none, and Unreadable if git fails."""
     if not os.path.isabs(folder) or not os.path.isdir(folder):
         raise Refused(NO_FOLDER)
-    asked = ("--show-toplevel", "--absolute-git-dir", "--git-common-dir")
-    look = look or Look(folder)
+    options = ("--show-toplevel", "--absolute-git-dir", "--git-common-dir")
+    reader = reader or Look(folder)
     try:
-        paths = look.line("rev-parse", *asked).split("\n")
-    except Unreadable as fault:
-        if "not a git repository" in fault.sentence or "in a work tree" in fault.sentence:
+        paths = reader.line("rev-parse", *options).split("\n")
+    except Unreadable as failure:
+        if "not a git repository" in failure.sentence or "in a work tree" in failure.sentence:
             raise Refused(NO_REPOSITORY) from None
         raise
-    top, own, common = paths if len(paths) == len(asked) else (look.line("rev-parse", one) for one in asked)
+    top, git_folder, common = (
+        paths if len(paths) == len(options) else (reader.line("rev-parse", option) for option in options)
+    )
     common = os.path.realpath(os.path.join(folder, common))
     try:
-        names = os.listdir(own)
-        mark = None
+        names = os.listdir(git_folder)
+        origin = None
         if worktrees.MARK in names:
-            with open(f"{own}/{worktrees.MARK}", encoding="utf-8", errors="replace") as file:
-                mark = worktrees.mark_in(file.read())
+            with open(f"{git_folder}/{worktrees.MARK}", encoding="utf-8", errors="replace") as file:
+                origin = worktrees.mark_in(file.read())
     except OSError as error:
-        raise Unreadable(f"{own}: {error.strerror}") from error
-    branch, head = _branch(look, own), look.line("rev-parse", "-q", "--verify", "HEAD")
-    base = _base(look, (mark.base if mark else "") or (_branch(look, common) if own != common else ""))
-    base, busy = "" if base == branch else base, worktrees.busy_with(names)
-    nested = own == common and look.line("rev-parse", "--show-superproject-working-tree")
+        raise Unreadable(f"{git_folder}: {error.strerror}") from error
+    branch, head = _branch(reader, git_folder), reader.line("rev-parse", "-q", "--verify", "HEAD")
+    base = _base(reader, (origin.base if origin else "") or (_branch(reader, common) if git_folder != common else ""))
+    base, operation = "" if base == branch else base, worktrees.busy_with(names)
+    superproject = git_folder == common and reader.line("rev-parse", "--show-superproject-working-tree")
     notes = {
-        f"{busy.removeprefix('a ')} under way": busy,
-        "detached": not branch and not busy,
+        f"{operation.removeprefix('a ')} under way": operation,
+        "detached": not branch and not operation,
         "no commits": not head,
-        "submodule": nested,
+        "submodule": superproject,
         "shallow": os.path.exists(f"{common}/shallow"),
         NO_BASE: not base,
     }
-    return Checkout(top, own, common, branch, head, base, tuple(word for word, holds in notes.items() if holds))
+    return Checkout(
+        top, git_folder, common, branch, head, base, tuple(label for label, applies in notes.items() if applies)
+    )
 
 
-def _branch(look: Look, git_folder: str) -> str:
-    return look.line(f"--git-dir={git_folder}", "symbolic-ref", "-q", "HEAD").removeprefix(_HEADS)
+def _branch(reader: Look, git_folder: str) -> str:
+    return reader.line(f"--git-dir={git_folder}", "symbolic-ref", "-q", "HEAD").removeprefix(_HEADS)
 
 
-def _base(look: Look, noted: str) -> str:
-    """Return the noted branch, else origin's default branch, else `main` or `master` if only one of them exists."""
-    noted = noted or look.line("symbolic-ref", "-q", f"{_ORIGIN}HEAD").removeprefix(_ORIGIN)
-    wanted = [_HEADS + name for name in ((noted,) if noted else ("main", "master"))]
-    found = [ref for ref in look.line("for-each-ref", "--format=%(refname)", *wanted).split("\n") if ref in wanted]
-    return found[0].removeprefix(_HEADS) if len(found) == 1 else ""
+def _base(reader: Look, recorded: str) -> str:
+    """Return the recorded base branch, else origin's default, else `main` or `master` if exactly one of them exists."""
+    recorded = recorded or reader.line("symbolic-ref", "-q", f"{_ORIGIN}HEAD").removeprefix(_ORIGIN)
+    candidates = [_HEADS + name for name in ((recorded,) if recorded else ("main", "master"))]
+    existing = [
+        ref for ref in reader.line("for-each-ref", "--format=%(refname)", *candidates).split("\n") if ref in candidates
+    ]
+    return existing[0].removeprefix(_HEADS) if len(existing) == 1 else ""

@@ -1,6 +1,6 @@
-"""GitHub's `gh`, run with a time limit and without prompts.
+"""Runs GitHub's `gh` with a timeout and without prompts.
 
-A `gh` that is missing, signed out, offline, rate-limited or slow is a value with a few plain words, never an exception.
+If `gh` is missing, signed out, offline, rate-limited or slow, the result has a short message. Nothing is raised.
 """
 
 from __future__ import annotations
@@ -11,14 +11,13 @@ from sot_tui.work import timed_process
 from sot_tui.work.git import Ran
 
 ASK_S = 20
-"""Seconds for one question."""
 MISSING = "gh is not installed"
 SIGNED_OUT = "gh is not signed in (run: gh auth login)"
 OFFLINE = "GitHub cannot be reached"
 LIMITED = "GitHub's rate limit is used up"
 
 _NEEDS_LOGIN = 4
-"""An exit code of gh."""
+"""The exit code of gh when it is not signed in."""
 _SIGNS = {
     LIMITED: ("rate limit", "http 429"),
     OFFLINE: ("error connecting to", "dial tcp", "no such host", "network is unreachable", "handshake timeout"),
@@ -28,20 +27,20 @@ _QUIET = {"GH_PROMPT_DISABLED": "1", "GH_NO_UPDATE_NOTIFIER": "1", "GIT_TERMINAL
 
 
 def installed() -> bool:
-    """Tell whether `gh` is on the PATH."""
+    """Return whether `gh` is on the PATH."""
     return any(os.access(os.path.join(folder, "gh"), os.X_OK) for folder in os.get_exec_path())
 
 
-def run(folder: str, *words: str, bound: float = ASK_S) -> Ran:
-    """Run gh in a folder. `why` is one of the sentences above where one fits, else gh's own first line."""
+def run(folder: str, *args: str, bound: float = ASK_S) -> Ran:
+    """Run gh in `folder`. The result's `error` is one of the messages above, or else the first line of gh's stderr."""
     if not installed():
         return Ran(ok=False, out=b"", why=MISSING)
     try:
-        code, out, said = timed_process.run(["gh", *words], folder, _QUIET, bound, b"")
+        code, out, stderr = timed_process.run(["gh", *args], folder, _QUIET, bound, b"")
     except TimeoutError:
         return Ran(ok=False, out=b"", why=f"GitHub gave no answer within {bound:g} s")
     except OSError as error:
         return Ran(ok=False, out=b"", why=f"gh could not be run: {error.strerror}")
-    known = (why for why, signs in _SIGNS.items() if any(sign in said.lower() for sign in signs))
-    why = SIGNED_OUT if code == _NEEDS_LOGIN else next(known, said.partition("\n")[0])
-    return Ran(ok=code == 0, out=out, why=why or f"gh ended with {code}")
+    known = (reason for reason, phrases in _SIGNS.items() if any(phrase in stderr.lower() for phrase in phrases))
+    reason = SIGNED_OUT if code == _NEEDS_LOGIN else next(known, stderr.partition("\n")[0])
+    return Ran(ok=code == 0, out=out, why=reason or f"gh ended with {code}")

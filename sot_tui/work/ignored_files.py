@@ -1,7 +1,7 @@
-"""The ignored files of a worktree: which are brought along, and which keep it from being removed.
+"""Copies git-ignored files into a new worktree, and finds those that block a worktree's removal.
 
-`.worktreeinclude` names what is copied into a new worktree. An unchanged copy can go with it, and so can a folder
-that the project's settings name. Any other ignored file, and anything unreadable, keeps it.
+`.worktreeinclude` lists what is copied. An unchanged copy may be deleted with the worktree, and so may a folder listed
+in the `sot-tui.made` setting. Any other ignored file, and anything unreadable, blocks the removal.
 """
 
 from __future__ import annotations
@@ -20,73 +20,76 @@ if TYPE_CHECKING:
 
 INCLUDE = ".worktreeinclude"
 BROUGHT = "sot-tui-brought"
-"""The file in a worktree's git folder with `SHA256 PATH` and a NUL for each copy."""
+"""The file in a worktree's git folder that lists each copied file as `SHA256 PATH` and a NUL."""
 _NAMED = 3
-"""A folder with more files than this is named instead of them."""
+"""A folder with more blocking files than this is reported by its own name instead."""
 
 
 def bring(source: str, top: str) -> tuple[str, ...]:
-    """Copy what `.worktreeinclude` names and the new worktree ignores; return what went wrong."""
+    """Copy the files that `.worktreeinclude` lists, and that the new worktree ignores, into it. Return any errors."""
     import shutil  # noqa: PLC0415  (slow to import)
 
     if not os.path.isfile(f"{source}/{INCLUDE}"):
         return ()
-    top, faults = os.path.realpath(top), []
+    top, errors = os.path.realpath(top), []
     try:
-        named = git.names(source, "ls-files", "-z", "--others", "--ignored", f"--exclude-from={INCLUDE}")
-        # Never through a link that the branch has, and never a nested repository, whose name ends in a slash.
-        free = [f"./{name}" for name in named if os.path.realpath(f"{top}/{name}") == f"{top}/{name}"]
-        ignored = git.run(top, "check-ignore", "-z", "--stdin", given=git.joined(free)).out
+        included = git.names(source, "ls-files", "-z", "--others", "--ignored", f"--exclude-from={INCLUDE}")
+        # Skip paths that pass through a symlink in the branch, and nested repositories, whose names end in a slash.
+        safe_paths = [f"./{name}" for name in included if os.path.realpath(f"{top}/{name}") == f"{top}/{name}"]
+        ignored = git.run(top, "check-ignore", "-z", "--stdin", given=git.joined(safe_paths)).out
         with open(f"{git.text(top, 'rev-parse', '--absolute-git-dir')}/{BROUGHT}", "ab") as record:
-            for name in (one.removeprefix("./") for one in os.fsdecode(ignored).split("\0")):
+            for name in (entry.removeprefix("./") for entry in os.fsdecode(ignored).split("\0")):
                 if os.path.lexists(copy := f"{top}/{name}"):
                     continue
                 try:
                     os.makedirs(os.path.dirname(copy), exist_ok=True)
-                    if not os.path.islink(f"{source}/{name}"):  # a secret is private from its first byte
+                    if not os.path.islink(f"{source}/{name}"):  # create it private, as it may hold secrets
                         os.close(os.open(copy, os.O_CREAT | os.O_EXCL, 0o600))
                     shutil.copy2(f"{source}/{name}", copy, follow_symlinks=False)
                     record.write(git.joined([f"{_digest(copy)} {name}"]))
                 except OSError as error:
-                    faults.append(f"{name} was not copied: {error.strerror or error}")
+                    errors.append(f"{name} was not copied: {error.strerror or error}")
                     with suppress(OSError):
                         os.unlink(copy)
     except (OSError, SotError) as error:
-        faults.append(f"the files in {INCLUDE} were not copied: {told_by(error)}")
-    return tuple(faults)
+        errors.append(f"the files in {INCLUDE} were not copied: {told_by(error)}")
+    return tuple(errors)
 
 
 def holding(top: str, ignored: Sequence[str]) -> tuple[str, ...]:
-    """Return, for each of these ignored paths that keeps a worktree, what to name; raises Refused."""
-    made, brought = project.settings(top).made, {}
+    """Return a description of each `ignored` path that would be lost with the worktree. Raises Refused if git fails."""
+    generated, copied = project.settings(top).made, {}
     with suppress(OSError), open(f"{git.git_folder(top)}/{BROUGHT}", "rb") as record:
-        brought = dict(entry.partition(" ")[::-2] for entry in os.fsdecode(record.read()).split("\0"))
+        copied = dict(entry.partition(" ")[::-2] for entry in os.fsdecode(record.read()).split("\0"))
 
-    def below(name: str) -> Iterator[str]:
+    def blocking_files_in(name: str) -> Iterator[str]:
         path = f"{top}/{name}"
         try:
-            if _is_made(name if os.path.isdir(path) else os.path.dirname(name), made):
+            if _is_made(name if os.path.isdir(path) else os.path.dirname(name), generated):
                 return
             if os.path.isdir(path) and not os.path.islink(path):
                 for inner in sorted(os.listdir(path)):
-                    yield from below(f"{name}/{inner}")
-            elif name not in brought or brought[name] != _digest(path):
+                    yield from blocking_files_in(f"{name}/{inner}")
+            elif name not in copied or copied[name] != _digest(path):
                 yield name
         except OSError:
             yield name
 
-    found = {entry: list(islice(below(entry.rstrip("/")), _NAMED + 1)) for entry in ignored}
-    return tuple(entry if len(files) > _NAMED else ", ".join(files) for entry, files in found.items() if files)
+    blocking = {entry: list(islice(blocking_files_in(entry.rstrip("/")), _NAMED + 1)) for entry in ignored}
+    return tuple(entry if len(files) > _NAMED else ", ".join(files) for entry, files in blocking.items() if files)
 
 
 def _is_made(folder: str, patterns: Sequence[str]) -> bool:
-    """Tell whether a folder is, or lies in, a named one. As in .gitignore, a name without a slash fits at any depth."""
+    """Return whether `folder` is, or is inside, a folder that matches one of `patterns`.
+
+    As in .gitignore, a pattern without a slash matches at any depth.
+    """
     parts = folder.split("/") if folder else []
-    for pattern in (one.rstrip("/") for one in patterns):
-        wanted = pattern.removeprefix("./").lstrip("/").split("/")
+    for pattern in (entry.rstrip("/") for entry in patterns):
+        pattern_parts = pattern.removeprefix("./").lstrip("/").split("/")
         if "/" not in pattern and any(fnmatchcase(part, pattern) for part in parts):
             return True
-        if len(wanted) <= len(parts) and all(map(fnmatchcase, parts, wanted)):
+        if len(pattern_parts) <= len(parts) and all(map(fnmatchcase, parts, pattern_parts)):
             return True
     return False
 

@@ -1,6 +1,6 @@
-"""Making a worktree, for `worktree-new` and for the dashboard (NAM-08).
+"""Creates a git worktree, for `worktree-new` and for the dashboard (NAM-08).
 
-No folder or branch that is there already is ever written over or taken up.
+An existing folder or branch is never overwritten or reused.
 """
 
 from __future__ import annotations
@@ -16,21 +16,24 @@ UNMARKED = "the worktree could not be marked as ours, so worktree-clean will lea
 
 
 class Added(NamedTuple):
-    """A new worktree."""
+    """A worktree that was just created."""
 
     path: str
     base: str
     faults: tuple[str, ...]
-    """What went wrong after it was made."""
+    """Non-fatal errors from the steps after its creation."""
 
 
-def add(folder: str, shortname: str, said: str = "") -> Added:
-    """Branch off `said`, else off the main checkout of a folder's repository; raises Refused when nothing was made."""
+def add(folder: str, shortname: str, requested_base: str = "") -> Added:
+    """Create a worktree on a new branch from `requested_base`, by default the main checkout's branch.
+
+    Raises Refused if nothing was created.
+    """
     if not worktrees.is_shortname(shortname):
         raise Refused("a branch name has up to 40 letters, digits, dots, dashes and underscores")
     repo = git.repository(folder)
     path, branch = worktrees.place(repo.project, shortname), worktrees.branch(shortname)
-    base = said or repo.main.branch or repo.main.head
+    base = requested_base or repo.main.branch or repo.main.head
     start = git.run(repo.main.path, "rev-parse", "--verify", "--quiet", f"{git.as_ref(base)}^{{commit}}")
     if not start.ok:
         raise Refused(f"there is no branch {base} to start from; nothing was made")
@@ -40,17 +43,17 @@ def add(folder: str, shortname: str, said: str = "") -> Added:
     if git.run(repo.main.path, "rev-parse", "--verify", "--quiet", f"refs/heads/{branch}").ok:
         raise Refused(f"there is a branch {branch} already, which may hold work; nothing was made")
     setup = project.settings(repo.main.path).setup
-    made = git.run(
+    result = git.run(
         repo.main.path, "worktree", "add", "--quiet", "--no-track", "-b", branch, path, commit, bound=git.WRITE_S
     )
-    if not made.ok:
-        raise Refused(made.why)
-    marked = _noted(path, worktrees.MARK, worktrees.mark_text(Mark("" if base == commit else base, commit)))
-    faults = [] if marked else [UNMARKED]
+    if not result.ok:
+        raise Refused(result.why)
+    recorded = _noted(path, worktrees.MARK, worktrees.mark_text(Mark("" if base == commit else base, commit)))
+    errors = [] if recorded else [UNMARKED]
     if setup and not _noted(path, project.NOT_SET_UP, ""):
-        faults.append(f"its set-up will not run by itself: {setup}")
+        errors.append(f"its set-up will not run by itself: {setup}")
     source = git.line(folder, "rev-parse", "--show-toplevel") if repo.main.bare else repo.main.path
-    return Added(path, base, (*faults, *ignored_files.bring(source or folder, path)))
+    return Added(path, base, (*errors, *ignored_files.bring(source or folder, path)))
 
 
 def _noted(path: str, name: str, text: str) -> bool:

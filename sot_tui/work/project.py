@@ -1,7 +1,8 @@
-"""A project's own settings, and its set-up and check commands (decision 0048).
+"""Per-project settings, and the project's set-up and check commands (decision 0048).
 
-The settings are git's (`git config sot-tui.check 'make test'`), so a clone or a branch can never bring a command along.
-An agent can write them too, so a set-up that is new to a repository is shown and asked about before it runs.
+The settings are stored in git's config (`git config sot-tui.check 'make test'`), so a clone or a branch can never
+supply a command. An agent can write them too, so the user must confirm a set-up command that is new to a repository
+before it runs.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 NOT_SET_UP = "sot-tui-not-set-up"
-"""An empty file in a worktree's git folder, until its set-up has succeeded."""
+"""An empty file that exists in a worktree's git folder until its set-up has succeeded."""
 _ASK = """\
 [ -e "$2" ] && exit
 printf 'This project has a new set-up command (%s characters):\\n  %s\\n' "${#1}" "$1"
@@ -44,61 +45,69 @@ _READ_BYTES = 1 << 20
 
 
 class Settings(NamedTuple):
-    """The `sot-tui.*` keys of a repository."""
+    """A repository's `sot-tui.*` git config values."""
 
     setup: str = ""
     check: str = ""
     method: str = ""
     made: tuple[str, ...] = ()
-    """Patterns of the ignored folders that can be made again."""
+    """Patterns for ignored folders that can be regenerated (`sot-tui.made`)."""
 
 
 def settings(folder: str) -> Settings:
-    """Return the settings of a folder's repository; raises Refused, because an unread check is not "no check"."""
+    """Read the settings of the repository that contains `folder`.
+
+    Raises Refused if git fails, so that an unreadable check command is not mistaken for no check.
+    """
     entries = [entry.partition("\n") for entry in git.names(folder, "config", "-z", "--list")]
     last = {key: value.strip() for key, _, value in entries}
-    made = (word for key, _, value in entries if key == "sot-tui.made" for word in value.replace(",", " ").split())
+    generated = (word for key, _, value in entries if key == "sot-tui.made" for word in value.replace(",", " ").split())
     setup, check, method = (last.get(f"sot-tui.{key}", "") for key in ("setup", "check", "method"))
-    return Settings(setup, check, method.lower(), tuple(made))
+    return Settings(setup, check, method.lower(), tuple(generated))
 
 
 def due_set_up(top: str) -> tuple[str, str]:
-    """Return the set-up command that a worktree still needs, if any, and the file to remove afterwards."""
-    note = f"{git.git_folder(top)}/{NOT_SET_UP}" if os.path.isfile(f"{top}/.git") else ""
+    """Return the set-up command that a worktree still needs (or ""), and the flag file to remove once it succeeds."""
+    flag_file = f"{git.git_folder(top)}/{NOT_SET_UP}" if os.path.isfile(f"{top}/.git") else ""
     with suppress(SotError):
-        return settings(top).setup if os.path.exists(note) else "", note
+        return settings(top).setup if os.path.exists(flag_file) else "", flag_file
     return "", ""
 
 
 def set_up_first(top: str) -> tuple[str, ...]:
-    """Return what goes before an agent's command line so that a due set-up runs in its terminal."""
-    command, note = due_set_up(top)
-    return ("/bin/sh", "-c", _SET_UP_FIRST, "sh", *_question(command, note), top, command, note) if command else ()
+    """Return the arguments to put before an agent's command so that a pending set-up runs first in its terminal."""
+    command, flag_file = due_set_up(top)
+    return (
+        ("/bin/sh", "-c", _SET_UP_FIRST, "sh", *_question(command, flag_file), top, command, flag_file)
+        if command
+        else ()
+    )
 
 
-def agreed(command: str, note: str) -> bool:
-    """Tell whether a due set-up may run, asking in this terminal if it is new."""
+def agreed(command: str, flag_file: str) -> bool:
+    """Return whether a pending set-up command may run, asking the user in this terminal if it is new."""
     import subprocess  # noqa: PLC0415  (slow to import)
 
-    return not subprocess.call(["/bin/sh", "-c", _ASK, "sh", *_question(command, note)], stdout=2)
+    return not subprocess.call(["/bin/sh", "-c", _ASK, "sh", *_question(command, flag_file)], stdout=2)
 
 
-def _question(command: str, note: str) -> tuple[str, str]:
-    """Return a set-up as it is shown, and the file outside the repository that says it was agreed to."""
+def _question(command: str, flag_file: str) -> tuple[str, str]:
+    """Return a set-up command escaped for display, and the file outside the repository that records its approval."""
     import hashlib  # noqa: PLC0415  (slow to import)
 
-    repository = os.path.dirname(os.path.dirname(note))
+    repository = os.path.dirname(os.path.dirname(flag_file))
     digest = hashlib.sha256(os.fsencode(f"{repository}\0{command}")).hexdigest()
     return visible(command, len(command) + 1), f"{paths.own_state(os.environ)}/set-ups/{digest}"
 
 
-def run(folder: str, command: str, heard: Callable[[bytes], None]) -> int:
-    """Run a command and return its exit code; raises Refused if it cannot start.
+def run(folder: str, command: str, on_output: Callable[[bytes], None]) -> int:
+    """Run a shell command in `folder` and return its exit code. Raises Refused if it cannot start.
 
-    `heard` gets its output, or nothing, ten times a second. If it raises, the command and its children are stopped.
+    `on_output` is called at least ten times a second with any new output. If it raises, the command and its children
+    are stopped.
     """
-    import select  # noqa: PLC0415  (as below)
-    import signal  # noqa: PLC0415  (as below)
+    import select  # noqa: PLC0415  (slow to import)
+    import signal  # noqa: PLC0415  (slow to import)
     import subprocess  # noqa: PLC0415  (slow to import, and few verbs start a process)
 
     environ = {name: value for name, value in os.environ.items() if name not in git.REPOSITORY_VARIABLES}
@@ -112,21 +121,21 @@ def run(folder: str, command: str, heard: Callable[[bytes], None]) -> int:
     with process:
         pipes, code = [process.stdout.fileno()] if process.stdout else [], None
         try:
-            while code is None:  # not until the pipe closes: a server that it left behind may keep that open
+            while code is None:  # not until EOF: a server that it started may keep the pipe open
                 code, data = process.poll(), b""
                 if select.select(pipes, [], [], _LOOK_SECS if code is None else 0)[0]:
                     data = os.read(pipes[0], _READ_BYTES)
                     pipes = pipes if data else []
-                heard(data)
+                on_output(data)
         finally:
-            for number in [signal.SIGTERM, signal.SIGKILL] * (code is None):
+            for signal_number in [signal.SIGTERM, signal.SIGKILL] * (code is None):
                 with suppress(OSError, subprocess.TimeoutExpired):
-                    os.killpg(process.pid, number)
+                    os.killpg(process.pid, signal_number)
                     process.wait(_END_SECS)
     return code
 
 
 def output_lines(data: bytes) -> list[str]:
-    """Return a command's output without colours and empty lines. It is still foreign text."""
+    """Split a command's output into lines, without colour codes or blank lines. The text is still untrusted."""
     text = re.sub(r"\x1b\[[0-9;?]*[A-Za-z]", "", data.decode("utf-8", "replace"))
     return [line.expandtabs(4) for line in text.splitlines() if line.strip()]

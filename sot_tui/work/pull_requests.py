@@ -1,7 +1,7 @@
-"""Pull requests and their checks: one question to `gh` for all worktrees of a repository.
+"""Fetches pull requests and their checks, with one `gh` request for all worktrees of a repository.
 
-Answers are kept in one file for all windows and commands, and so is the moment of the last question. That moment is
-written before GitHub is asked, under a lock: whatever happens, the next question comes a minute later at the earliest.
+Results are cached in one file that all windows and commands share, along with the time of the last request. That time
+is written under a lock before GitHub is contacted, so whatever happens, requests are at least a minute apart.
 """
 
 from __future__ import annotations
@@ -23,16 +23,16 @@ if TYPE_CHECKING:
 
 PAUSE_S, LIMITED_S, ASK_S, KEPT_S = 60, 900, 45, 7 * 86400
 MOST = 500
-"""The newest so many are asked for; gh fetches the pages."""
+"""How many of the newest pull requests are fetched. gh handles the paging."""
 CROWDED_S = 86400
-"""For so long, a repository with more than that is asked only for the person's own."""
+"""For this long after a repository hit that limit, only the user's own pull requests are fetched."""
 _FIELDS = "number,url,state,isDraft,headRefName,headRefOid,statusCheckRollup,isCrossRepository,headRepositoryOwner"
 _PASSED = {"SUCCESS", "NEUTRAL", "SKIPPED"}
 _RUNNING = {"", "PENDING", "EXPECTED"}
 
 
 class Pull(NamedTuple):
-    """One pull request."""
+    """A GitHub pull request and the results of its checks."""
 
     number: int
     url: str
@@ -46,115 +46,133 @@ class Pull(NamedTuple):
 
 
 class Answer(NamedTuple):
-    """What is known of one repository."""
+    """The cached pull requests of one repository."""
 
     asked: float = 0.0
     at: float = 0.0
-    """When `pulls` were read; a question that fails leaves both as they were."""
+    """When `pulls` was fetched. A failed request changes neither field."""
     fault: str = ""
     pulls: tuple[Pull, ...] = ()
     crowded: float = 0.0
-    """When everybody's pull requests were last too many to read."""
+    """When the repository last had too many pull requests to fetch them all."""
 
-    def of(self, where: Checkout) -> Pull | None:
-        """Return a checkout's pull request. Branch names are used again, so an ended one must be of this commit."""
-        own = [one for one in self.pulls if one.branch == where.branch]
-        found = [one for one in own if one.state in {"open", "draft"}] or [o for o in own if o.head == where.head]
-        return found[0] if found else None
+    def of(self, checkout: Checkout) -> Pull | None:
+        """Return a checkout's pull request. Branch names get reused, so one that is not open must match its commit."""
+        on_branch = [pull for pull in self.pulls if pull.branch == checkout.branch]
+        matches = [pull for pull in on_branch if pull.state in {"open", "draft"}] or [
+            pull for pull in on_branch if pull.head == checkout.head
+        ]
+        return matches[0] if matches else None
 
 
 class Pulls:
-    """The file of answers."""
+    """The file that caches pull requests for all repositories."""
 
     def __init__(self, home: Home, environ: Mapping[str, str]) -> None:
         self._clock, self._file = home.clock, JsonFile(home.disk, f"{paths.own_state(environ)}/pulls.json")
 
     def known(self) -> dict[str, Answer]:
-        """Return the answers by the repository's git folder; a damaged file holds none."""
+        """Return the cached pull requests by the repository's git folder. A damaged file counts as empty."""
         return self._file.read_or(_parse_answers, {})
 
-    def ask(self, where: Checkout, bound: float = ASK_S) -> dict[str, Answer]:
-        """Ask about a repository unless it is too soon, and return all that is known."""
+    def ask(self, checkout: Checkout, bound: float = ASK_S) -> dict[str, Answer]:
+        """Fetch a repository's pull requests unless the last request was too recent, and return the whole cache."""
         if gh.installed():
-            with suppress(OSError), self._file.locked(wait=False):  # somebody else is asking, or the disk is full
-                self._ask(where, bound)
+            with suppress(OSError), self._file.locked(wait=False):  # another process is fetching, or the disk is full
+                self._ask(checkout, bound)
         return self.known()
 
-    def _ask(self, where: Checkout, bound: float) -> None:
+    def _ask(self, checkout: Checkout, timeout: float) -> None:
         now = self._clock.now()
-        known = {key: one for key, one in self.known().items() if now - one.asked < KEPT_S}
-        if too_soon(known, now):
+        cache = {key: entry for key, entry in self.known().items() if now - entry.asked < KEPT_S}
+        if too_soon(cache, now):
             return
-        answer = known.get(where.common, Answer())._replace(asked=now)
-        self._write(known | {where.common: answer})
-        own = ("--author", "@me") * (now - answer.crowded < CROWDED_S)
-        ran = gh.run(
-            where.top, "pr", "list", *own, "--state", "all", "--limit", str(MOST), "--json", _FIELDS, bound=bound
+        cached = cache.get(checkout.common, Answer())._replace(asked=now)
+        self._write(cache | {checkout.common: cached})
+        author_filter = ("--author", "@me") * (now - cached.crowded < CROWDED_S)
+        result = gh.run(
+            checkout.top,
+            "pr",
+            "list",
+            *author_filter,
+            "--state",
+            "all",
+            "--limit",
+            str(MOST),
+            "--json",
+            _FIELDS,
+            bound=timeout,
         )
         try:
-            listed = jsonline.decode_object(b'{"all":%s}' % ran.out)["all"] if ran.ok else []
-            gave_up = re.search(r"HTTP 50[24]", ran.why) or self._clock.now() - now >= ASK_S
-            if not own and (len(listed) >= MOST or gave_up):
-                answer = answer._replace(crowded=now)
-            found = _parsed(listed if own else _without_strangers(listed, where.top))
-            answer = answer._replace(at=now, fault="", pulls=found) if ran.ok else answer._replace(fault=ran.why)
+            listed = jsonline.decode_object(b'{"all":%s}' % result.out)["all"] if result.ok else []
+            timed_out = re.search(r"HTTP 50[24]", result.why) or self._clock.now() - now >= ASK_S
+            if not author_filter and (len(listed) >= MOST or timed_out):
+                cached = cached._replace(crowded=now)
+            pulls = _parsed(listed if author_filter else _without_strangers(listed, checkout.top))
+            cached = cached._replace(at=now, fault="", pulls=pulls) if result.ok else cached._replace(fault=result.why)
         except (jsonline.NotStrict, TypeError, ValueError, KeyError, AttributeError):
-            answer = answer._replace(fault="gh's answer could not be read")
-        self._write(known | {where.common: answer})
+            cached = cached._replace(fault="gh's answer could not be read")
+        self._write(cache | {checkout.common: cached})
 
-    def _write(self, known: dict[str, Answer]) -> None:
+    def _write(self, cache: dict[str, Answer]) -> None:
         plain = {
-            key: [*one[:3], [[*pr[:-1], [*pr.failed]] for pr in one.pulls], one.crowded] for key, one in known.items()
+            key: [*entry[:3], [[*pr[:-1], [*pr.failed]] for pr in entry.pulls], entry.crowded]
+            for key, entry in cache.items()
         }
         self._file.write(plain)
 
 
 def _parse_answers(fields: dict[str, Any]) -> dict[str, Answer]:
     return {
-        key: Answer(float(asked), float(at), str(fault), tuple(_kept(*one) for one in pulls), *map(float, more))
-        for key, (asked, at, fault, pulls, *more) in fields.items()
+        key: Answer(
+            float(asked), float(at), str(error), tuple(_kept(*values) for values in pulls), *map(float, optional)
+        )
+        for key, (asked, at, error, pulls, *optional) in fields.items()
     }
 
 
-def too_soon(known: Mapping[str, Answer], now: float) -> bool:
-    """Tell whether GitHub has to be left alone."""
-    return any(abs(now - one.asked) < (LIMITED_S if one.fault == gh.LIMITED else PAUSE_S) for one in known.values())
+def too_soon(cache: Mapping[str, Answer], now: float) -> bool:
+    """Return whether the last request to GitHub was too recent to send another."""
+    return any(
+        abs(now - entry.asked) < (LIMITED_S if entry.fault == gh.LIMITED else PAUSE_S) for entry in cache.values()
+    )
 
 
-def _kept(*said: Any) -> Pull:
-    number, url, state, branch, head, passed, running, failed = said
+def _kept(*values: Any) -> Pull:
+    number, url, state, branch, head, passed, running, failed = values
     names = tuple(map(str, failed))
     return Pull(int(number), str(url), str(state), str(branch), str(head), int(passed), int(running), names)
 
 
 def _without_strangers(listed: list[Any], top: str) -> list[Any]:
-    """Leave out forks that are not among the remotes: anybody can have a branch of the same name."""
+    """Drop pull requests from forks that are not among the remotes, since anyone can use the same branch name."""
     owners = re.findall(r"([^/:\s]+)/[^/\s]+/? \(push\)", git.line(top, "remote", "-v").lower())
     return [
-        one
-        for one in listed
-        if not one.get("isCrossRepository") or (one.get("headRepositoryOwner") or {}).get("login", "").lower() in owners
+        pull
+        for pull in listed
+        if not pull.get("isCrossRepository")
+        or (pull.get("headRepositoryOwner") or {}).get("login", "").lower() in owners
     ]
 
 
 def _parsed(listed: list[Any]) -> tuple[Pull, ...]:
-    found = []
-    for one in listed:
-        runs = sorted(one.get("statusCheckRollup") or (), key=_started)
-        last = {  # a check that was run again counts once
-            (run.get("workflowName"), run.get("name") or run.get("context") or at): (
+    pulls = []
+    for pull in listed:
+        runs = sorted(pull.get("statusCheckRollup") or (), key=_started)
+        conclusions = {  # a check that was rerun counts once
+            (run.get("workflowName"), run.get("name") or run.get("context") or index): (
                 run.get("conclusion") or run.get("state") or ""
             )
-            for at, run in enumerate(runs)
+            for index, run in enumerate(runs)
         }
-        failed = [name for (_, name), end in last.items() if end not in _PASSED | _RUNNING]
-        passed = sum(end in _PASSED for end in last.values())
-        state = "draft" if one.get("isDraft") and one["state"] == "OPEN" else one["state"].lower()
-        about = (one["number"], one.get("url", ""), state, one["headRefName"], one.get("headRefOid", ""))
-        found.append(_kept(*about, passed, len(last) - passed - len(failed), failed))
-    return tuple(found)
+        failed = [name for (_, name), conclusion in conclusions.items() if conclusion not in _PASSED | _RUNNING]
+        passed = sum(conclusion in _PASSED for conclusion in conclusions.values())
+        state = "draft" if pull.get("isDraft") and pull["state"] == "OPEN" else pull["state"].lower()
+        details = (pull["number"], pull.get("url", ""), state, pull["headRefName"], pull.get("headRefOid", ""))
+        pulls.append(_kept(*details, passed, len(conclusions) - passed - len(failed), failed))
+    return tuple(pulls)
 
 
 def _started(run: dict[str, Any]) -> tuple[bool, str]:
-    """Sort what has not ended last: a queued run has no start yet."""
+    """Return a sort key for check runs. Unfinished runs go last, because a queued run has no start time."""
     return run.get("status", "COMPLETED") != "COMPLETED", run.get("startedAt") or ""

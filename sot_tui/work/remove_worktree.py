@@ -1,6 +1,6 @@
-"""Removing a worktree and its branch, for `worktree-clean` and after a merge.
+"""Removes a worktree and its branch, for `worktree-clean` and after a merge.
 
-Git is never told to force anything. Commits that only the worktree's reflogs know get a ref before those go.
+Git is never told to force anything. Commits that only the worktree's reflogs reach are saved under a ref first.
 """
 
 from __future__ import annotations
@@ -19,26 +19,29 @@ if TYPE_CHECKING:
     from sot_tui.work.worktrees import State, Tree
 
 MERGED = "refs/sot-tui/merged"
-"""Where the tips of squashed branches are kept."""
+"""The ref prefix under which the tips of squashed branches are saved."""
 REFLOG = "refs/sot-tui/reflog"
-"""Where commits are kept that were amended, rebased away or made on a detached head."""
+"""The ref prefix for saved commits that were amended, rebased away or made on a detached head."""
 
 
-def state_of(repo: Repository, tree: Tree, book: Registry | None, now: float, base: str = "") -> State:
-    """Return what is known of a worktree, with the commits and ignored files that only it has."""
-    state = git.state_of(repo, tree, book, now, base)
+def state_of(repo: Repository, tree: Tree, sessions: Registry | None, now: float, base: str = "") -> State:
+    """Read a worktree's state, including the commits and ignored files that removing it would lose."""
+    state = git.state_of(repo, tree, sessions, now, base)
     try:
         if state.ahead:
             saved = (git.as_ref(state.base), f"--glob={MERGED}/*")
-            left = git.text(tree.path, "rev-list", "--count", tree.head, "--not", *saved, "--")
-            state = state._replace(unsaved=int(left))
+            unsaved = git.text(tree.path, "rev-list", "--count", tree.head, "--not", *saved, "--")
+            state = state._replace(unsaved=int(unsaved))
         return state._replace(holding=ignored_files.holding(tree.path, state.holding)) if state.holding else state
     except Refused as error:
         return state._replace(fault=error.sentence)
 
 
 def unseen(path: str, ending: Collection[str] = ()) -> str:
-    """Return why a worktree stays for what neither git's status nor the registry shows; `ending` rows do not count."""
+    """Return a reason to keep a worktree that neither `git status` nor the registry shows, or "".
+
+    Processes of the `ending` rows are ignored.
+    """
     hidden = git.hidden_changes(path)
     if hidden is None:
         return "git did not say which files it was told not to look at"
@@ -50,27 +53,30 @@ def unseen(path: str, ending: Collection[str] = ()) -> str:
     return f"process {pid} works in it" if pid else ""
 
 
-def keep(folder: str, under: str, branch: str, commit: str) -> None:
-    """Give a commit a ref of its own, and overwrite none; raises Refused."""
-    ref = f"{under}/{branch}/{commit}"
-    made = git.run(folder, "update-ref", ref, commit, "", apart=True)
-    if not made.ok and git.run(folder, "rev-parse", "-q", "--verify", ref).out.strip() != commit.encode():
-        raise Refused(f"{ref} could not be written: {made.why}")
+def keep(folder: str, prefix: str, branch: str, commit: str) -> None:
+    """Save a commit as the ref `<prefix>/<branch>/<commit>`, never overwriting one. Raises Refused on failure."""
+    ref = f"{prefix}/{branch}/{commit}"
+    result = git.run(folder, "update-ref", ref, commit, "", apart=True)
+    if not result.ok and git.run(folder, "rev-parse", "-q", "--verify", ref).out.strip() != commit.encode():
+        raise Refused(f"{ref} could not be written: {result.why}")
 
 
 def remove(repo: Repository, tree: Tree) -> str:
-    """Remove a worktree that may go, and return why its branch stays, if it does; raises Refused if both stay."""
+    """Remove a worktree that was found safe to remove, and then its branch.
+
+    Returns the reason if only the branch could not be deleted, otherwise "". Raises Refused if nothing was removed.
+    """
     ref = git.as_ref(tree.branch)
-    known = git.text(tree.path, "rev-list", "--walk-reflogs", "HEAD", ref, "--").split()
-    known += git.text(tree.path, "for-each-ref", "--format=%(objectname)", "refs/worktree").split()
+    candidates = git.text(tree.path, "rev-list", "--walk-reflogs", "HEAD", ref, "--").split()
+    candidates += git.text(tree.path, "for-each-ref", "--format=%(objectname)", "refs/worktree").split()
     others = ("--not", tree.head, "--branches", "--glob=refs/sot-tui/*")
-    alone = git.text(tree.path, "rev-list", "--parents", "--stdin", *others, given="\n".join(known).encode())
-    commits = [line.split() for line in alone.splitlines()]
-    for tip in sorted({one[0] for one in commits} - {parent for one in commits for parent in one[1:]}):
+    unreachable = git.text(tree.path, "rev-list", "--parents", "--stdin", *others, given="\n".join(candidates).encode())
+    commits = [line.split() for line in unreachable.splitlines()]
+    for tip in sorted({ids[0] for ids in commits} - {parent for ids in commits for parent in ids[1:]}):
         keep(repo.main.path, REFLOG, tree.branch, tip)
-    gone = git.run(repo.main.path, "worktree", "remove", tree.path, bound=git.WRITE_S, apart=True)
-    if not gone.ok:
-        raise Refused(gone.why)
-    # Only while it is the commit that was judged: whatever came on top meanwhile stays.
-    branch = git.run(repo.main.path, "update-ref", "-d", ref, tree.head, bound=git.WRITE_S, apart=True)
-    return "" if branch.ok else branch.why
+    removal = git.run(repo.main.path, "worktree", "remove", tree.path, bound=git.WRITE_S, apart=True)
+    if not removal.ok:
+        raise Refused(removal.why)
+    # Delete the branch only if it is still at the commit that was checked, so that newer commits are kept.
+    deletion = git.run(repo.main.path, "update-ref", "-d", ref, tree.head, bound=git.WRITE_S, apart=True)
+    return "" if deletion.ok else deletion.why

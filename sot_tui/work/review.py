@@ -1,7 +1,7 @@
-"""A person's review of one checkout: the three comparisons, what they saw last, and their comments.
+"""The user's code review of one checkout: three diff views, the last version seen, and comments.
 
-It lies under the state root, in `tui/reviews/`. Each comment is a file of its own, so two windows lose nothing of each
-other's. A read-only review keeps its trees in a temporary folder and writes nothing else.
+Reviews are stored under the state root, in `tui/reviews/`. Each comment is a separate file, so two windows never
+overwrite each other's. A read-only review stores its trees in a temporary folder and writes nothing else.
 """
 
 from __future__ import annotations
@@ -33,30 +33,30 @@ _MOST_QUOTED = 40
 
 
 class Comment(NamedTuple):
-    """A comment on some lines."""
+    """A review comment on a range of lines in a diff."""
 
     id: str = ""
     path: str = ""
     first: int = 0
     last: int = 0
     removed: bool = False
-    """Whether all its lines were removed, so that the numbers are those of the old file."""
+    """Whether all its lines were removed, in which case the numbers refer to the old file."""
     quote: str = ""
-    """The lines, each behind its sign."""
+    """The commented lines, each prefixed with its diff sign."""
     text: str = ""
     draft: bool = True
     sent: str = ""
-    """Identifies the prompt or message that carried it."""
+    """Identifies the prompt or message in which the comment was sent."""
 
     @property
     def lines(self) -> str:
-        """Say which lines it is about."""
+        """The comment's line range for display, such as `lines 3-5`."""
         span = f"line {self.first}" if self.first == self.last else f"lines {self.first}-{self.last}"
         return "removed " * self.removed + span
 
 
 class Seen(NamedTuple):
-    """What the person saw last."""
+    """The version of a checkout that the user last reviewed."""
 
     tree: str = ""
     fork: str = ""
@@ -65,7 +65,7 @@ class Seen(NamedTuple):
 
 
 class Compared(NamedTuple):
-    """One comparison."""
+    """The changed files and diff lines of one review view."""
 
     facts: Facts
     old: str
@@ -75,7 +75,7 @@ class Compared(NamedTuple):
 
 
 def comment_on(path: str, rows: Sequence[diff.Row]) -> Comment:
-    """Return an empty comment on some lines of code."""
+    """Return an empty comment on the given diff lines."""
     new = [row.new for row in rows if row.new]
     numbers, quoted = new or [row.old for row in rows], [row.sign + row.text[:500] for row in rows]
     if len(quoted) > _MOST_QUOTED:
@@ -84,30 +84,30 @@ def comment_on(path: str, rows: Sequence[diff.Row]) -> Comment:
 
 
 def anchor(comment: Comment, rows: Sequence[diff.Row]) -> int | None:
-    """Return the row that a comment stands under: the nearest that reads like its last line."""
+    """Return the index of the diff line to show a comment under: the nearest that matches its last quoted line."""
     last = comment.quote.rpartition("\n")[2]
     signs = (diff.REMOVED,) if last.startswith(diff.REMOVED) else (diff.ADDED, diff.SAME)
-    alike = [at for at, row in enumerate(rows) if row.text[:500] == last[1:] and row.sign in signs]
-    return min(alike, key=lambda at: abs((rows[at].new or rows[at].old) - comment.last), default=None)
+    matches = [index for index, row in enumerate(rows) if row.text[:500] == last[1:] and row.sign in signs]
+    return min(matches, key=lambda index: abs((rows[index].new or rows[index].old) - comment.last), default=None)
 
 
 def message(comments: Sequence[Comment]) -> str:
-    """Return comments as one message. Every line of code is quoted, so none can pass for the person's words."""
+    """Format review comments as one message. Every code line is quoted, so none can pass for the user's own words."""
     parts = [f"{len(comments)} comment{'s' * (len(comments) > 1)} on your changes."]
-    for one in sorted(comments, key=lambda one: (one.path, one.first)):
-        place = f"{visible(one.path)}:{one.first}" + f"-{one.last}" * (one.last != one.first)
-        quoted = (f"> {line}" for line in visible_lines(one.quote).split("\n"))
-        parts.append("\n".join((place + " (in the old file)" * one.removed, *quoted, one.text.strip())))
+    for comment in sorted(comments, key=lambda comment: (comment.path, comment.first)):
+        location = f"{visible(comment.path)}:{comment.first}" + f"-{comment.last}" * (comment.last != comment.first)
+        quoted = (f"> {line}" for line in visible_lines(comment.quote).split("\n"))
+        parts.append("\n".join((location + " (in the old file)" * comment.removed, *quoted, comment.text.strip())))
     return "\n\n".join(parts)
 
 
 def digest(text: str) -> str:
-    """Return a short name for a text."""
+    """Return the first 16 hex digits of a string's SHA-256."""
     return hashlib.sha256(text.encode("utf-8", "backslashreplace")).hexdigest()[:16]
 
 
 class Review:
-    """The review of one folder, for as long as its screen is open. Its methods block, and raise OSError."""
+    """The code review of one folder, while its screen is open. The methods block, and may raise OSError."""
 
     def __init__(self, environ: Mapping[str, str], folder: str, *, writes: bool) -> None:
         root = f"{paths.own_state(environ)}/reviews"
@@ -116,13 +116,13 @@ class Review:
         self._scratch: TemporaryDirectory[str] | None = None
         self._store, self._is_closed = self._objects, False
         self.seen = Seen()
-        """What was seen before this review was opened."""
+        """The version last seen before this review was opened."""
 
     def open(self) -> tuple[list[Comment], list[str]]:
-        """Return the comments, and the files of those that cannot be read, which are left alone."""
+        """Open the review. Return its comments, and the paths of unreadable comment files, which are left alone."""
         import tempfile  # noqa: PLC0415  (slow to import)
 
-        with suppress(OSError):  # the first write will tell
+        with suppress(OSError):  # the first write reports the error
             if self._writes:
                 paths.make_folder(self._disk, self._objects)
         if not (self._writes and os.access(self._objects, os.W_OK)):
@@ -132,19 +132,19 @@ class Review:
         return self._comments()
 
     def unsent(self) -> int:
-        """Return how many comments were never sent, as far as they can be read."""
+        """Return the number of readable comments that have not been sent."""
         with suppress(OSError):
-            return sum(not one.sent for one in self._comments()[0])
+            return sum(not comment.sent for comment in self._comments()[0])
         return 0
 
     def _comments(self) -> tuple[list[Comment], list[str]]:
         names = sorted(os.listdir(self._own)) if os.path.isdir(self._own) else []
-        found = {name: self._read(name, Comment()) for name in names if name.removesuffix(".json").isdecimal()}
-        good = [one._replace(id=name.removesuffix(".json")) for name, one in found.items() if one]
-        return good, [f"{self._own}/{name}" for name, one in found.items() if not one]
+        by_name = {name: self._read(name, Comment()) for name in names if name.removesuffix(".json").isdecimal()}
+        readable = [comment._replace(id=name.removesuffix(".json")) for name, comment in by_name.items() if comment]
+        return readable, [f"{self._own}/{name}" for name, comment in by_name.items() if not comment]
 
     def close(self) -> None:
-        """Remove the temporary folder, or else the objects that no look has used for a month."""
+        """Remove the review's temporary folder and, unless it is read-only, stored git objects unused for a month."""
         self._is_closed = True
         if self._scratch:
             self._scratch.cleanup()
@@ -155,53 +155,55 @@ class Review:
                         os.unlink(f"{folder}/{name}")
 
     def read(self, last: Facts | None = None) -> Facts:
-        """Read the folder, and keep its tree."""
-        facts = changes.read(self._folder, store=self._store, last=last)
-        if self._scratch and self._is_closed:  # closing does not wait for git, which may have written since
+        """Take a snapshot of the folder, and store its git tree."""
+        snapshot = changes.read(self._folder, store=self._store, last=last)
+        if self._scratch and self._is_closed:  # close() does not wait for git, which may have written since
             self._scratch.cleanup()
-        return facts
+        return snapshot
 
-    def compare(self, facts: Facts, view: int) -> Compared:
-        """Return one of the three comparisons; raises Unreadable."""
-        if facts.files is None:
-            raise Unreadable(facts.notes[-1])
-        look, seen, old, files, note = self._look(facts), self.seen, facts.fork, facts.files, ""
-        if view == SINCE_SEEN and seen.branch == facts.where.branch and seen.tree.isalnum() and seen.fork.isalnum():
+    def compare(self, snapshot: Facts, view: int) -> Compared:
+        """Return the diff for a view: `SINCE_SEEN`, `SINCE_BASE` or `UNCOMMITTED`. Raises Unreadable if git fails."""
+        if snapshot.files is None:
+            raise Unreadable(snapshot.notes[-1])
+        reader, seen, old, files, note = self._look(snapshot), self.seen, snapshot.fork, snapshot.files, ""
+        if view == SINCE_SEEN and seen.branch == snapshot.where.branch and seen.tree.isalnum() and seen.fork.isalnum():
             try:
-                new = changes.between(look, seen.tree, facts.tree, facts.unread)
-                if seen.fork != facts.fork and facts.where.base:  # what came with the base is not the agent's work
-                    own = {one.path for one in (*files, *changes.between(look, seen.fork, seen.tree))}
-                    new = tuple(one for one in new if one.path in own)
-                    note = f"Changes that are in {facts.base} by now are left out, except in the agent's files"
-                return Compared(facts, seen.tree, new, diff.read(look, seen.tree, facts.tree, new), note)
+                new = changes.between(reader, seen.tree, snapshot.tree, snapshot.unread)
+                if seen.fork != snapshot.fork and snapshot.where.base:  # changes from the base are not the agent's work
+                    agent_paths = {file.path for file in (*files, *changes.between(reader, seen.fork, seen.tree))}
+                    new = tuple(file for file in new if file.path in agent_paths)
+                    note = f"Changes that are in {snapshot.base} by now are left out, except in the agent's files"
+                return Compared(snapshot, seen.tree, new, diff.read(reader, seen.tree, snapshot.tree, new), note)
             except Unreadable:
                 note = "What you saw last is no longer stored, so this is everything"
-        elif view == UNCOMMITTED and facts.where.head:
-            old = facts.where.head
-            files = changes.between(look, old, facts.tree, facts.unread)
-        return Compared(facts, old, files, diff.read(look, old, facts.tree, files), note)
+        elif view == UNCOMMITTED and snapshot.where.head:
+            old = snapshot.where.head
+            files = changes.between(reader, old, snapshot.tree, snapshot.unread)
+        return Compared(snapshot, old, files, diff.read(reader, old, snapshot.tree, files), note)
 
-    def lines(self, facts: Facts, blob: str) -> list[str]:
-        """Return the lines of one version of a file; raises Unreadable."""
-        return self._look(facts).ask("cat-file", "blob", blob).decode("utf-8", "replace").removesuffix("\n").split("\n")
+    def lines(self, snapshot: Facts, blob: str) -> list[str]:
+        """Return the lines of a git blob. Raises Unreadable if git fails."""
+        return (
+            self._look(snapshot).ask("cat-file", "blob", blob).decode("utf-8", "replace").removesuffix("\n").split("\n")
+        )
 
-    def saw(self, facts: Facts) -> None:
-        """Note what is shown, for the next review."""
+    def saw(self, snapshot: Facts) -> None:
+        """Record a snapshot as seen, so that the next review can show only what is new."""
         if self._writes:
-            self._write("seen", Seen(facts.tree, facts.fork, facts.where.branch, time.time())._asdict())
+            self._write("seen", Seen(snapshot.tree, snapshot.fork, snapshot.where.branch, time.time())._asdict())
 
     def keep(self, comment: Comment) -> None:
-        """Save a comment; one without text is removed."""
+        """Save a comment, or delete it if its text is empty."""
         if comment.text.strip():
             self._write(comment.id, comment._asdict())
         else:
             with suppress(FileNotFoundError):
                 self._disk.unlink(f"{self._own}/{comment.id}.json")
 
-    def _look(self, facts: Facts) -> Look:
-        look = Look(facts.where.top, changes.BOUND_S)
-        changes.use_store(look, facts.where, self._store, *filter(os.path.isdir, [self._objects]))
-        return look
+    def _look(self, snapshot: Facts) -> Look:
+        reader = Look(snapshot.where.top, changes.BOUND_S)
+        changes.use_store(reader, snapshot.where, self._store, *filter(os.path.isdir, [self._objects]))
+        return reader
 
     def _read(self, name: str, empty: Any) -> Any:
         fields = JsonFile(self._disk, f"{self._own}/{name}").fields_or_empty()

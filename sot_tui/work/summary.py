@@ -1,4 +1,4 @@
-"""The facts of git in words and as JSON, the same for the dashboard and the commands. Pure."""
+"""Formats a checkout's git state as text and as JSON, for both the dashboard and the commands. No I/O."""
 
 from __future__ import annotations
 
@@ -12,77 +12,84 @@ if TYPE_CHECKING:
 
 
 def size(added: int | None, removed: int | None) -> tuple[str, str]:
-    """Return `+3` and `−2`; zero is left out."""
+    """Format the numbers of lines added and removed, such as `+3` and `−2`. Zero gives an empty string."""
     return f"+{added}" if added else "", f"−{removed}" if removed else ""
 
 
 def changed(files: tuple[File, ...]) -> str:
-    """Say how much has changed."""
+    """Summarize changed files, such as `2 files changed +3 −2`."""
     count = f"{len(files):,} file{'s' * (len(files) > 1)} changed" if files else "no changes"
     return " ".join(filter(None, (count, *size(*changes.totals(files)))))
 
 
-def about(one: File) -> str:
-    """Say what happened to a file, unless only its lines changed."""
-    status = {"added": "new", "modified": "", "renamed": f"renamed from {one.old_path}"}.get(one.status, one.status)
-    return ", ".join(filter(None, (status, one.note)))
+def about(file: File) -> str:
+    """Describe a file's change, such as `new` or `renamed from x`. Empty if only its lines changed."""
+    status = {"added": "new", "modified": "", "renamed": f"renamed from {file.old_path}"}.get(file.status, file.status)
+    return ", ".join(filter(None, (status, file.note)))
 
 
-def standing(facts: Facts) -> list[str]:
-    """Say how a checkout stands to its base, and whether all is committed."""
-    apart = [f"{facts.ahead} ahead"] * bool(facts.ahead) + [f"{facts.behind} behind"] * bool(facts.behind)
-    said = [f"{', '.join(apart)}{'' if facts.behind else ' of'} {facts.base}"] if apart else []
-    return said if facts.clean is None else [*said, "clean" if facts.clean else "not committed"]
+def standing(snapshot: Facts) -> list[str]:
+    """Return phrases for how far a checkout is ahead of and behind its base, and whether everything is committed."""
+    distance = [f"{snapshot.ahead} ahead"] * bool(snapshot.ahead) + [f"{snapshot.behind} behind"] * bool(
+        snapshot.behind
+    )
+    phrases = [f"{', '.join(distance)}{'' if snapshot.behind else ' of'} {snapshot.base}"] if distance else []
+    return phrases if snapshot.clean is None else [*phrases, "clean" if snapshot.clean else "not committed"]
 
 
-def pull(facts: Facts, answer: Answer | None, now: float, *, whole: bool = False) -> str:
-    """Say how its pull request stands. `whole` adds the failed checks, the link, and why GitHub did not answer."""
-    one = answer and answer.of(facts.where)
-    fault = answer.fault if answer and whole else ""
-    if answer is None or not one:
-        return fault and f"Pull request not known: {fault}"
-    checks = "failed" if one.failed else "running" if one.running else "passed" if one.passed else ""
-    said = f"PR #{one.number} {one.state}"
+def pull(snapshot: Facts, pulls: Answer | None, now: float, *, whole: bool = False) -> str:
+    """Describe a checkout's pull request and its checks.
+
+    `detailed` adds the names of failed checks, the link, and any error from GitHub.
+    """
+    request = pulls and pulls.of(snapshot.where)
+    error = pulls.fault if pulls and whole else ""
+    if pulls is None or not request:
+        return error and f"Pull request not known: {error}"
+    checks = "failed" if request.failed else "running" if request.running else "passed" if request.passed else ""
+    text = f"PR #{request.number} {request.state}"
     if checks:
-        said += f", checks {checks}" + " on another commit" * (one.head not in {"", facts.where.head})
-    said += f": {', '.join(one.failed)}" * bool(whole and one.failed)
-    said += f" ({ago(answer.at, now)})" * (whole or now - answer.at >= 60)
-    return " · ".join(filter(None, (said, one.url * whole, fault)))
+        text += f", checks {checks}" + " on another commit" * (request.head not in {"", snapshot.where.head})
+    text += f": {', '.join(request.failed)}" * bool(whole and request.failed)
+    text += f" ({ago(pulls.at, now)})" * (whole or now - pulls.at >= 60)
+    return " · ".join(filter(None, (text, request.url * whole, error)))
 
 
 def ago(at: float, now: float) -> str:
-    """Say how old a reading is, to the minute, so that a screen at rest stays as it is."""
+    """Format the age of a timestamp in whole minutes at best, so that an idle screen does not keep changing."""
     return f"{age_text(now - at)} ago" if now - at >= 60 else "just now"
 
 
-def words(facts: Facts, answer: Answer | None, now: float) -> list[str]:
-    """Return the parts of one line, the most important first."""
-    amount = "" if facts.files is None else changed(facts.files)
-    amount += f" ({ago(facts.at, now)})" if amount and now - facts.at >= 60 else ""
-    return list(filter(None, (facts.where.branch, amount, *facts.notes, pull(facts, answer, now), *standing(facts))))
+def words(snapshot: Facts, pulls: Answer | None, now: float) -> list[str]:
+    """Return the parts of a checkout's one-line git summary, most important first."""
+    amount = "" if snapshot.files is None else changed(snapshot.files)
+    amount += f" ({ago(snapshot.at, now)})" if amount and now - snapshot.at >= 60 else ""
+    return list(
+        filter(None, (snapshot.where.branch, amount, *snapshot.notes, pull(snapshot, pulls, now), *standing(snapshot)))
+    )
 
 
-def as_json(facts: Facts, answer: Answer | None) -> dict[str, object]:
-    """Return the facts as docs/json.md has them."""
-    added, removed = (None, None) if facts.files is None else changes.totals(facts.files)
+def as_json(snapshot: Facts, pulls: Answer | None) -> dict[str, object]:
+    """Return a checkout's git state in the documented JSON format."""
+    added, removed = (None, None) if snapshot.files is None else changes.totals(snapshot.files)
     request = None
-    if answer and (one := answer.of(facts.where)):
-        request = one._asdict() | {"failed": list(one.failed), "at": stamp(answer.at)}
+    if pulls and (match := pulls.of(snapshot.where)):
+        request = match._asdict() | {"failed": list(match.failed), "at": stamp(pulls.at)}
     return {
-        "branch": facts.where.branch or None,
-        "base": facts.base or None,
-        "ahead": facts.ahead,
-        "behind": facts.behind,
-        "clean": facts.clean,
+        "branch": snapshot.where.branch or None,
+        "base": snapshot.base or None,
+        "ahead": snapshot.ahead,
+        "behind": snapshot.behind,
+        "clean": snapshot.clean,
         "added": added,
         "removed": removed,
-        "files": None if facts.files is None else list(map(_file, facts.files)),
-        "notes": list(facts.notes),
-        "at": stamp(facts.at),
+        "files": None if snapshot.files is None else list(map(_file, snapshot.files)),
+        "notes": list(snapshot.notes),
+        "at": stamp(snapshot.at),
         "pull_request": request,
     }
 
 
-def _file(one: File) -> dict[str, object]:
-    said: dict[str, object] = {"path": one.path, "added": one.added, "removed": one.removed, "status": one.status}
-    return said | {"old_path": one.old_path or None, "note": one.note or None}
+def _file(file: File) -> dict[str, object]:
+    fields: dict[str, object] = {"path": file.path, "added": file.added, "removed": file.removed, "status": file.status}
+    return fields | {"old_path": file.old_path or None, "note": file.note or None}

@@ -1,6 +1,6 @@
-"""A git tree with a few files replaced.
+"""Builds a git tree from another one with a few files replaced.
 
-Only the folders on the way to those files are read and written, so the cost does not grow with the repository.
+Only the parent folders of those files are read and written, so the cost does not grow with the repository.
 """
 
 from __future__ import annotations
@@ -18,28 +18,33 @@ if TYPE_CHECKING:
 
 _TREE = "040000 tree "
 _MOST_NAMED = 200
-"""With more folders than this, git lists them all."""
+"""With more folders than this, the whole tree is listed instead of naming each one."""
 
 
-def graft(look: Look, tree: str, files: Mapping[str, str]) -> str:
-    """Return the new tree. Each file is given as `MODE TYPE ID`, or as nothing to remove it; raises Unreadable."""
+def graft(reader: Look, tree: str, files: Mapping[str, str]) -> str:
+    """Return the id of a copy of `tree` with `files` replaced. Raises Unreadable if git fails.
+
+    Each path maps to `MODE TYPE ID`, or to "" to remove the file.
+    """
     folders: dict[str, dict[str, str]] = {"": {}}
     for path in files:
-        above = path
-        while (above := os.path.dirname(above)) not in folders:
-            folders[above] = {}
-    which = ["-r", tree] if len(folders) > _MOST_NAMED else [tree, *(f"./{folder}/" for folder in folders)]
-    listed = (line.partition("\t") for line in look.line("ls-tree", "-z", "-t", *which).split("\0")[:-1])
+        parent = path
+        while (parent := os.path.dirname(parent)) not in folders:
+            folders[parent] = {}
+    args = ["-r", tree] if len(folders) > _MOST_NAMED else [tree, *(f"./{folder}/" for folder in folders)]
+    listed = (line.partition("\t") for line in reader.line("ls-tree", "-z", "-t", *args).split("\0")[:-1])
     for path, entry in ({path: entry for entry, _, path in listed} | dict(files)).items():
         folder, _, name = path.rpartition("/")
         if entry and folder in folders and not (path in folders and entry.startswith(_TREE)):
             folders[folder][name] = entry
     for _, level in groupby(sorted(filter(None, folders), key=_depth, reverse=True), _depth):
         filled = [path for path in level if folders[path]]
-        made = look.ask("mktree", "-z", "--missing", "--batch", feed=b"\0".join(_text(folders[one]) for one in filled))
-        for path, new in zip(filled, made.decode().split(), strict=True):
+        tree_ids = reader.ask(
+            "mktree", "-z", "--missing", "--batch", feed=b"\0".join(_text(folders[subfolder]) for subfolder in filled)
+        )
+        for path, new in zip(filled, tree_ids.decode().split(), strict=True):
             folders[os.path.dirname(path)][os.path.basename(path)] = _TREE + new
-    return look.ask("mktree", "-z", "--missing", feed=_text(folders[""])).decode().strip()
+    return reader.ask("mktree", "-z", "--missing", feed=_text(folders[""])).decode().strip()
 
 
 def _depth(folder: str) -> int:

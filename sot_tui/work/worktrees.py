@@ -1,8 +1,8 @@
-"""A repository's worktrees: where one lies, what it is called, and when it may be removed.
+"""The rules for a repository's worktrees: their paths, their names, and when one may be removed.
 
 Worktrees live in `<repo-parent>/worktrees/<repo>-wt-<shortname>`, each with a branch `wt/<shortname>` (NAM-08).
-Everything here is judged from what git and the registry said; what is not known keeps a worktree. A worktree that this
-client did not make, or that holds anything no commit of its base holds, is never removed.
+Decisions use only what was read from git and the registry, and anything unknown blocks removal. A worktree that sot-tui
+did not create, or that contains work missing from its base, is never removed.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ if TYPE_CHECKING:
     from sot_tui.comm.registry import Registry
 
 MARK = "sot-tui-worktree"
-"""The file in a worktree's own git folder that says that `worktree-new` made it, from which base and commit."""
+"""The file in a worktree's git folder that records that `worktree-new` created it, and from which base and commit."""
 BRANCHES = "wt/"
-"""How the branch of a worktree begins (NAM-08)."""
+"""The prefix of a worktree's branch name (NAM-08)."""
 
 _SHORTNAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,39}")
 _BETWEEN = "-wt-"
@@ -32,33 +32,33 @@ _OPERATIONS = {
     "REVERT_HEAD": "a revert",
     "BISECT_LOG": "a bisection",
 }
-"""What git leaves in a worktree's git folder while something goes on there (gitrepository-layout(5))."""
+"""Files in a worktree's git folder that indicate an operation in progress (gitrepository-layout(5))."""
 
 
 class Tree(NamedTuple):
-    """One line of `git worktree list`."""
+    """One entry of `git worktree list`."""
 
     path: str
     branch: str = ""
-    """Without `refs/heads/`; empty when the head is on no branch."""
+    """Without `refs/heads/`. Empty for a detached head."""
     head: str = ""
     bare: bool = False
     locked: bool = False
     missing: bool = False
-    """Git says that its folder is gone."""
+    """Whether git reports that its folder is gone."""
 
 
 class Mark(NamedTuple):
-    """What `worktree-new` noted of a worktree it made."""
+    """The branch and commit from which `worktree-new` created a worktree."""
 
     base: str
-    """The branch it started from; empty when that was no branch."""
+    """Empty if it was not created from a branch."""
     start: str
-    """The commit it started at."""
+    """The starting commit."""
 
 
 class Changes(NamedTuple):
-    """How many paths of a worktree no commit holds."""
+    """The numbers of changed, untracked and ignored paths in a worktree."""
 
     changed: int = 0
     untracked: int = 0
@@ -66,129 +66,127 @@ class Changes(NamedTuple):
 
 
 class State(NamedTuple):
-    """What is known of one worktree; None is what could not be found out."""
+    """The state of one worktree, as needed to decide whether it may be removed. None means unknown."""
 
     tree: Tree
     shortname: str
-    """Empty when its place or branch does not follow NAM-08."""
+    """Empty if its path or branch does not follow NAM-08."""
     mark: Mark | None
-    """None when this client did not make it."""
+    """None if sot-tui did not create it."""
     base: str
-    """What it is compared with."""
+    """The branch or commit that it is compared with."""
     changes: Changes | None
     ahead: int | None
-    """Commits that the base has not."""
+    """Number of its commits that are not in the base."""
     behind: int | None
-    """Commits of the base that it has not."""
+    """Number of the base's commits that it lacks."""
     busy: str
-    """What goes on in it, as git leaves it: a merge, a rebase; empty for nothing."""
+    """The git operation in progress, such as "a merge" or "a rebase", or ""."""
     handles: tuple[str, ...]
-    """Who joined from it, as the registry says."""
+    """The sessions that joined from this worktree, according to the registry."""
     live: tuple[str, ...]
-    """Those of them that are live."""
+    """The subset of `handles` that is live."""
     fault: str = ""
-    """Why something is not known."""
+    """Why part of the state could not be read."""
     unsaved: int | None = None
-    """Of the commits ahead, those that no ref of a squash reaches; None means all."""
+    """How many of the commits ahead are not saved under a squash ref. None means all of them."""
     holding: tuple[str, ...] | None = None
-    """The ignored paths that keep it; None means all."""
+    """The ignored paths that block removal. None means all of them."""
 
     @property
     def merged(self) -> bool | None:
-        """Tell whether the base has every commit of it."""
+        """Whether the base contains all of the worktree's commits."""
         return None if self.ahead is None else self.ahead == 0
 
 
 def is_shortname(text: str) -> bool:
-    """Tell whether a text can name a worktree, a branch and a part of a handle."""
+    """Return whether `text` is valid as a worktree name, a branch name and part of a handle."""
     return bool(_SHORTNAME.fullmatch(text)) and ".." not in text and not text.endswith((".", ".lock"))
 
 
 def place(main: str, shortname: str) -> str:
-    """Return where the worktree of that name lies, for the repository whose main worktree is at `main`."""
+    """Return the path of the worktree `shortname`, given the path of the repository's main worktree."""
     parent, repo = os.path.split(main)
     return os.path.join(parent, "worktrees", f"{repo}{_BETWEEN}{shortname}")
 
 
 def branch(shortname: str) -> str:
-    """Return the branch of a worktree."""
     return f"{BRANCHES}{shortname}"
 
 
 def shortname_of(main: str, tree: Tree) -> str:
-    """Return the name of a worktree whose place and branch follow NAM-08, empty for any other."""
+    """Return a worktree's short name if its path and branch follow NAM-08, otherwise ""."""
     name = tree.branch.removeprefix(BRANCHES) if tree.branch.startswith(BRANCHES) else ""
     return name if is_shortname(name) and os.path.realpath(place(main, name)) == os.path.realpath(tree.path) else ""
 
 
 def parsed(listing: bytes) -> list[Tree]:
-    """Return the worktrees in what `git worktree list --porcelain -z` printed, the main one first."""
-    found = []
+    """Parse the output of `git worktree list --porcelain -z`. The main worktree comes first."""
+    trees = []
     for record in listing.split(b"\0\0"):
-        facts: dict[str, str] = {}
+        fields: dict[str, str] = {}
         for line in record.split(b"\0"):
             key, _, value = os.fsdecode(line).partition(" ")
-            facts[key] = value
-        if facts.get("worktree"):
-            found.append(
+            fields[key] = value
+        if fields.get("worktree"):
+            trees.append(
                 Tree(
-                    facts["worktree"],
-                    facts.get("branch", "").removeprefix("refs/heads/"),
-                    facts.get("HEAD", ""),
-                    bare="bare" in facts,
-                    locked="locked" in facts,
-                    missing="prunable" in facts,
+                    fields["worktree"],
+                    fields.get("branch", "").removeprefix("refs/heads/"),
+                    fields.get("HEAD", ""),
+                    bare="bare" in fields,
+                    locked="locked" in fields,
+                    missing="prunable" in fields,
                 )
             )
-    return found
+    return trees
 
 
 def nul_separated(listing: bytes) -> bytes:
-    """Convert a worktree list made without `-z`, in which a path may contain line breaks."""
+    """Convert the output of `git worktree list --porcelain` to the `-z` format, allowing for newlines in paths."""
     records = re.findall(rb"(?ms)^(worktree .*?)\n((?:HEAD [0-9a-f]{40,}|bare)$.*?)\n\n", listing)
-    return b"".join(path + b"\0" + facts.replace(b"\n", b"\0") + b"\0\0" for path, facts in records)
+    return b"".join(path + b"\0" + fields.replace(b"\n", b"\0") + b"\0\0" for path, fields in records)
 
 
 def counted(status: bytes) -> Changes:
-    """Return the counts in what `git status --porcelain=v1 -z --ignored` printed."""
-    kinds = {b"??": 0, b"!!": 0, b"": 0}
+    """Count the changed, untracked and ignored paths in `git status --porcelain=v1 -z --ignored` output."""
+    counts = {b"??": 0, b"!!": 0, b"": 0}
     entries = iter(status.split(b"\0"))
     for entry in entries:
         if not entry:
             continue
-        kinds[entry[:2] if entry[:2] in kinds else b""] += 1
+        counts[entry[:2] if entry[:2] in counts else b""] += 1
         if b"R" in entry[:2] or b"C" in entry[:2]:
-            next(entries, b"")  # the name it had
-    return Changes(kinds[b""], kinds[b"??"], kinds[b"!!"])
+            next(entries, b"")  # skip the old name
+    return Changes(counts[b""], counts[b"??"], counts[b"!!"])
 
 
 def busy_with(names: list[str]) -> str:
-    """Return what goes on in a worktree in whose git folder these names lie."""
-    return next((what for name, what in _OPERATIONS.items() if name in names), "")
+    """Return the git operation in progress, such as "a rebase", given the file names in a worktree's git folder."""
+    return next((operation for name, operation in _OPERATIONS.items() if name in names), "")
 
 
-def mark_text(mark: Mark) -> str:
-    """Return a mark as the text of its file."""
-    return f"base={mark.base}\nstart={mark.start}\n"
+def mark_text(origin: Mark) -> str:
+    return f"base={origin.base}\nstart={origin.start}\n"
 
 
 def mark_in(text: str) -> Mark | None:
-    """Return the mark that a file holds; a torn one is none."""
-    facts = dict(line.partition("=")[::2] for line in text.splitlines())
-    start = facts.get("start", "")
-    return Mark(facts["base"], start) if "base" in facts and start and text.endswith("\n") else None
+    """Parse a worktree's origin file. Return None if it is incomplete."""
+    fields = dict(line.partition("=")[::2] for line in text.splitlines())
+    start = fields.get("start", "")
+    return Mark(fields["base"], start) if "base" in fields and start and text.endswith("\n") else None
 
 
-def joined_from(book: Registry, path: str) -> tuple[str, ...]:
-    """Return the handles that were joined from a folder."""
+def joined_from(sessions: Registry, path: str) -> tuple[str, ...]:
+    """Return the handles of the sessions that joined from the folder `path`."""
     root = os.fsencode(os.path.realpath(path)).decode("utf-8", "replace")
-    return tuple(handle for handle in book.agents if (book.entry(handle) or {}).get("root") == root)
+    return tuple(handle for handle in sessions.agents if (sessions.entry(handle) or {}).get("root") == root)
 
 
 def why_kept(state: State, cwd: str, *, named: bool, ignored: bool) -> str:
-    """Return why a worktree must not be removed, empty when nothing of anybody's would be lost.
+    """Return why a worktree must not be removed, or "" if removing it would lose nothing.
 
-    `named`: the person asked for this very one; `ignored`: files that git ignores may go with it.
+    `named` means that the user asked for this worktree by name. `ignored` allows git-ignored files to be deleted too.
     """
     tree = state.tree
     if state.mark is None:
@@ -213,43 +211,43 @@ def why_kept(state: State, cwd: str, *, named: bool, ignored: bool) -> str:
 
 
 def bases_last(states: Iterable[State]) -> list[State]:
-    """Return worktrees in the order in which they can go: none before those that it is the base of."""
+    """Sort worktrees for removal, so that each one comes before the worktree that it is based on."""
     by_branch = {state.tree.branch: state for state in states}
 
-    def depth(state: State) -> int:
+    def base_chain_length(state: State) -> int:
         seen: list[str] = []
         while state.base in by_branch and state.base not in seen:
             seen.append(state.base)
             state = by_branch[state.base]
         return len(seen)
 
-    return sorted(states, key=depth, reverse=True)
+    return sorted(states, key=base_chain_length, reverse=True)
 
 
-def based_on(state: State, there: Iterable[State]) -> str:
-    """Return why a worktree stays while another one has its branch for a base, empty when none has.
+def based_on(state: State, others: Iterable[State]) -> str:
+    """Return a reason to keep a worktree whose branch is another worktree's base, or "".
 
-    Two that were merged into each other are each the other's base: if both went, their commits would be nobody's.
+    Two worktrees that were merged into each other are each other's base, and removing both would lose their commits.
     """
     branch = state.tree.branch
-    above = next((other for other in there if other.base == branch and other.tree.path != state.tree.path), None)
-    return "" if above is None else f"{above.tree.path} has it for its base"
+    dependent = next((other for other in others if other.base == branch and other.tree.path != state.tree.path), None)
+    return "" if dependent is None else f"{dependent.tree.path} has it for its base"
 
 
-def some(names: Sequence[str], most: int = 8, between: str = ", ") -> str:
-    """Return the first names, and how many more there are."""
-    return between.join([*names[:most], *[f"and {len(names) - most:,} more"] * (len(names) > most)])
+def some(names: Sequence[str], limit: int = 8, separator: str = ", ") -> str:
+    """Join the first `limit` names, followed by "and N more" if there are others."""
+    return separator.join([*names[:limit], *[f"and {len(names) - limit:,} more"] * (len(names) > limit)])
 
 
 def _unsaved(state: State, changes: Changes, *, ignored: bool) -> str:
     ahead = state.ahead if state.unsaved is None else state.unsaved
-    holding = changes.ignored if state.holding is None else len(state.holding)
+    blocking = changes.ignored if state.holding is None else len(state.holding)
     if changes.changed or changes.untracked:
         return f"it holds what no commit holds: {changes.changed} changed, {changes.untracked} untracked"
     if ahead:
         return f"{ahead} commit{'s' * (ahead > 1)} of it {'are' if ahead > 1 else 'is'} not in {state.base}"
-    if holding and not ignored:
-        return f"git ignores {holding} of its paths, which would go too; --ignored lets them"
+    if blocking and not ignored:
+        return f"git ignores {blocking} of its paths, which would go too; --ignored lets them"
     return ""
 
 

@@ -1,1 +1,1 @@
-"""Merging the branch of an agent: what would happen, and doing it (decision 0048)."""
+"""Plans and performs the merge of an agent's branch (decision 0048)."""

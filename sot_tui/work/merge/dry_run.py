@@ -1,4 +1,4 @@
-"""Trying a merge without touching any work tree, index or ref. Only objects are written."""
+"""Computes a merge without touching any working tree, index or ref. Only git objects are written."""
 
 from __future__ import annotations
 
@@ -13,54 +13,57 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 TRAILER = "Squashed-from: "
-"""The last line of a squash commit names the tip that it stands for."""
+"""The trailer on the last line of a squash commit, which names the tip of the squashed branch."""
 _PLAIN_INDEX = ("-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false")
 _NOBODY = {
-    f"GIT_{who}_{what}": value
-    for who in ("AUTHOR", "COMMITTER")
-    for what, value in (("NAME", "sot-tui"), ("EMAIL", "sot-tui@localhost"))
+    f"GIT_{role}_{field}": value
+    for role in ("AUTHOR", "COMMITTER")
+    for field, value in (("NAME", "sot-tui"), ("EMAIL", "sot-tui@localhost"))
 }
 
 
 class Trial(NamedTuple):
-    """The merged tree; without one, the files that conflict."""
+    """The result of a trial merge: the merged tree, or an empty `tree` and the conflicting files."""
 
     tree: str
     conflicts: tuple[str, ...] = ()
 
 
-def squashed(ask: Callable[..., str], onto: str, tip: str) -> list[str]:
-    """Return the commits of a branch up to which the target has it already, as a squash; `ask` runs git."""
-    messages = ask("rev-list", "--format=%B", f"--grep=^{TRAILER}", f"{tip}..{onto}", "--")
+def squashed(run_git: Callable[..., str], onto: str, tip: str) -> list[str]:
+    """Return the earlier tips of a branch that have already been squash-merged into `onto`."""
+    messages = run_git("rev-list", "--format=%B", f"--grep=^{TRAILER}", f"{tip}..{onto}", "--")
     named = set(re.findall(rf"(?m)^{TRAILER}([0-9a-f]+)$", messages))
-    return sorted(named and named.intersection(ask("rev-list", f"{onto}..{tip}", "--").split()))
+    return sorted(named and named.intersection(run_git("rev-list", f"{onto}..{tip}", "--").split()))
 
 
 def merge(folder: str, onto: str, tip: str, earlier: list[str]) -> Trial:
-    """Merge two commits; raises Refused. `earlier` squashes count as merges, so a branch does not clash with itself."""
+    """Compute the merge of `tip` into `onto`. Raises Refused if git fails.
+
+    The `earlier` squashed tips are treated as merged, so that a branch does not conflict with its own squash.
+    """
     if earlier:
-        parents = (word for one in (onto, *earlier) for word in ("-p", one))
+        parents = (arg for parent in (onto, *earlier) for arg in ("-p", parent))
         onto = git.text(folder, "commit-tree", "-m", "Trial merge", *parents, f"{onto}^{{tree}}", more=_NOBODY)
-    ran = git.run(folder, "merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", onto, tip)
-    if not ran.out:  # these options came with git 2.38
+    result = git.run(folder, "merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", onto, tip)
+    if not result.out:  # these options came with git 2.38
         return _in_temporary_index(folder, onto, tip)
-    tree, *conflicts = filter(None, os.fsdecode(ran.out).split("\0"))
-    return Trial(tree) if ran.ok else Trial("", tuple(conflicts))
+    tree, *conflicts = filter(None, os.fsdecode(result.out).split("\0"))
+    return Trial(tree) if result.ok else Trial("", tuple(conflicts))
 
 
 def _in_temporary_index(folder: str, onto: str, tip: str) -> Trial:
-    """Let git's own strategy, which follows renames, work in an empty folder; it writes only the files it merges."""
+    """Merge with `git merge-recursive` in an empty temp folder. It follows renames and writes only merged files."""
     from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
 
     bases = git.text(folder, "merge-base", "--all", onto, tip).split()
     with TemporaryDirectory(prefix="sot-merge-") as scratch:
         os.mkdir(empty := f"{scratch}/tree")
-        more = {"GIT_DIR": git.git_folder(folder), "GIT_INDEX_FILE": f"{scratch}/index", "GIT_WORK_TREE": empty}
-        git.text(empty, *_PLAIN_INDEX, "read-tree", onto, more=more)
-        ran = git.run(empty, *_PLAIN_INDEX, "merge-recursive", *bases, "--", onto, tip, more=more)
-        if ran.ok:
-            return Trial(git.text(empty, *_PLAIN_INDEX, "write-tree", more=more))
-        if b"CONFLICT" not in ran.out:
-            raise Refused(ran.why)
-        stages = git.names(empty, "ls-files", "--unmerged", "-z", more=more)
+        env = {"GIT_DIR": git.git_folder(folder), "GIT_INDEX_FILE": f"{scratch}/index", "GIT_WORK_TREE": empty}
+        git.text(empty, *_PLAIN_INDEX, "read-tree", onto, more=env)
+        result = git.run(empty, *_PLAIN_INDEX, "merge-recursive", *bases, "--", onto, tip, more=env)
+        if result.ok:
+            return Trial(git.text(empty, *_PLAIN_INDEX, "write-tree", more=env))
+        if b"CONFLICT" not in result.out:
+            raise Refused(result.why)
+        stages = git.names(empty, "ls-files", "--unmerged", "-z", more=env)
         return Trial("", tuple(dict.fromkeys(entry.partition("\t")[2] for entry in stages)))

@@ -1,6 +1,6 @@
-"""What a merge would do: what goes where, what conflicts, who is in the way, what is removed and what stays.
+"""Works out what a merge would do: the commits, the conflicts, what blocks it, and what is removed afterwards.
 
-Making a plan changes no file, index or ref. It is made again just before the merge.
+Planning changes no file, index or ref. The plan is computed again just before the merge.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ METHODS = (MERGE, SQUASH, PULL_REQUEST)
 
 
 class Wish(NamedTuple):
-    """What the person chooses."""
+    """The options that the user chose for a merge."""
 
     method: str
     clean: bool = True
@@ -37,117 +37,124 @@ class Wish(NamedTuple):
 
 
 class Plan(NamedTuple):
-    """The facts of one merge. Every text in it is foreign."""
+    """Everything that is known about a merge before it runs. All of its strings are untrusted."""
 
     repo: Repository
     source: Tree
     target: str
     onto: str
-    """The target's commit."""
+    """The target branch's commit."""
     settings: project.Settings
     subjects: tuple[str, ...]
-    """Of the commits that go in, oldest first."""
+    """The subjects of the commits to merge, oldest first."""
     was_squashed: bool
     behind: int
     result: dry_run.Trial
     size: str
     loose: Changes
-    """What the source has not committed."""
+    """The source worktree's uncommitted changes."""
     holder: str
-    """Where the target is checked out, if anywhere."""
+    """The folder in which the target branch is checked out, or ""."""
     held: str
-    """Why it cannot be merged into now, and what to do."""
+    """Why the target cannot be merged into now and what to do about it, or ""."""
     interrupted: bool
     rows: tuple[Occupant, ...]
-    """Those that end with the worktree."""
+    """The rows that will be ended when the worktree is removed."""
     stays: str
-    """Why the worktree would stay after the merge."""
+    """Why the worktree would be kept after the merge, or ""."""
     remote: str
-    """Where a pull request would be pushed; empty if none can be made."""
+    """The remote to push a pull request to. Empty if none can be opened."""
     unpushed: int
-    """Commits of the target that a pull request would publish too."""
+    """Number of the target's commits that a pull request would also publish."""
 
     @property
     def method(self) -> str:
-        """Return the method to use unless the person chooses one."""
+        """The default merge method, used unless the user chooses another."""
         return (self.settings.method if self.subjects else "") or MERGE
 
 
-def make(home: Home, folder: str, everybody: Sequence[Occupant], into: str = "") -> Plan:
-    """Return the plan for the branch of a folder; raises SotError where there is nothing to plan."""
+def make(home: Home, folder: str, all_occupants: Sequence[Occupant], into: str = "") -> Plan:
+    """Plan the merge of the branch that is checked out in `folder`. Raises SotError if there is nothing to merge."""
     try:
-        return _made(home, _source(folder, into), everybody)
+        return _made(home, _source(folder, into), all_occupants)
     except OSError as error:
         raise Refused(told_by(error)) from error
 
 
 def _source(folder: str, into: str) -> checkout.Checkout:
     try:
-        found = checkout.of(folder)
+        work_tree = checkout.of(folder)
     except SotError as error:
         raise Refused(f"Nothing to merge in {folder}: {error.sentence}") from error
-    if busy := worktrees.busy_with(os.listdir(found.git_folder)):
-        raise Refused(f"{busy.capitalize()} is under way in {found.top}. Finish or abort it first")
-    if not found.head or not found.branch:
-        raise Refused(f"Nothing to merge in {found.top}: {'its head is detached' if found.head else 'no commits'}")
-    if (into or found.base) in {"", found.branch}:
-        raise Refused(f"{found.branch} has no base to merge into. Name another branch with sot-tui merge --into")
-    return found._replace(base=into or found.base)
+    if operation := worktrees.busy_with(os.listdir(work_tree.git_folder)):
+        raise Refused(f"{operation.capitalize()} is under way in {work_tree.top}. Finish or abort it first")
+    if not work_tree.head or not work_tree.branch:
+        raise Refused(
+            f"Nothing to merge in {work_tree.top}: {'its head is detached' if work_tree.head else 'no commits'}"
+        )
+    if (into or work_tree.base) in {"", work_tree.branch}:
+        raise Refused(f"{work_tree.branch} has no base to merge into. Name another branch with sot-tui merge --into")
+    return work_tree._replace(base=into or work_tree.base)
 
 
-def _made(home: Home, found: checkout.Checkout, everybody: Sequence[Occupant]) -> Plan:
-    top, tip, target = found.top, found.head, found.base
+def _made(home: Home, work_tree: checkout.Checkout, all_occupants: Sequence[Occupant]) -> Plan:
+    top, tip, target = work_tree.top, work_tree.head, work_tree.base
     onto = git.line(top, "show-ref", "--verify", "--hash", f"refs/heads/{target}")
     if not onto:
         raise Refused(f"There is no branch {target}")
     if not (fork := git.line(top, "merge-base", onto, tip)):
-        hint = " in this shallow clone. Run git fetch --unshallow" if "shallow" in found.notes else ""
-        raise Refused(f"{found.branch} and {target} have no commit in common{hint}")
-    repo = _repository(found)
+        hint = " in this shallow clone. Run git fetch --unshallow" if "shallow" in work_tree.notes else ""
+        raise Refused(f"{work_tree.branch} and {target} have no commit in common{hint}")
+    repo = _repository(work_tree)
     listed = next((tree for tree in repo.linked if os.path.realpath(tree.path) == top), worktrees.Tree(top))
-    source = listed._replace(branch=found.branch, head=tip)
+    source = listed._replace(branch=work_tree.branch, head=tip)
     settings = project.settings(repo.main.path)
     if settings.method not in {"", *METHODS}:
         raise Refused(f"The git setting sot-tui.method must be merge, squash or pr, not {settings.method}")
     earlier = dry_run.squashed(partial(git.text, top), onto, tip)
     log = git.text(top, "rev-list", "--reverse", "--format=>%s", tip, "--not", onto, *earlier, "--")
     subjects = tuple(line[1:] for line in log.split("\n") if line.startswith(">"))
-    holder, held = _holder(repo, target, tip, everybody)
-    result = dry_run.merge(holder or top, onto, tip, earlier) if subjects else dry_run.Trial(onto)
+    target_folder, target_blocker = _holder(repo, target, tip, all_occupants)
+    result = dry_run.merge(target_folder or top, onto, tip, earlier) if subjects else dry_run.Trial(onto)
     size = git.text(top, "diff-tree", "-r", "-M", "--shortstat", *((onto, result.tree) if result.tree else (fork, tip)))
-    there = occupants(source.path, everybody)
-    rows = tuple(one for one in there if one.row)
-    busy = next((one for one in there if one.in_turn or (one.row and not one.at_rest)), None)
-    stays = f"{busy.name} {'is still working' if busy.in_turn else 'may still be busy; end it first'}" if busy else ""
-    remote = _remote(top, found.branch) if gh.installed() else ""
+    present = occupants(source.path, all_occupants)
+    rows = tuple(occupant for occupant in present if occupant.row)
+    busy = next((occupant for occupant in present if occupant.in_turn or (occupant.row and not occupant.at_rest)), None)
+    keep_reason = (
+        f"{busy.name} {'is still working' if busy.in_turn else 'may still be busy; end it first'}" if busy else ""
+    )
+    remote = _remote(top, work_tree.branch) if gh.installed() else ""
     unpushed = remote and git.line(top, "rev-list", "--count", f"refs/remotes/{remote}/{target}..{fork}", "--")
     return Plan(
         repo, source, target, onto, settings, subjects, bool(earlier),
         behind=int(git.text(top, "rev-list", "--count", f"{tip}..{onto}", "--")),
-        result=result, size=size, loose=_loose(top), holder=holder, held=held,
-        interrupted=bool(holder and fast_forward.interrupted(holder)), rows=rows,
-        stays=stays or why_kept(home, repo, source, target, rows), remote=remote, unpushed=int(unpushed or 0),
+        result=result, size=size, loose=_loose(top), holder=target_folder, held=target_blocker,
+        interrupted=bool(target_folder and fast_forward.interrupted(target_folder)), rows=rows,
+        stays=keep_reason or why_kept(home, repo, source, target, rows), remote=remote, unpushed=int(unpushed or 0),
     )  # fmt: skip
 
 
-def _repository(found: checkout.Checkout) -> Repository:
-    """Return the repository. For a submodule git lists its git folder in place of its main checkout."""
-    repo = git.repository(found.top)
+def _repository(work_tree: checkout.Checkout) -> Repository:
+    """Return a checkout's repository, correcting the main path: for a submodule, git lists its git folder instead."""
+    repo = git.repository(work_tree.top)
     top = "" if repo.main.bare else git.line(repo.main.path, "rev-parse", "--show-toplevel")
     return repo._replace(main=repo.main._replace(path=top or repo.main.path))
 
 
 def why_kept(home: Home, repo: Repository, tree: Tree, target: str, ending: Sequence[Occupant] | None = None) -> str:
-    """Return why a worktree stays by the rules of `worktree-clean`; with `ending`, once merged and those have ended."""
+    """Return why `worktree-clean` would keep a worktree, or "".
+
+    With `ending`, assume that the merge is done and that those occupants have ended.
+    """
     if all(tree.path != other.path for other in repo.linked):
         return "it is the project's main folder"
-    book = registry.read(home)
+    sessions = registry.read(home)
     state = remove_worktree.state_of(
-        repo, tree, None if isinstance(book, registry.Unread) else book, home.clock.now(), target
+        repo, tree, None if isinstance(sessions, registry.Unread) else sessions, home.clock.now(), target
     )
     if ending is not None:
-        handles = {one.handle for one in ending}
-        state = state._replace(unsaved=0, live=tuple(one for one in state.live if one not in handles))
+        handles = {item.handle for item in ending}
+        state = state._replace(unsaved=0, live=tuple(item for item in state.live if item not in handles))
     cwd = "/"
     with suppress(OSError):
         cwd = os.getcwd()
@@ -157,57 +164,59 @@ def why_kept(home: Home, repo: Repository, tree: Tree, target: str, ending: Sequ
     if any(reasons):
         return "; ".join(filter(None, reasons))
     others = (state._replace(tree=other, base=git.noted_base(other.path)) for other in repo.linked)
-    return worktrees.based_on(state, others) or remove_worktree.unseen(tree.path, [one.row for one in ending or ()])
+    return worktrees.based_on(state, others) or remove_worktree.unseen(tree.path, [item.row for item in ending or ()])
 
 
-def occupants(top: str, everybody: Sequence[Occupant]) -> list[Occupant]:
-    """Return who is in a checkout itself, and not in another one that lies inside it."""
+def occupants(top: str, all_occupants: Sequence[Occupant]) -> list[Occupant]:
+    """Return the agents and shells that are working in a checkout, excluding those in a nested checkout."""
 
-    def top_of(folder: str) -> str:
+    def checkout_root(folder: str) -> str:
         folder = os.path.realpath(folder) if os.path.isabs(folder) and os.path.isdir(folder) else "/"
         while folder != "/" and not os.path.lexists(f"{folder}/.git"):
             folder = os.path.dirname(folder)
         return folder
 
-    return [one for one in everybody if top_of(one.folder) == os.path.realpath(top)]
+    return [occupant for occupant in all_occupants if checkout_root(occupant.folder) == os.path.realpath(top)]
 
 
 def _loose(top: str) -> Changes:
     return worktrees.counted(os.fsencode(git.text(top, "status", "--porcelain=v1", "-z", "--untracked-files=normal")))
 
 
-def _holder(repo: Repository, target: str, tip: str, everybody: Sequence[Occupant]) -> tuple[str, str]:
-    """Return where the target is checked out, and why it cannot be merged there."""
-    trees = [one for one in (repo.main, *repo.linked) if not one.bare and (one.branch or _left_branch(one)) == target]
+def _holder(repo: Repository, target: str, tip: str, all_occupants: Sequence[Occupant]) -> tuple[str, str]:
+    """Return the folder in which the target branch is checked out, and any reason why it cannot be merged there."""
+    trees = [
+        item for item in (repo.main, *repo.linked) if not item.bare and (item.branch or _left_branch(item)) == target
+    ]
     if not trees:
         return "", ""
     top = trees[0].path
-    where = f"{target} is checked out in {top}"
+    prefix = f"{target} is checked out in {top}"
     if len(trees) > 1:
-        return "", f"{where} and in {trees[1].path}. Switch one of them to another branch"
+        return "", f"{prefix} and in {trees[1].path}. Switch one of them to another branch"
     if trees[0].missing or not os.path.isdir(top):
-        return "", f"{where}, which is gone. Bring it back, or run git worktree prune"
-    there, own = occupants(top, everybody), git.git_folder(top)
-    if working := [one.name for one in there if one.in_turn]:
-        return top, f"{where}, where {working[0]} is working. Merge when its turn has ended"
-    where += f" (used by {there[0].name})" if there else ""
-    if busy := worktrees.busy_with(os.listdir(own)):
-        return top, f"{where}, where {busy} is under way. Finish or abort it first"
-    if os.path.lexists(f"{own}/index.lock"):
-        return top, f"{where}, which git has locked. If no git is running there, delete {own}/index.lock"
+        return "", f"{prefix}, which is gone. Bring it back, or run git worktree prune"
+    present, git_folder = occupants(top, all_occupants), git.git_folder(top)
+    if working := [item.name for item in present if item.in_turn]:
+        return top, f"{prefix}, where {working[0]} is working. Merge when its turn has ended"
+    prefix += f" (used by {present[0].name})" if present else ""
+    if operation := worktrees.busy_with(os.listdir(git_folder)):
+        return top, f"{prefix}, where {operation} is under way. Finish or abort it first"
+    if os.path.lexists(f"{git_folder}/index.lock"):
+        return top, f"{prefix}, which git has locked. If no git is running there, delete {git_folder}/index.lock"
     if fast_forward.interrupted(top):
         return top, ""
     if _loose(top).changed:
-        return top, f"{where}, which has uncommitted changes. Commit or stash them first"
+        return top, f"{prefix}, which has uncommitted changes. Commit or stash them first"
     name = git.covered(top, tip)
-    return top, name and f"{where}, where the merge would overwrite {name}. Move it away first"
+    return top, name and f"{prefix}, where the merge would overwrite {name}. Move it away first"
 
 
 def _left_branch(tree: Tree) -> str:
-    """Return the branch that a detached head comes back to after its rebase or bisection."""
-    own = git.git_folder(tree.path)
+    """Return the branch that a detached head returns to after its rebase or bisection, or ""."""
+    git_folder = git.git_folder(tree.path)
     for name in ("rebase-merge/head-name", "rebase-apply/head-name", "BISECT_START"):
-        with suppress(FileNotFoundError), open(f"{own}/{name}", "rb") as file:
+        with suppress(FileNotFoundError), open(f"{git_folder}/{name}", "rb") as file:
             return os.fsdecode(file.read()).strip().removeprefix("refs/heads/")
     return ""
 
@@ -215,5 +224,5 @@ def _left_branch(tree: Tree) -> str:
 def _remote(top: str, branch: str) -> str:
     remotes = git.line(top, "remote").split()
     keys = (f"branch.{branch}.pushRemote", "remote.pushDefault", f"branch.{branch}.remote") if remotes[1:] else ()
-    wanted = (*(git.line(top, "config", key) for key in keys), "origin") if keys else remotes
-    return next((name for name in wanted if name in remotes), "")
+    candidates = (*(git.line(top, "config", key) for key in keys), "origin") if keys else remotes
+    return next((name for name in candidates if name in remotes), "")

@@ -1,7 +1,7 @@
-"""Carrying out a plan: the check, then the merge, squash or pull request, then the clean-up.
+"""Executes a merge plan: the check command, then the merge, squash or pull request, then the clean-up.
 
-Only the commit that the person was shown goes in, and only what they were shown is removed. The result is complete
-before the target moves. Nothing is forced or reset, and only a pull request pushes.
+Only the commit that the user was shown is merged, and only what they were shown is removed. The result is complete
+before the target branch moves. Nothing is forced or reset, and only a pull request pushes.
 """
 
 from __future__ import annotations
@@ -24,174 +24,180 @@ if TYPE_CHECKING:
 
 _TAIL_BYTES, _TAIL_LINES = 8000, 40
 _LEAVING_LOOKS, _LEAVING_SECS = 50, 0.1
-"""How long the processes of an ended agent get to leave its folder."""
+"""How long to wait for an ended agent's processes to leave its folder."""
 _BODY_CHARS = 30_000
 
 
 class Asker(NamedTuple):
-    """What the dashboard or a shell provides. Each may raise SotError."""
+    """The comm home and callbacks that the dashboard or the CLI supplies to a merge. Each may raise SotError."""
 
     home: Home
     everybody: Callable[[], Sequence[Occupant]]
     end: Callable[[str], None]
-    """Ends a row and removes it."""
+    """Stops an agent's row and removes it, given its id."""
     heard: Callable[[bytes], None]
-    """Gets the check's output, as in `project.run`."""
+    """Receives the check command's output, as in `project.run_shell_command`."""
     checked: Callable[[], None] = lambda: None
-    """The last moment at which the merge can be called off."""
+    """Called after the check. This is the last chance to cancel the merge, by raising."""
 
 
 class Done(NamedTuple):
-    """How it ended."""
+    """The result of a merge, with a message for the user."""
 
     good: bool
     sentence: str
     task: str = ""
-    """What the agent can be asked to do about a failure."""
+    """A prompt that asks the agent to fix the failure, or ""."""
 
 
-def carry_out(asker: Asker, shown: Plan, wish: Wish) -> Done:
-    """Do what a plan says, if it is still true."""
+def carry_out(context: Asker, shown: Plan, options: Wish) -> Done:
+    """Execute the merge plan that the user was shown, after checking that it is still accurate."""
     try:
-        if stopped := _in_the_way(shown, wish) or _failed_check(asker, shown, wish):
-            return stopped
-        asker.checked()
-        plan = plans.make(asker.home, shown.source.path, asker.everybody(), shown.target)
-        if plan.interrupted and not plan.held and wish.method != PULL_REQUEST:
+        if failure := _in_the_way(shown, options) or _failed_check(context, shown, options):
+            return failure
+        context.checked()
+        plan = plans.make(context.home, shown.source.path, context.everybody(), shown.target)
+        if plan.interrupted and not plan.held and options.method != PULL_REQUEST:
             fast_forward.undo(plan.holder)
-            plan = plans.make(asker.home, shown.source.path, asker.everybody(), shown.target)
+            plan = plans.make(context.home, shown.source.path, context.everybody(), shown.target)
         if plan.source != shown.source or len(plan.subjects) > len(shown.subjects):
             return Done(good=False, sentence=f"{shown.source.branch} has changed since you looked. Look again")
-        if stopped := _in_the_way(plan, wish):
-            return stopped
-        if wish.method == PULL_REQUEST:
-            return Done(good=True, sentence=_pull_request(plan, wish))
-        said = _merge(plan, wish) if plan.subjects else wording.title(plan, wish)
+        if failure := _in_the_way(plan, options):
+            return failure
+        if options.method == PULL_REQUEST:
+            return Done(good=True, sentence=_pull_request(plan, options))
+        summary = _merge(plan, options) if plan.subjects else wording.title(plan, options)
     except (SotError, OSError) as error:
         return Done(good=False, sentence=told_by(error))
     try:
-        if plan.was_squashed or (wish.method == SQUASH and plan.subjects):
+        if plan.was_squashed or (options.method == SQUASH and plan.subjects):
             remove_worktree.keep(plan.source.path, remove_worktree.MERGED, plan.source.branch, plan.source.head)
-        return Done(good=True, sentence=f"{said}. {_clean_up(asker, shown, plan)}" if wish.clean else said)
+        return Done(good=True, sentence=f"{summary}. {_clean_up(context, shown, plan)}" if options.clean else summary)
     except (SotError, OSError) as error:
-        return Done(good=True, sentence=f"{said}. Its folder stays: {told_by(error)}")
+        return Done(good=True, sentence=f"{summary}. Its folder stays: {told_by(error)}")
 
 
-def _in_the_way(plan: Plan, wish: Wish) -> Done | None:
-    why = wording.obstacle(plan, wish)
-    return Done(good=False, sentence=why, task=wording.task(plan)) if why else None
+def _in_the_way(plan: Plan, options: Wish) -> Done | None:
+    obstacle = wording.obstacle(plan, options)
+    return Done(good=False, sentence=obstacle, task=wording.task(plan)) if obstacle else None
 
 
 class Tail:
-    """The end of a command's output."""
+    """A bounded buffer for the end of a command's output."""
 
     def __init__(self) -> None:
         self._data = b""
 
     def add(self, data: bytes) -> None:
-        """Take more output."""
         self._data = (self._data + data)[-_TAIL_BYTES:]
 
     def lines(self) -> list[str]:
-        """Return its last lines, without colours. They are foreign text."""
+        """Return the last lines of output, without colour codes. They are untrusted."""
         return project.output_lines(self._data)[-_TAIL_LINES:]
 
 
-def _failed_check(asker: Asker, plan: Plan, wish: Wish) -> Done | None:
+def _failed_check(context: Asker, plan: Plan, options: Wish) -> Done | None:
     tail = Tail()
 
-    def heard(data: bytes) -> None:
+    def on_output(data: bytes) -> None:
         tail.add(data)
-        asker.heard(data)
+        context.heard(data)
 
-    command = plan.settings.check if wish.check and plan.subjects else ""
-    if code := command and project.run(plan.source.path, command, heard):
+    command = plan.settings.check if options.check and plan.subjects else ""
+    if code := command and project.run(plan.source.path, command, on_output):
         return Done(good=False, sentence=f"The check failed (exit {code})", task=wording.check_task(plan, tail.lines()))
     return None
 
 
-def _merge(plan: Plan, wish: Wish) -> str:
+def _merge(plan: Plan, options: Wish) -> str:
     branch = plan.source.branch
-    if wish.method == SQUASH and not plan.size:
+    if options.method == SQUASH and not plan.size:
         return f"{plan.target} already has the changes of {branch}"
-    new = _commit(plan, wish)
+    new = _commit(plan, options)
     if plan.holder:
         fast_forward.land(plan.holder, plan.target, plan.onto, new, branch)
     else:
         git.text(plan.source.path, "update-ref", "-m", f"merge {branch}", f"refs/heads/{plan.target}", new, plan.onto)
-    return f"{'Squashed' if wish.method == SQUASH else 'Merged'} {branch} into {plan.target}"
+    return f"{'Squashed' if options.method == SQUASH else 'Merged'} {branch} into {plan.target}"
 
 
-def _commit(plan: Plan, wish: Wish) -> str:
-    """Return the commit that the target moves to, following git's settings `merge.ff` and `commit.gpgSign`."""
+def _commit(plan: Plan, options: Wish) -> str:
+    """Return the commit to move the target to, creating it if needed. Honours `merge.ff` and `commit.gpgSign`."""
     top, branch, tip = plan.holder or plan.source.path, plan.source.branch, plan.source.head
-    words = ["-p", plan.onto]
-    if wish.method == MERGE:
-        if not plan.behind and not wish.message and git.line(top, "config", "--bool", "merge.ff") != "false":
+    args = ["-p", plan.onto]
+    if options.method == MERGE:
+        if not plan.behind and not options.message and git.line(top, "config", "--bool", "merge.ff") != "false":
             return tip
         if git.line(top, "config", "merge.ff") == "only":
             raise Refused(f"The git setting merge.ff allows no merge commit. Squash, or have {branch} rebased")
-        words, message = [*words, "-p", tip], wish.message or f"Merge branch '{branch}' into {plan.target}"
+        args, message = [*args, "-p", tip], options.message or f"Merge branch '{branch}' into {plan.target}"
     else:
-        message = f"{_message(plan, wish)}\n\n{dry_run.TRAILER}{tip}"
+        message = f"{_message(plan, options)}\n\n{dry_run.TRAILER}{tip}"
     if not git.run(top, "var", "GIT_COMMITTER_IDENT").ok:
         raise Refused("Git does not know who you are. Set user.name and user.email with git config")
-    words += ["-S"] if git.line(top, "config", "--bool", "commit.gpgSign") == "true" else []
-    return git.text(top, "commit-tree", *words, plan.result.tree, given=os.fsencode(f"{message}\n"))
+    args += ["-S"] if git.line(top, "config", "--bool", "commit.gpgSign") == "true" else []
+    return git.text(top, "commit-tree", *args, plan.result.tree, given=os.fsencode(f"{message}\n"))
 
 
-def _message(plan: Plan, wish: Wish) -> str:
-    """Return the person's message, else those of all commits, oldest first."""
+def _message(plan: Plan, options: Wish) -> str:
+    """Return the user's commit message, or else the messages of all merged commits, oldest first."""
     top, tip = plan.source.path, plan.source.head
     commits = (tip, "--not", plan.onto, *dry_run.squashed(partial(git.text, top), plan.onto, tip), "--")
-    said = git.names(top, "log", "-z", "--no-show-signature", "--no-merges", "--reverse", "--format=%B", *commits)
-    return wish.message or "\n\n* ".join(map(str.strip, said)) or plan.source.branch
+    messages = git.names(top, "log", "-z", "--no-show-signature", "--no-merges", "--reverse", "--format=%B", *commits)
+    return options.message or "\n\n* ".join(map(str.strip, messages)) or plan.source.branch
 
 
-def _pull_request(plan: Plan, wish: Wish) -> str:
+def _pull_request(plan: Plan, options: Wish) -> str:
     top, branch, remote = plan.source.path, plan.source.branch, plan.remote
     default = git.line(top, "symbolic-ref", "-q", f"refs/remotes/{remote}/HEAD")
     if branch in {"main", "master", default.removeprefix(f"refs/remotes/{remote}/")}:
         raise Refused(f"{branch} is a shared branch, so push it yourself")
-    if not (asked := gh.run(top, "pr", "list", f"--head={branch}", "--json", "url")).ok:
-        raise Refused(f"{asked.why}. Nothing was pushed")
-    words = ("--no-follow-tags", "--recurse-submodules=check", "--", remote, f"{plan.source.head}:refs/heads/{branch}")
-    pushed = git.run(top, "push", "--porcelain", *words, bound=git.WRITE_S, apart=True)
+    if not (probe := gh.run(top, "pr", "list", f"--head={branch}", "--json", "url")).ok:
+        raise Refused(f"{probe.why}. Nothing was pushed")
+    args = ("--no-follow-tags", "--recurse-submodules=check", "--", remote, f"{plan.source.head}:refs/heads/{branch}")
+    pushed = git.run(top, "push", "--porcelain", *args, bound=git.WRITE_S, apart=True)
     if not pushed.ok:
         rejected = b"[rejected]" in pushed.out
         raise Refused(f"{remote} has other commits on {branch}. Pull them first" if rejected else pushed.why)
-    title, _, body = _message(plan, wish)[:_BODY_CHARS].partition("\n")
-    made = gh.run(
+    title, _, body = _message(plan, options)[:_BODY_CHARS].partition("\n")
+    created = gh.run(
         top, "pr", "create", "--base", plan.target, "--head", branch, "--title", title, "--body", body.strip()
     )
-    if made.ok:
-        return f"Opened a pull request: {made.out.decode('utf-8', 'replace').strip()}"
-    if "already exists" in made.why:
+    if created.ok:
+        return f"Opened a pull request: {created.out.decode('utf-8', 'replace').strip()}"
+    if "already exists" in created.why:
         return f"Pushed {branch} to its open pull request"
-    raise Refused(f"Pushed {branch} to {remote}, but could not open a pull request: {made.why}")
+    raise Refused(f"Pushed {branch} to {remote}, but could not open a pull request: {created.why}")
 
 
-def _clean_up(asker: Asker, shown: Plan, plan: Plan) -> str:
+def _clean_up(context: Asker, shown: Plan, plan: Plan) -> str:
     source = plan.source
-    if why := plan.stays or shown.stays:
-        raise Refused(why)
-    there, agreed = plans.occupants(source.path, asker.everybody()), {one.row for one in shown.rows}
-    if busy := [one.name for one in there if one.in_turn or (one.row and not (one.at_rest and one.row in agreed))]:
+    if reason := plan.stays or shown.stays:
+        raise Refused(reason)
+    present, confirmed_rows = (
+        plans.occupants(source.path, context.everybody()),
+        {occupant.row for occupant in shown.rows},
+    )
+    if busy := [
+        occupant.name
+        for occupant in present
+        if occupant.in_turn or (occupant.row and not (occupant.at_rest and occupant.row in confirmed_rows))
+    ]:
         raise Refused(f"{busy[0]} has started working there")
-    for row in sorted(agreed):
+    for row in sorted(confirmed_rows):
         try:
-            asker.end(row)
+            context.end(row)
         except Refused:
-            if any(one.row == row for one in asker.everybody()):  # a side shell goes with its agent
+            if any(occupant.row == row for occupant in context.everybody()):  # a side shell ends with its agent
                 raise
-    for _ in range(_LEAVING_LOOKS if agreed else 0):
+    for _ in range(_LEAVING_LOOKS if confirmed_rows else 0):
         if not git.process_in(source.path):
             break
-        asker.home.clock.sleep(_LEAVING_SECS)
+        context.home.clock.sleep(_LEAVING_SECS)
     repo = git.repository(source.path)
     if source not in repo.linked:
         raise Refused(f"{source.branch} has changed since")
-    if why := plans.why_kept(asker.home, repo, source, plan.target):
-        raise Refused(why)
-    why = remove_worktree.remove(repo, source)
-    return f"Removed its worktree; the branch stays: {why}" if why else "Removed its worktree and branch"
+    if reason := plans.why_kept(context.home, repo, source, plan.target):
+        raise Refused(reason)
+    reason = remove_worktree.remove(repo, source)
+    return f"Removed its worktree; the branch stays: {reason}" if reason else "Removed its worktree and branch"

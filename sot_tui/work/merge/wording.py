@@ -1,4 +1,4 @@
-"""A plan in words, the same in the dialog and in a shell, and the tasks that an agent can be given about it. Pure."""
+"""Describes a merge plan for the dialog and the shell, and writes the follow-up prompts for the agent. No I/O."""
 
 from __future__ import annotations
 
@@ -19,71 +19,74 @@ if TYPE_CHECKING:
 _TASK_FILES = 50
 
 
-def title(plan: Plan, wish: Wish) -> str:
-    """Return what goes where."""
+def title(plan: Plan, options: Wish) -> str:
+    """Return a merge plan's heading, such as `Merge wt/fix into main`."""
     if not plan.subjects:
         return f"{plan.target} already has every commit of {plan.source.branch}"
-    verb = {SQUASH: "Squash", PULL_REQUEST: "Pull request from"}.get(wish.method, "Merge")
+    verb = {SQUASH: "Squash", PULL_REQUEST: "Pull request from"}.get(options.method, "Merge")
     return f"{verb} {plan.source.branch} into {plan.target}"
 
 
-def obstacle(plan: Plan, wish: Wish) -> str:
-    """Return why a wish cannot be carried out, and what to do; empty when it can."""
+def obstacle(plan: Plan, options: Wish) -> str:
+    """Return why the merge cannot go ahead with these options and what to do about it, or "" if it can."""
     if not plan.subjects:
         if _loose(plan):
             return f"There is nothing to merge until the work in {plan.source.branch} is committed"
-        return "There is nothing to open a pull request for" if wish.method == PULL_REQUEST else ""
-    if wish.method == PULL_REQUEST:
+        return "There is nothing to open a pull request for" if options.method == PULL_REQUEST else ""
+    if options.method == PULL_REQUEST:
         if not plan.remote:
             return "A pull request needs GitHub's gh and a remote to push to"
     elif not plan.result.tree:
         return f"{plan.source.branch} conflicts with {plan.target}"
     elif plan.held:
         return plan.held
-    if wish.check and plan.settings.check and plan.loose.changed:
+    if options.check and plan.settings.check and plan.loose.changed:
         return "The check would test changes that are not committed. Commit or stash them first"
     return ""
 
 
-def removes(plan: Plan, wish: Wish) -> bool:
-    """Tell whether the worktree goes afterwards."""
-    return wish.clean and wish.method != PULL_REQUEST and not plan.stays
+def removes(plan: Plan, options: Wish) -> bool:
+    """Return whether the worktree will be removed after the merge."""
+    return options.clean and options.method != PULL_REQUEST and not plan.stays
 
 
-def lines(plan: Plan, wish: Wish) -> list[tuple[str, str]]:
-    """Return all that will happen, each with a label."""
-    source, found = plan.source, _merge_lines(plan, wish) if plan.subjects else []
+def lines(plan: Plan, options: Wish) -> list[tuple[str, str]]:
+    """Return everything that the merge will do, as (label, text) pairs."""
+    source, details = plan.source, _merge_lines(plan, options) if plan.subjects else []
     if count := _loose(plan):
-        found.append(("Left out", f"{_counted(count, 'file')} not committed"))
-    both = f"Branch {source.branch} and {source.path}"
-    if removes(plan, wish):
-        found += [("Ends", ", ".join(one.name for one in plan.rows)), ("Removes", both)]
+        details.append(("Left out", f"{_counted(count, 'file')} not committed"))
+    branch_and_folder = f"Branch {source.branch} and {source.path}"
+    if removes(plan, options):
+        details += [("Ends", ", ".join(occupant.name for occupant in plan.rows)), ("Removes", branch_and_folder)]
     else:
-        found += [("Keeps", both), ("Reason", plan.stays if wish.clean and wish.method != PULL_REQUEST else "")]
-    if plan.was_squashed or (wish.method == SQUASH and plan.subjects):
-        found.append(("Saves", f"Its commits, under {MERGED}/{source.branch}"))
-    return [(label, text) for label, text in found if text]
+        details += [
+            ("Keeps", branch_and_folder),
+            ("Reason", plan.stays if options.clean and options.method != PULL_REQUEST else ""),
+        ]
+    if plan.was_squashed or (options.method == SQUASH and plan.subjects):
+        details.append(("Saves", f"Its commits, under {MERGED}/{source.branch}"))
+    return [(label, text) for label, text in details if text]
 
 
-def _merge_lines(plan: Plan, wish: Wish) -> list[tuple[str, str]]:
+def _merge_lines(plan: Plan, options: Wish) -> list[tuple[str, str]]:
     counts = {word: int(count) for count, word in re.findall(r"(\d+) (file|ins|del)", plan.size)}
     size = f"{_counted(counts.get('file', 0), 'file')}, +{counts.get('ins', 0)} -{counts.get('del', 0)}"
-    check = plan.settings.check if wish.check else ""
-    without = f" (runs without {_counted(plan.behind, 'newer commit')} of {plan.target})" if plan.behind else ""
-    found = [
-        ("Check", check and check + without),  # first, so that nothing can push it out of sight
+    check = plan.settings.check if options.check else ""
+    behind_note = f" (runs without {_counted(plan.behind, 'newer commit')} of {plan.target})" if plan.behind else ""
+    details = [
+        ("Check", check and check + behind_note),  # first, so that it is always visible
         ("Adds", f"{_counted(len(plan.subjects), 'commit')}, {size}"),
         ("", some([subject.removesuffix(".") for subject in plan.subjects], 3, "; ")),
         ("Conflicts", "None" if plan.result.tree else some(plan.result.conflicts) or "In renamed folders"),
     ]
-    if wish.method == PULL_REQUEST:
-        more = f", with {_counted(plan.unpushed, 'unpushed commit')} of {plan.target}" if plan.unpushed else ""
-        return [*found, ("Pushes", plan.remote and f"{plan.source.branch} to {plan.remote}{more}")]
-    return [*found, ("Updates", plan.holder + ", after undoing an interrupted merge" * plan.interrupted)]
+    if options.method == PULL_REQUEST:
+        unpushed_note = f", with {_counted(plan.unpushed, 'unpushed commit')} of {plan.target}" if plan.unpushed else ""
+        return [*details, ("Pushes", plan.remote and f"{plan.source.branch} to {plan.remote}{unpushed_note}")]
+    return [*details, ("Updates", plan.holder + ", after undoing an interrupted merge" * plan.interrupted)]
 
 
 def task(plan: Plan) -> str:
-    """Return the message that asks the agent to remove what is in the way; empty if it can do nothing."""
+    """Return a prompt that asks the agent to resolve conflicts or commit its work, or "" if neither would help."""
     if not plan.result.tree:
         files = some([f"- {visible(name)}" for name in plan.result.conflicts], _TASK_FILES, "\n")
         return (
@@ -97,14 +100,14 @@ def task(plan: Plan) -> str:
 
 
 def check_task(plan: Plan, output: Sequence[str]) -> str:
-    """Return the message that asks the agent to make the check pass."""
-    ask = f"The check `{plan.settings.check}` fails on {plan.source.branch}. Please fix that and commit."
-    return "\n> ".join((f"{ask} Its output ends with:\n", *map(visible, output))) if output else ask
+    """Return a prompt that asks the agent to fix the failing check command."""
+    request = f"The check `{plan.settings.check}` fails on {plan.source.branch}. Please fix that and commit."
+    return "\n> ".join((f"{request} Its output ends with:\n", *map(visible, output))) if output else request
 
 
 def _loose(plan: Plan) -> int:
     return plan.loose.changed + plan.loose.untracked
 
 
-def _counted(count: int, thing: str) -> str:
-    return f"{count:,} {thing}{'s' * (count != 1)}"
+def _counted(count: int, noun: str) -> str:
+    return f"{count:,} {noun}{'s' * (count != 1)}"
