@@ -1,1 +1,1 @@
-"""Past conversations: their files, the search in them, and the work that they finished."""
+"""Past conversations: their transcript files, full-text search, and the list of finished work."""

@@ -1,7 +1,7 @@
-"""The files of all conversations on this machine, and their lines.
+"""Finds and reads the transcript files of all conversations on this machine.
 
-They are only read, in bounded memory. A line that is broken or half written is passed over; a file or a line that could
-not be read is noted, as something may have been said in it.
+Files are only read, in bounded memory. A malformed or half-written line is skipped silently. A file or line that could
+not be read is reported, since it may have contained a match.
 """
 
 from __future__ import annotations
@@ -30,38 +30,38 @@ if TYPE_CHECKING:
     from sot_tui.agents.transcripts.events import Format
     from sot_tui.comm.home import Home
 
-FORMATS = {one.table.key: one for one in (claude_records.FORMAT, codex_records.FORMAT)}
+FORMATS = {entry.table.key: entry for entry in (claude_records.FORMAT, codex_records.FORMAT)}
 LINE_BYTES = 4 << 20
 """The longest line that is read. Parsing one can take fifteen times its size."""
 _CHUNK, _SMALL_BYTES = 120 << 10, 1 << 20
 
 
 class Source(NamedTuple):
-    """One folder of one agent."""
+    """One agent's data folder, and the format of the transcripts in it."""
 
     format: Format
     folder: str
 
 
 class File(NamedTuple):
-    """One conversation's file."""
+    """The transcript file of one conversation."""
 
     source: Source
     path: str
     written: float
     size: int
     version: int
-    """Changes whenever the file does."""
+    """A fingerprint that changes whenever the file does."""
 
     @property
     def id(self) -> str:
-        """Return the conversation's id; empty for a file of another kind."""
-        named = re.fullmatch(self.source.format.file_name, self.path.rpartition("/")[2])
-        return named[1] if named else ""
+        """The conversation's id, or "" if the file is not named like a conversation."""
+        match = re.fullmatch(self.source.format.file_name, self.path.rpartition("/")[2])
+        return match[1] if match else ""
 
 
 class Said(NamedTuple):
-    """An event and its place."""
+    """One event in a transcript, such as a prompt or an answer, with its line number and timestamp."""
 
     kind: str
     text: str
@@ -70,14 +70,17 @@ class Said(NamedTuple):
 
 
 class Archive:
-    """One reading of the conversations. Leaving its `with` block stops a thread that is still at it."""
+    """Reads the transcripts on this machine for one search or listing.
+
+    Leaving its `with` block stops any thread that is still reading.
+    """
 
     def __init__(self, home: Home, environ: Mapping[str, str]) -> None:
         self.home, self.environ = home, environ
         self.skipped: dict[str, str] = {}
-        """Each path that was not read in full, and why."""
+        """The paths that could not be read in full, with the reason for each."""
         self.names: dict[str, str] = {}
-        """The names that are kept apart from their conversations, by id."""
+        """Conversation names that are stored outside the transcripts, by id."""
         self.stopped = False
 
     def __enter__(self) -> Self:
@@ -87,58 +90,63 @@ class Archive:
         self.stopped = True
 
     def files(self) -> list[File]:
-        """Return the files, the one that was written last first."""
-        found: list[File] = []
-        seen = set()  # accounts may share their conversations by a link
-        more = config.read(self.environ, self.home.disk).of("agent_folders")
-        for agent, folder in Machine(self.home, self.environ, more).folders():
-            if kind := FORMATS.get(agent):
-                self.names |= Files(self.home.disk).read(f"{folder}/{kind.names}", names_in, end=True)
-                for name, depth in kind.trees:
+        """Return all transcript files, most recently modified first."""
+        files: list[File] = []
+        seen = set()  # accounts may share their conversations through a symlink
+        extra_folders = config.read(self.environ, self.home.disk).of("agent_folders")
+        for agent, folder in Machine(self.home, self.environ, extra_folders).folders():
+            if transcript_format := FORMATS.get(agent):
+                self.names |= Files(self.home.disk).read(f"{folder}/{transcript_format.names}", names_in, end=True)
+                for name, depth in transcript_format.trees:
                     if (real := os.path.realpath(f"{folder}/{name}")) not in seen:
                         seen.add(real)
-                        self._collect(found, Source(kind, folder), f"{folder}/{name}", depth)
-        return sorted(found, key=attrgetter("written"), reverse=True)
+                        self._collect(files, Source(transcript_format, folder), f"{folder}/{name}", depth)
+        return sorted(files, key=attrgetter("written"), reverse=True)
 
-    def _collect(self, found: list[File], source: Source, folder: str, depth: int) -> None:
+    def _collect(self, files: list[File], source: Source, folder: str, depth: int) -> None:
         try:
             names = os.listdir(folder)
-            opened = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)  # saves a walk of the whole path for each file
+            folder_fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)  # avoids resolving the full path for each file
         except OSError as error:
             self._note(folder, error)
             return
         for name in names:
             try:
                 if depth:
-                    self._collect(found, source, f"{folder}/{name}", depth - 1)
-                elif name.endswith(".jsonl") and stat.S_ISREG((it := os.stat(name, dir_fd=opened)).st_mode):
-                    version = hash((it.st_ino, it.st_size, it.st_ctime_ns))
-                    found.append(tuple.__new__(File, (source, f"{folder}/{name}", it.st_mtime, it.st_size, version)))
+                    self._collect(files, source, f"{folder}/{name}", depth - 1)
+                elif name.endswith(".jsonl") and stat.S_ISREG((info := os.stat(name, dir_fd=folder_fd)).st_mode):
+                    version = hash((info.st_ino, info.st_size, info.st_ctime_ns))
+                    files.append(
+                        tuple.__new__(File, (source, f"{folder}/{name}", info.st_mtime, info.st_size, version))
+                    )
                 elif name.endswith(".jsonl.zst"):
                     self.skipped[f"{folder}/{name}"] = "it is compressed"
             except OSError as error:
                 self._note(f"{folder}/{name}", error)
-        os.close(opened)
+        os.close(folder_fd)
 
     def _note(self, path: str, error: OSError) -> None:
         if not isinstance(error, FileNotFoundError | NotADirectoryError):
             self.skipped[path] = error.strerror or "it cannot be read"
 
     def may_hold(self, file: File, needle: bytes) -> bool:
-        """Rule a small file out in one piece, which is quicker than by its `lines`; in doubt it may hold the bytes."""
+        """Return False if a small file certainly does not contain `needle`. Faster than checking line by line."""
         if not needle or file.size > _SMALL_BYTES:
             return True
         try:
             data = read_head(self.home.disk, file.path, file.size)
         except OSError:
             return True
-        kind, lines = file.source.format, io.BytesIO(data)
-        if kind.header and kind.header in data[:100].partition(b"\n")[0]:
+        transcript_format, lines = file.source.format, io.BytesIO(data)
+        if transcript_format.header and transcript_format.header in data[:100].partition(b"\n")[0]:
             lines.readline()
-        return len(data) < file.size or needle in b"".join(filterfalse(re.compile(kind.noise).match, lines)).lower()
+        return (
+            len(data) < file.size
+            or needle in b"".join(filterfalse(re.compile(transcript_format.noise).match, lines)).lower()
+        )
 
     def is_headless(self, file: File) -> bool:
-        """Tell whether a script ran a conversation, as with `claude -p`, and nobody has continued it in a terminal."""
+        """Return whether a script ran the conversation, as with `claude -p`, and nobody continued it in a terminal."""
         try:
             descriptor = self.home.disk.open(file.path, os.O_RDONLY)
             try:
@@ -151,7 +159,7 @@ class Archive:
         return bool(origins) and all(origins)
 
     def lines(self, file: File, *, with_work: bool = False) -> Iterator[tuple[int, bytes]]:
-        """Yield the lines in which something may be said, numbered; `with_work` also those of edits and ends."""
+        """Yield the numbered lines that may contain a message. `with_work` adds those for edits and ends of turns."""
         is_noise, marks, number = re.compile(file.source.format.noise).match, file.source.format.work, 1
         try:
             for lines in self._batches(file):
@@ -164,42 +172,42 @@ class Archive:
             self._note(file.path, error)
 
     def _batches(self, file: File) -> Iterator[list[bytes]]:
-        """Yield a file's lines, some at a time; one that is too long is empty."""
+        """Yield a file's lines in batches. A line that is too long is replaced by an empty one."""
         descriptor = self.home.disk.open(file.path, os.O_RDONLY)
         try:
-            begun: list[bytes] = []
+            partial_line: list[bytes] = []
             while not self.stopped:
                 chunk = os.read(descriptor, _CHUNK)
-                lines = io.BytesIO(chunk or b"\n").readlines()  # several times quicker than split
+                lines = io.BytesIO(chunk or b"\n").readlines()  # several times faster than split
                 rest = b"" if lines[-1].endswith(b"\n") else lines.pop()
-                is_too_long = (len(begun) - 1) * _CHUNK > LINE_BYTES
-                if lines and begun:
-                    if is_too_long and not re.match(file.source.format.noise, begun[0] + begun[1]):
+                is_too_long = (len(partial_line) - 1) * _CHUNK > LINE_BYTES
+                if lines and partial_line:
+                    if is_too_long and not re.match(file.source.format.noise, partial_line[0] + partial_line[1]):
                         self.skipped[file.path] = f"it has a line of more than {LINE_BYTES >> 20} MB"
-                    lines[0], begun = b"" if is_too_long else b"".join([*begun, lines[0]]), []
+                    lines[0], partial_line = b"" if is_too_long else b"".join([*partial_line, lines[0]]), []
                 elif not chunk:
                     return
                 if rest and (lines or not is_too_long):
-                    begun.append(rest)
+                    partial_line.append(rest)
                 yield lines
         finally:
             os.close(descriptor)
 
     def note(self) -> str:
-        """Return one sentence on what was skipped; empty if nothing was."""
-        for path, why in self.skipped.items():
+        """Return a message about the files that could not be read in full, or "" if there were none."""
+        for path, reason in self.skipped.items():
             more = f" (and {len(self.skipped) - 1:,} more)" if len(self.skipped) > 1 else ""
-            return f"Not read in full{more}: {why}: {path}"
+            return f"Not read in full{more}: {reason}: {path}"
         return ""
 
 
 def said_in(file: File, lines: Iterable[tuple[int, bytes]]) -> Iterator[Said]:
-    """Yield the events in some lines of a file; a sub-agent's file has none."""
+    """Parse the given transcript lines into events. A sub-agent's transcript yields none."""
     for number, line in lines:
         record = object_in(line)
         if not record and not line.isascii():
             record = object_in(line.decode("utf-8", "replace").encode())
-        for kind, words in file.source.format.events(record):
+        for kind, text in file.source.format.events(record):
             if kind == SUBAGENT:
                 return
-            yield Said(kind, words, number, text_at(record, "timestamp")[:40])
+            yield Said(kind, text, number, text_at(record, "timestamp")[:40])

@@ -1,6 +1,7 @@
-"""The turns that were finished today and this week, from the agents' files and from git. Nothing is recorded for it.
+"""Lists the turns that agents finished today and this week, from their transcripts and git. Nothing is stored.
 
-A prompt that was interrupted, or typed while the agent worked, belongs to the next answer; the pauses do not count.
+A prompt that was interrupted, or typed while the agent was working, belongs to the next answer. Time spent waiting for
+a prompt is not counted.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ _TEXT_CHARS = 1000
 
 
 class Turn(NamedTuple):
-    """One piece of work. Its hit is the prompt."""
+    """One finished turn of an agent. `hit` points to its prompt."""
 
     hit: search.Hit
     answered: str
@@ -39,14 +40,14 @@ class Turn(NamedTuple):
 
     @property
     def facts(self) -> str:
-        """Return how long it took, how much it changed, and what became of that."""
+        """The turn's duration, number of changed files and merge status, on one line."""
         files = self.files and f"{len(self.files):,} file{'s' * (len(self.files) > 1)}"
         state = "merge not known" if self.state == in_git.UNKNOWN else self.state
         return " · ".join(part for part in (wording.duration(self.secs), files, state) if part)
 
 
 class Group(NamedTuple):
-    """The turns of one project in one period, the newest first."""
+    """The finished turns of one project in one period, newest first."""
 
     period: str
     project: str
@@ -54,55 +55,57 @@ class Group(NamedTuple):
 
 
 def groups(archive: Archive, *, only_today: bool = False) -> list[Group]:
-    """Return today's work, then that since Monday, each by project."""
+    """Return today's finished turns, then the earlier ones since Monday, each grouped by project."""
     day = time.localtime(archive.home.clock.now())
-    today, monday = (time.mktime((*day[:2], day[2] - back, 0, 0, 0, 0, 0, -1)) for back in (0, day.tm_wday))
+    today, monday = (time.mktime((*day[:2], day[2] - days_back, 0, 0, 0, 0, 0, -1)) for days_back in (0, day.tm_wday))
     since = today if only_today else monday
     files = (file for file in archive.files() if file.written >= since and is_id(file.id))
-    # Not every fork marks the turns that it repeats.
+    # Deduplicate by key, because not every forked conversation marks the turns that it copied.
     turns = {key: turn for file in files for key, turn in _turns(archive, file) if turn.ended >= since}
-    branch_of = cache(partial(in_git.Branch, since=since))
-    judged = []
+    get_branch = cache(partial(in_git.Branch, since=since))
+    keyed_turns = []
     for turn in sorted(turns.values(), key=lambda turn: -turn.ended):
         if not archive.stopped:
-            branch = branch_of(turn.hit.folder, turn.branch)
+            branch = get_branch(turn.hit.folder, turn.branch)
             changed, state = branch.judge(turn.files, turn.hit.at, turn.ended)
-            judged.append(((turn.ended < today, branch.project), turn._replace(files=changed, state=state)))
+            keyed_turns.append(((turn.ended < today, branch.project), turn._replace(files=changed, state=state)))
     return [
-        Group(THIS_WEEK if earlier else TODAY, project, [turn for _, turn in alike])
-        for (earlier, project), alike in groupby(sorted(judged, key=lambda one: one[0]), lambda one: one[0])
+        Group(THIS_WEEK if earlier else TODAY, project, [turn for _, turn in members])
+        for (earlier, project), members in groupby(sorted(keyed_turns, key=lambda item: item[0]), lambda item: item[0])
     ]
 
 
 def _turns(archive: Archive, file: File) -> Iterator[tuple[object, Turn]]:
     folder = branch = ""
-    so_far: list[Said] = []
-    for said in said_in(file, archive.lines(file, with_work=True)):
-        if said.kind == events.FOLDER:
-            folder = said.text[:4096]
-        elif said.kind == events.BRANCH:
-            branch = said.text
-        elif said.kind == events.LOCAL:
-            so_far = so_far[:-1] if so_far and so_far[-1].text.startswith(("/", "<")) else so_far
-        elif said.kind != events.NAME:
-            so_far.append(said._replace(text=search.cut(said.text, (), _TEXT_CHARS, 0)))
-        if said.kind == events.ENDED:
-            if turn := _turn(file, folder, branch, so_far):
-                yield (said.stamp, turn.hit.text, turn.answered), turn
-            so_far = []
+    turn_events: list[Said] = []
+    for event in said_in(file, archive.lines(file, with_work=True)):
+        if event.kind == events.FOLDER:
+            folder = event.text[:4096]
+        elif event.kind == events.BRANCH:
+            branch = event.text
+        elif event.kind == events.LOCAL:
+            turn_events = (
+                turn_events[:-1] if turn_events and turn_events[-1].text.startswith(("/", "<")) else turn_events
+            )
+        elif event.kind != events.NAME:
+            turn_events.append(event._replace(text=search.cut(event.text, (), _TEXT_CHARS, 0)))
+        if event.kind == events.ENDED:
+            if turn := _turn(file, folder, branch, turn_events):
+                yield (event.stamp, turn.hit.text, turn.answered), turn
+            turn_events = []
 
 
-def _turn(file: File, folder: str, branch: str, all_said: list[Said]) -> Turn | None:
-    asked = [said for said in all_said if said.kind in {events.USER, events.MAIL}]
-    answers = [said.text for said in all_said if said.kind == events.ASSISTANT]
-    files = tuple({said.text for said in all_said if said.kind == events.CHANGED and said.text})
-    if not (files or (asked and answers)) or any(said.kind == events.COPIED for said in all_said):
+def _turn(file: File, folder: str, branch: str, turn_events: list[Said]) -> Turn | None:
+    prompts = [event for event in turn_events if event.kind in {events.USER, events.MAIL}]
+    answers = [event.text for event in turn_events if event.kind == events.ASSISTANT]
+    files = tuple({event.text for event in turn_events if event.kind == events.CHANGED and event.text})
+    if not (files or (prompts and answers)) or any(event.kind == events.COPIED for event in turn_events):
         return None
-    first, secs, last = (asked or all_said)[0], 0.0, 0.0
-    for said in all_said:
-        if at := moment(said.stamp):
-            secs += max(0.0, at - last) if last and said.kind not in {events.USER, events.WOKEN} else 0.0
-            last = at
-    prompt = search.cut("\n".join(said.text for said in asked), (), _TEXT_CHARS, 0)
+    first, secs, last = (prompts or turn_events)[0], 0.0, 0.0
+    for event in turn_events:
+        if event_time := moment(event.stamp):
+            secs += max(0.0, event_time - last) if last and event.kind not in {events.USER, events.WOKEN} else 0.0
+            last = event_time
+    prompt = search.cut("\n".join(event.text for event in prompts), (), _TEXT_CHARS, 0)
     hit = search.Hit(file, folder, "", events.USER, prompt, first.line, moment(first.stamp) or last)
     return Turn(hit, "".join(answers[-1:]), last, secs, branch, files)

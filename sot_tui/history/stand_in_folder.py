@@ -1,4 +1,7 @@
-"""A folder for a conversation that began where no row can be: in one that holds the state root, as `~` does."""
+"""A substitute working folder for resuming a conversation that began where no row may run.
+
+That is any folder that contains the state root, as `~` does.
+"""
 
 from __future__ import annotations
 
@@ -11,14 +14,14 @@ if TYPE_CHECKING:
     from sot_tui.agents.conversations import Past
 
 
-def path_for(past: Past) -> str:
-    """Return the same folder each time for a conversation, and a new one for each fork."""
-    name = past.id[-8:] + f"-fork-{os.urandom(2).hex()}" * past.fork  # Codex' ids begin with the time
+def path_for(conversation: Past) -> str:
+    """Return the substitute folder for a conversation: always the same one, but a new one for each fork."""
+    name = conversation.id[-8:] + f"-fork-{os.urandom(2).hex()}" * conversation.fork  # Codex ids begin with a timestamp
     return f"{paths.home_folder(os.environ)}/conversations/{name}"
 
 
 def make(folder: str) -> str:
-    """Return why the folder could not be made; empty once it is there."""
+    """Create a folder and its parents. Return an error message, or "" on success."""
     try:
         os.makedirs(folder, exist_ok=True)
     except OSError as error:

@@ -1,4 +1,4 @@
-"""What the commands and the screens say alike of a conversation."""
+"""Formatting of past conversations, shared by the commands and the screens."""
 
 from __future__ import annotations
 
@@ -16,28 +16,28 @@ _SPEAKERS = {events.USER: "You", events.MAIL: "Message", events.NAME: "Name"}
 
 
 def speaker(hit: Hit, role: str) -> str:
-    """Return who said something in a conversation."""
+    """Return the display name for a message's author: `You`, `Message`, `Name` or the agent's name."""
     return _SPEAKERS.get(role, hit.file.source.format.table.name)
 
 
-def moment(at: float, form: str = "%Y-%m-%d %H:%M") -> str:
-    """Return a moment in local time; empty if it is not known."""
-    return time.strftime(form, time.localtime(at)) if 0 < at < 1 << 35 else ""
+def moment(timestamp: float, pattern: str = "%Y-%m-%d %H:%M") -> str:
+    """Format a Unix timestamp in local time, or return "" if it is unknown."""
+    return time.strftime(pattern, time.localtime(timestamp)) if 0 < timestamp < 1 << 35 else ""
 
 
 def path(folder: str) -> str:
-    """Return a folder with `~` for the person's home."""
+    """Abbreviate the user's home folder in a path to `~`."""
     home = paths.home_folder(os.environ)
     return "~" + folder.removeprefix(home) if f"{folder}/".startswith(f"{home}/") else folder
 
 
 def duration(secs: float) -> str:
-    """Return how long something took."""
+    """Format seconds as a short duration, such as `45s`, `12m` or `1h 05m`."""
     minutes = int(secs // 60)
     return f"{minutes // 60}h {minutes % 60:02}m" if minutes >= 60 else f"{minutes}m" if minutes else f"{int(secs)}s"
 
 
 def identity(hit: Hit) -> dict[str, object]:
-    """Return the JSON keys that name a place in a conversation."""
+    """Return the JSON fields that identify a conversation and a line in it."""
     file, agent = hit.file, hit.file.source.format.table.key
     return {"session_id": file.id, "agent": agent, "cwd": hit.folder or None, "file": file.path, "line": hit.line}
