@@ -1,1 +1,1 @@
-"""Shell completion and the man page, both made from the table of verbs and the help of each."""
+"""Shell completion and the man page, both generated from the table of verbs and their help texts."""

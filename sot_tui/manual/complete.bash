@@ -1,16 +1,16 @@
 # bash completion for sot-tui and sotd
 _sot_tui() {
-  local line=${COMP_LINE:0:COMP_POINT} program=${1/#\~/$HOME} words word one path kind
+  local line=${COMP_LINE:0:COMP_POINT} program=${1/#\~/$HOME} words word candidate path kind
   # COMP_WORDS is split at @ and =, so split the line again.
   IFS=$' \t' read -a words <<< "${line}."
   word=${words[${#words[@]}-1]%.}
   words[${#words[@]}-1]=$word
   COMPREPLY=()
-  while IFS=$'\t' read -r one _; do
-    case $one in
+  while IFS=$'\t' read -r candidate _; do
+    case $candidate in
       :files) kind=file ;;
       :folders) kind=directory ;;
-      *) path=${word%"$2"}; COMPREPLY+=("${one:${#path}}") ;;
+      *) path=${word%"$2"}; COMPREPLY+=("${candidate:${#path}}") ;;
     esac
   done < <("${program/%sotd/sot-tui}" completion -- "${words[@]}" 2> /dev/null)
   if [[ ${kind-} && $word != @* ]]; then

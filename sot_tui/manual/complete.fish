@@ -4,14 +4,14 @@ function __sot_tui
     set -l word (commandline -ct)
     set -l program (string replace -r 'sotd$' sot-tui -- $words[1] | string replace -r '^~' $HOME)
     command -q $program; or return
-    for one in ($program completion -- $words "$word" 2>/dev/null)
-        switch $one
+    for candidate in ($program completion -- $words "$word" 2>/dev/null)
+        switch $candidate
             case :files
                 complete -C "__sot_tui_path $word"
             case :folders
                 __fish_complete_directories "$word"
             case '*'
-                printf '%s\n' $one
+                printf '%s\n' $candidate
         end
     end
 end

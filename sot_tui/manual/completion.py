@@ -1,7 +1,8 @@
 """`sot-tui completion`: Tab completion for bash, zsh and fish.
 
-The scripts only pass the command line back to this verb, so they stay right after an upgrade. The answer is one
-candidate per line, with a description after a tab; `:files` and `:folders` leave paths to the shell. It only reads.
+The shell scripts only pass the command line back to this verb, so they keep working after an upgrade. The output is one
+candidate per line, with a description after a tab; `:files` and `:folders` tell the shell to complete paths. Nothing is
+written to disk.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ SHELLS = ("bash", "zsh", "fish")
 
 
 def main(argv: list[str]) -> int:
-    """Print a shell's script, or the candidates for the command line that follows `--`."""
+    """Print a shell's completion script, or the completions for the command line that follows `--`."""
     if argv[:1] == ["--"] and len(argv) > 2:
         say("".join(f"{line}\n" for line in candidates(os.path.basename(argv[1]), argv[2:-1], argv[-1])))
     elif len(argv) == 1 and argv[0] in SHELLS:
@@ -43,25 +44,32 @@ def main(argv: list[str]) -> int:
 
 
 def script(shell: str) -> str:
-    """Return the script for a shell."""
     with open(f"{os.path.dirname(__file__)}/complete.{shell}", encoding="utf-8") as file:
         return file.read()
 
 
 def candidates(program: str, before: list[str], word: str) -> list[str]:
-    """Return what `word` can become after the words `before`."""
+    """Return the completions of `word`, given the arguments `before` it."""
     option, equals, value = word.partition("=")
     if equals and option.startswith("--"):
-        return [one if one[0] == ":" else f"{option}={one}" for one in candidates(program, [*before, option], value)]
-    found = _after_verb(program, before, word) if before not in ([], ["help"]) else _verbs(program)
-    shown = (one for one in dict.fromkeys(found) if word or one[0] != "-")
-    return [one for one in shown if one[0] == ":" or one.lower().startswith(word.lower())]
+        return [
+            candidate if candidate[0] == ":" else f"{option}={candidate}"
+            for candidate in candidates(program, [*before, option], value)
+        ]
+    all_candidates = _after_verb(program, before, word) if before not in ([], ["help"]) else _verbs(program)
+    visible = (candidate for candidate in dict.fromkeys(all_candidates) if word or candidate[0] != "-")
+    return [candidate for candidate in visible if candidate[0] == ":" or candidate.lower().startswith(word.lower())]
 
 
 def _verbs(program: str) -> list[str]:
     if program == "sotd":
         return [*(form.split()[0] for form in usage.forms(sotd.USAGE, program)), "--help"]
-    return [*(f"{verb}\t{what}" for verb, what in cli.VERBS.items()), cli.READ_ONLY, "--help", "--version"]
+    return [
+        *(f"{verb}\t{description}" for verb, description in cli.VERBS.items()),
+        cli.READ_ONLY,
+        "--help",
+        "--version",
+    ]
 
 
 def _after_verb(program: str, before: list[str], word: str) -> list[str]:
@@ -81,26 +89,26 @@ def _after_verb(program: str, before: list[str], word: str) -> list[str]:
         return syntax.words
     if choices := syntax.second.get(before[-1]):
         return _values(choices, word)
-    listed = {name.lower() for name in _values("HANDLE", "")}
-    has_handle = any(one.startswith("@") or one.lower() in listed for one in before[1:])
-    wanted = (one for one in syntax.placeholders if not (has_handle and "HANDLE" in one))
-    return [value for one in wanted for value in _values(one, word)]
+    handles = {name.lower() for name in _values("HANDLE", "")}
+    has_handle = any(item.startswith("@") or item.lower() in handles for item in before[1:])
+    placeholders = (item for item in syntax.placeholders if not (has_handle and "HANDLE" in item))
+    return [value for item in placeholders for value in _values(item, word)]
 
 
 def _values(placeholder: str, word: str) -> list[str]:
-    """Return what a placeholder stands for here. A name that a shell could take for more than a word is left out."""
+    """Return the completions for a placeholder such as HANDLE, omitting names with shell metacharacters."""
     if placeholder.startswith(("FILE", "PATH", "FOLDER")):
         return [":folders" if placeholder == "FOLDER" else ":files"]
-    found = placeholder.split("|") if placeholder.islower() else []
+    values = placeholder.split("|") if placeholder.islower() else []
     if placeholder.endswith("HANDLE"):
-        book = registry.read(home_here())
-        found = sorted(book.agents) if isinstance(book, registry.Registry) else []
+        sessions = registry.read(home_here())
+        values = sorted(sessions.agents) if isinstance(sessions, registry.Registry) else []
     elif placeholder == "ACCOUNT":
-        found = list(catalog.accounts(catalog.DEFAULT, os.environ))
+        values = list(catalog.accounts(catalog.DEFAULT, os.environ))
     elif placeholder == "AGENT":
-        found = list(catalog.SHIPPED)
+        values = list(catalog.SHIPPED)
         with suppress(OSError):
-            own = os.listdir(catalog.own_folder(os.environ))
-            found += [name.removesuffix(".toml") for name in own if name.endswith(".toml")]
-    sign = "@" * (placeholder.endswith("HANDLE") and (word or placeholder)[0] == "@")
-    return [sign + name for name in found if names.is_file_safe(name)]
+            custom_files = os.listdir(catalog.own_folder(os.environ))
+            values += [name.removesuffix(".toml") for name in custom_files if name.endswith(".toml")]
+    prefix = "@" * (placeholder.endswith("HANDLE") and (word or placeholder)[0] == "@")
+    return [prefix + name for name in values if names.is_file_safe(name)]

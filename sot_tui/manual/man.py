@@ -1,4 +1,4 @@
-"""`sot-tui man`: the man page of both commands. A wheel carries the same page in `share/man`."""
+"""`sot-tui man`: the man page for `sot-tui` and `sotd`. The wheel includes the same page in `share/man`."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ _SIGNS = {"\\": r"\e", "-": r"\-", "'": r"\(aq", "`": r"\(ga", "~": r"\(ti", "^"
 
 
 def main(argv: list[str]) -> int:
-    """Show the page, or print its source."""
+    """Open the man page, or print its roff source if stdout is not a terminal."""
     if argv:
         return Exit.OK if ask(argv, USAGE) else misused(USAGE, "sot-tui man: it takes no arguments")
     if not os.isatty(1):
@@ -74,8 +74,11 @@ def main(argv: list[str]) -> int:
 
 
 def page() -> str:
-    """Return the page in roff."""
-    helps = {f"sot-tui {verb}": f"{what[0].upper()}{what[1:]}.\n\n{usage.of(verb)}" for verb, what in cli.VERBS.items()}
+    """Return the man page's roff source."""
+    helps = {
+        f"sot-tui {verb}": f"{description[0].upper()}{description[1:]}.\n\n{usage.of(verb)}"
+        for verb, description in cli.VERBS.items()
+    }
     sections = (
         f".SS {_escaped(name)}\n" + ".PP\n".join(map(_paragraph, text.strip().split("\n\n")))
         for name, text in {**helps, "sotd": sotd.USAGE}.items()
@@ -84,7 +87,7 @@ def page() -> str:
 
 
 def _paragraph(text: str) -> str:
-    """Return a paragraph of help so that it fits any width: its indented two-column lines become a tagged list."""
+    """Convert a paragraph of help text to roff that reflows. Indented two-column lines become a tagged list."""
     lines = []
     for line in text.splitlines():
         if re.match(r"  \S", line):
@@ -96,5 +99,5 @@ def _paragraph(text: str) -> str:
 
 
 def _escaped(text: str) -> str:
-    signs = (_SIGNS.get(sign, sign) if sign.isascii() else rf"\[u{ord(sign):04X}]" for sign in text)
-    return (r"\&" if text.startswith(".") else "") + "".join(signs)
+    escaped = (_SIGNS.get(char, char) if char.isascii() else rf"\[u{ord(char):04X}]" for char in text)
+    return (r"\&" if text.startswith(".") else "") + "".join(escaped)

@@ -1,7 +1,7 @@
-"""The help of each verb, and what its `Usage:` lines allow on a command line.
+"""Loads each verb's help text, and parses its `Usage:` lines for shell completion.
 
-In those lines a word in small letters is literal, one in capitals is a placeholder, and an option takes the word that
-follows it directly.
+In those lines a lower-case word is literal, an upper-case word is a placeholder, and an option takes the word that
+directly follows it.
 """
 
 from __future__ import annotations
@@ -16,23 +16,26 @@ from sot_tui.base.light_typing import NamedTuple
 
 _OPTION = re.compile(r"(?<![\w-])(--?[a-z][a-z-]*)(?: ('[^']*'|@?\w[\w:.|-]*))?")
 _LISTS = {"VERB": r"(?m)^VERB is ([a-z][^.]*)", "EVENT": r"(?m)^  ([a-z-]+(?:, [a-z-]+)*)  "}
-"""Where a placeholder is spelled out: in "VERB is a, b or c.", or in the first column of a table."""
+"""Patterns that find a placeholder's values: in "VERB is a, b or c.", or in the first column of a table."""
 _SECOND = re.compile(r"(?m)^([a-z-]+) \[([a-z|]+)\]")
 
 
 class Syntax(NamedTuple):
-    """What may follow a verb."""
+    """The options, subcommands and placeholders that a verb accepts."""
 
     options: dict[str, str]
-    """Each with its placeholder or its choices (`a|b`); empty if it takes no value."""
+    """Maps each option to its placeholder or choices (`a|b`), or to "" if it takes no value."""
     words: list[str]
     placeholders: list[str]
     second: dict[str, str]
-    """The choices (`a|b`) that follow one of the words."""
+    """Maps a subcommand to the choices (`a|b`) that follow it."""
 
 
 def of(verb: str) -> str:
-    """Return a verb's help. Plain text is taken from the source, because a build has none of our dependencies."""
+    """Return a verb's help text.
+
+    A literal `USAGE` is read from the source without importing it, because our dependencies are absent during a build.
+    """
     module = cli.module_of(verb)
     with open(os.path.join(os.path.dirname(cli.__file__), *module.split(".")[1:]) + ".py", "rb") as file:
         for statement in ast.parse(file.read()).body:
@@ -43,13 +46,13 @@ def of(verb: str) -> str:
 
 
 def forms(usage: str, command: str) -> list[str]:
-    """Return what follows a command in each of its `Usage:` lines."""
+    """Return the text that follows `command` in each `Usage:` line of a help text."""
     block = re.sub(r"\n +(?=[\[|-])", " ", usage.partition("Usage:")[2].partition("\n\n")[0])
     return re.findall(rf"(?m)^ *{re.escape(command)} (\S+(?: \S+)*)", block)
 
 
 def syntax(usage: str, command: str) -> Syntax:
-    """Return what a help text allows after a command such as `sot-tui hooks`."""
+    """Parse a help text for the arguments that may follow a command such as `sot-tui hooks`."""
     text = "\n".join(forms(usage, command))
     rest = re.findall(r"@?\w[\w.-]*", _OPTION.sub("", _SECOND.sub(r"\1", text)))
     words = [word for word in rest if word.islower()]
