@@ -1,1 +1,1 @@
-"""Reading a row's screen and deciding what may be typed into it. No file, no socket, no clock of its own."""
+"""Emulates a row's terminal and decides what may be typed into it. No I/O; callers pass in the time."""

@@ -1,7 +1,7 @@
-"""What a selection of attributes (SGR) makes of a look: a pure function of the two.
+"""Applies SGR (text attribute) escape sequences to a cell's attributes.
 
-Semicolons and colons both part a colour's numbers, and only colons the kind of an underline. What is unknown or out of
-range is passed over with its own numbers and nothing else; a colour that lacks its numbers ends the selection.
+A colour's numbers may be separated by semicolons or colons, an underline style only by colons. An unknown or
+out-of-range attribute is skipped together with its own numbers. A colour that lacks its numbers ends the sequence.
 """
 
 from __future__ import annotations
@@ -11,10 +11,10 @@ import re
 from sot_tui.wake.cells import COLORS, NAMED, PLAIN, Look, Palette, Style
 
 SELECTION = re.compile(r"\x1b\[([0-9;:]*)m")
-"""Splits a line into texts, and the parameters of the selections between them."""
+"""Matches an SGR sequence. Splitting a line with it gives alternating text and parameters."""
 
 FG, BG, BOLD, DIM, ITALIC, UNDERLINE, UNDERLINE_COLOR, BLINK, REVERSE, HIDDEN, STRIKE, OVERLINE = range(12)
-"""The places of a look."""
+"""Indexes into a `CellAttributes` tuple."""
 
 _SET: dict[int, tuple[tuple[int, str | bool | int], ...]] = {
     1: ((BOLD, True),),
@@ -44,22 +44,22 @@ _SET: dict[int, tuple[tuple[int, str | bool | int], ...]] = {
     **{90 + number: ((FG, NAMED[8 + number]),) for number in range(8)},
     **{100 + number: ((BG, NAMED[8 + number]),) for number in range(8)},
 }
-"""What each number sets, where it needs no other."""
+"""The attributes that each single-number SGR code sets."""
 _COLORED = {38: FG, 48: BG, 58: UNDERLINE_COLOR}
-"""What is coloured by the numbers that follow."""
+"""The SGR codes that are followed by a colour, and the attribute that each one sets."""
 _UNDERLINES = 5
-"""The last kind of underline."""
+"""The highest underline style."""
 
 
 def selected(palette: Palette, style: Style, params: str) -> Style:
-    """Return a style after a selection of attributes."""
-    known = style.turns.get(params)  # one without cells is false
-    return palette.turn(style, params, turned(style.look, params)) if known is None else known
+    """Return the style that results from applying SGR parameters to `style`. Transitions are cached."""
+    cached = style.turns.get(params)  # compare with None: a style with no cells is falsy
+    return palette.turn(style, params, turned(style.look, params)) if cached is None else cached
 
 
-def turned(look: Look, params: str) -> Look:
-    """Return a look after a selection of attributes."""
-    fields: list[str | bool | int] = list(look)
+def turned(attributes: Look, params: str) -> Look:
+    """Return the cell attributes that result from applying SGR parameters."""
+    fields: list[str | bool | int] = list(attributes)
     parts = iter(params.split(";"))
     for part in parts:
         if ":" in part:
@@ -67,7 +67,7 @@ def turned(look: Look, params: str) -> Look:
             continue
         number = _number(part)
         if number == 0:
-            fields = [*PLAIN[:-1], look[-1]]  # a link is no attribute, and stays open
+            fields = [*PLAIN[:-1], attributes[-1]]  # SGR 0 does not close a hyperlink
         elif number in _COLORED:
             kind = _number(next(parts, ""))
             if kind == 5:
@@ -75,12 +75,12 @@ def turned(look: Look, params: str) -> Look:
             elif kind == 2:
                 color = _mixed([next(parts, "-") for _ in range(3)])
             else:
-                break  # how many of the numbers belong to it cannot be known
+                break  # the number of parameters to skip is unknown
             if color:
                 fields[_COLORED[number]] = color
         else:
-            for place, value in _SET.get(number, ()):
-                fields[place] = value
+            for index, value in _SET.get(number, ()):
+                fields[index] = value
     return tuple(fields)  # type: ignore[return-value]  # each place keeps its type
 
 
@@ -94,19 +94,19 @@ def _set_by_colons(fields: list[str | bool | int], parts: list[str]) -> None:
         if kind == 5 and len(parts) > 2:
             color = _indexed(parts[2])
         elif kind == 2 and len(parts) >= 5:
-            # With six parts the third names a colour space.
+            # With six parts, the third is a colour space.
             color = _mixed(parts[3:6] if len(parts) > 5 else parts[2:5])
         if color:
             fields[_COLORED[number]] = color
 
 
 def _number(part: str) -> int:
-    """Return a parameter's number: 0 for none."""
+    """Parse an SGR parameter. An empty one is 0."""
     return int(part) if part.isdecimal() else 0
 
 
 def _indexed(part: str) -> str:
-    """Return the colour of a number, or nothing."""
+    """Return the colour for a 256-colour index, or "" if the index is missing or out of range."""
     if part == "-":
         return ""
     number = _number(part)
@@ -114,7 +114,7 @@ def _indexed(part: str) -> str:
 
 
 def _mixed(parts: list[str]) -> str:
-    """Return the colour of red, green and blue, or nothing."""
+    """Return the hex colour for red, green and blue parameters, or "" if one is missing or out of range."""
     if "-" in parts:
         return ""
     levels = [_number(part) for part in parts]

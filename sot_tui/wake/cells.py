@@ -1,8 +1,8 @@
-"""The cells of an emulated screen: what one shows, how it looks, and how many columns a character takes.
+"""The cells of an emulated screen: their characters, attributes and widths.
 
-The free-prompt rule and the dialog check read these cells, so each holds what they ask for, dim before all. A cell is a
-frozen value and is shared by every place that shows the same: a palette makes each one once, and forgets what it made
-before that grows without bound. Nothing here may raise on any text a program prints.
+The prompt and dialog checks read these cells, so each holds the attributes that they need, above all dim. Cells are
+immutable and interned: a palette creates each distinct cell once, and clears its cache to bound memory. Nothing here
+may raise on any text that a program prints.
 """
 
 from __future__ import annotations
@@ -12,10 +12,10 @@ from typing import NamedTuple
 
 
 class Cell(NamedTuple):
-    """One column of one row, as a reader sees it."""
+    """One character position on a terminal screen, with its attributes."""
 
     data: str
-    """The character, with what joins it; empty in the right half of a wide one."""
+    """The character and any combining characters. Empty in the right half of a wide character."""
     fg: str = "default"
     """`default`, one of the sixteen names (`red`, `brightred`), or six hexadecimal digits."""
     bg: str = "default"
@@ -31,20 +31,20 @@ class Cell(NamedTuple):
     strike: bool = False
     overline: bool = False
     link: str = ""
-    """The address of its hyperlink."""
+    """The URL of the cell's hyperlink."""
 
 
 Look = tuple[str, str, bool, bool, bool, int, str, bool, bool, bool, bool, bool, str]
-"""All of a cell but its character, in the order of the fields."""
+"""All of a cell's fields except its character, in the same order."""
 
 BLANK = Cell(" ")
-"""What was never written."""
+"""A cell that was never written."""
 PLAIN: Look = BLANK[1:]
-"""How it looks where nothing was asked for."""
+"""The default attributes."""
 
 _NAMES = ("black", "red", "green", "yellow", "blue", "magenta", "cyan", "white")
 NAMED = (*_NAMES, *(f"bright{name}" for name in _NAMES))
-"""The sixteen colours that a theme may choose, by their number."""
+"""The sixteen colours that a theme defines, by index."""
 
 
 def _cube() -> tuple[str, ...]:
@@ -55,33 +55,33 @@ def _cube() -> tuple[str, ...]:
 
 
 COLORS = _cube()
-"""The 256 colours by their number, as xterm has them."""
+"""xterm's 256 colours, by index."""
 
 _FRESH_CELLS = 4096
-"""How many cells a palette makes before it forgets which it made: about 1 MiB of them."""
+"""How many cells a palette creates before it clears its cache: about 1 MiB."""
 _CELL_BYTES = 256
 _KNOWN_WIDTHS = 8192
-"""How many characters' widths are remembered."""
+"""Maximum number of character widths to cache."""
 _REGIONAL = ("\U0001f1e6", "\U0001f1ff")
-"""The first and last letter of a flag."""
+"""The range of regional indicator symbols, two of which form a flag."""
 _DISPUTED = (
     (0x1160, 0x11FF), (0x2630, 0x2637), (0x268A, 0x268F), (0x3164, 0x3164), (0x4DC0, 0x4DFF), (0xD7B0, 0xD7FF),
     (0xFFA0, 0xFFA0), (0x1D300, 0x1D37F), (0x1F3FB, 0x1F3FF),
 )  # fmt: skip
-"""Letters and symbols whose width does not follow from Python's tables: parts of Hangul, trigrams, skin tones."""
+"""Characters whose width does not follow from Python's Unicode tables: parts of Hangul, trigrams, skin tones."""
 
 
 class Style(dict[str, Cell]):
-    """The cells of one look, by their character; one that is missing is made."""
+    """The cells that share one set of attributes, by character. A missing cell is created on demand."""
 
     __slots__ = ("_palette", "erased", "look", "turns")
 
-    def __init__(self, look: Look, erased: Cell, palette: Palette) -> None:
-        self.look = look
+    def __init__(self, attributes: Look, erased: Cell, palette: Palette) -> None:
+        self.look = attributes
         self.erased = erased
-        """What an erase leaves under this style: its background and nothing else of it."""
+        """The cell that erasing leaves in this style: a space with only its background colour."""
         self.turns: dict[str, Style] = {}
-        """Which style each selection of attributes leads to from here."""
+        """Caches the style that each SGR parameter string leads to from this one."""
         self._palette = palette
 
     def __missing__(self, data: str) -> Cell:
@@ -91,33 +91,33 @@ class Style(dict[str, Cell]):
 
 
 class Palette:
-    """Makes every cell of a terminal once."""
+    """Interns the cells and styles of one terminal, so that equal cells share one object."""
 
     def __init__(self) -> None:
         self.made = 0
-        """How many cells were made so far; grows for good. It tells how many a stretch of history can hold alive."""
+        """Total cells created so far; never reset. It bounds how many cells a range of history rows can keep alive."""
         self._fresh = 0
         self._styles: dict[Look, Style] = {}
         self._filled: dict[int, Style] = {}
-        """The styles that hold something, by their identity: a forgotten one may still be in use."""
+        """The styles with cached contents, by `id`, since a style that was evicted may still be in use."""
         self._erased: dict[str, Cell] = {}
         self.plain = self.style(PLAIN)
 
-    def turn(self, style: Style, params: str, look: Look) -> Style:
-        """Return the style of a look, and remember that these parameters lead to it from a style."""
+    def turn(self, style: Style, params: str, attributes: Look) -> Style:
+        """Return the style for `attributes`, and cache it as the result of applying SGR `params` to `style`."""
         self.count(style)
-        turned = style.turns[params] = self.style(look)
-        return turned
+        target = style.turns[params] = self.style(attributes)
+        return target
 
     def with_link(self, style: Style, address: str) -> Style:
-        """Return a style with another hyperlink. A new address counts as the cells that would take its memory."""
-        look = (*style.look[:-1], address)
-        if look not in self._styles:
+        """Return `style` with a different hyperlink. A new URL counts towards the cache limit by its size."""
+        attributes = (*style.look[:-1], address)
+        if attributes not in self._styles:
             self.count(style, 1 + len(address) // _CELL_BYTES)
-        return self.style(look)
+        return self.style(attributes)
 
     def count(self, style: Style, cells: int = 1) -> None:
-        """Count what was made for a style, and forget what was made before when it is too much."""
+        """Record that cells were created for a style, and clear the caches if they have grown too large."""
         self.made += cells
         self._fresh += cells
         if self._fresh > _FRESH_CELLS:
@@ -125,53 +125,55 @@ class Palette:
             for filled in self._filled.values():
                 filled.clear()
                 filled.turns.clear()
-            # Whoever uses a style goes on with it; what is made of it later are new objects with equal values.
+            # Styles in use stay valid. Their later cells are new objects with equal values.
             self._filled.clear()
             self._erased.clear()
             self._styles = {PLAIN: self.plain}
         self._filled[id(style)] = style
 
-    def style(self, look: Look) -> Style:
-        """Return the style of a look."""
-        found = self._styles.get(look)
-        if found is None:
-            found = self._styles[look] = Style(look, self._blank(look[1]), self)
-        return found
+    def style(self, attributes: Look) -> Style:
+        """Return the interned style for a set of attributes."""
+        cached = self._styles.get(attributes)
+        if cached is None:
+            cached = self._styles[attributes] = Style(attributes, self._blank(attributes[1]), self)
+        return cached
 
     def _blank(self, bg: str) -> Cell:
         if bg == BLANK.bg:
             return BLANK
-        found = self._erased.get(bg)
-        if found is None:
-            found = self._erased[bg] = BLANK._replace(bg=bg)
-        return found
+        cell = self._erased.get(bg)
+        if cell is None:
+            cell = self._erased[bg] = BLANK._replace(bg=bg)
+        return cell
 
 
 class _Widths(dict[str, int]):
-    """How many columns a character takes: 0, 1 or 2; less than 0 for one that is not shown."""
+    """A cache of character widths in columns: 0, 1 or 2, or negative for a character that is not shown."""
 
     def __missing__(self, char: str) -> int:
         if len(self) >= _KNOWN_WIDTHS:
             self.clear()
-        found = self[char] = _width(char)
-        return found
+        width = self[char] = _width(char)
+        return width
 
 
 def _width(char: str) -> int:
-    """Return what wcwidth says. Its tables take 2 MB, so Python's own answer wherever the two agree."""
+    """Return a character's width as wcwidth does. Its tables take 2 MB, so `unicodedata` is used where they agree."""
     if _REGIONAL[0] <= char <= _REGIONAL[1]:
-        return 1  # a flag is two letters, so that the pair takes two columns as agents and tmux count it
-    kind = unicodedata.category(char)
+        return 1  # so that a flag (two of these) takes two columns, as in agents and tmux
+    category = unicodedata.category(char)
     if char in "\u200d\ufe0e\ufe0f" or "\u0300" <= char <= "\u036f":
         return 0
-    if (kind[0] in "LNPS" or kind in {"Zs", "Co"}) and not any(low <= ord(char) <= high for low, high in _DISPUTED):
+    if (category[0] in "LNPS" or category in {"Zs", "Co"}) and not any(
+        low <= ord(char) <= high for low, high in _DISPUTED
+    ):
         return 2 if unicodedata.east_asian_width(char) in {"W", "F"} else 1
     try:
         from wcwidth import wcwidth  # noqa: PLC0415
-    except ImportError:  # an upgrade has removed it under a running row, which must not end for one character
-        return 0 if kind[0] in "MC" else 1
+    except ImportError:  # an upgrade removed it under a running row, which must not crash over one character
+        return 0 if category[0] in "MC" else 1
     return wcwidth(char)
 
 
 WIDTHS = _Widths()
-"""How many columns each character takes."""
+"""The width in columns of each character."""

@@ -1,10 +1,10 @@
-"""Writing, scrolling and erasing on an emulated screen: pyte's screen, made right and fast.
+"""The terminal emulator's screen buffer: writing, scrolling and erasing, on top of pyte's screen.
 
-What stock pyte gets wrong is put right here: alternate screens, margins, insert and delete, wide, zero-width and joined
-characters, the wrap that waits at the right edge, backgrounds of what is erased, a size that shrinks. Where terminals
-differ, tmux is followed. pyte keeps a row as a sparse table of characters; here it is a list of shared cells with a
-frozen copy, so that a run of text is one assignment, and a reader finds the rows that did not change by identity.
-Every method takes any number: what lies outside the screen is clamped, nothing raises.
+This corrects pyte's handling of alternate screens, margins, insert and delete, wide, zero-width and joined characters,
+the pending wrap at the right edge, the background of erased cells, and shrinking. Where terminals differ, we follow
+tmux. pyte stores a row as a sparse dict; here it is a list of shared cells with a frozen copy, so that writing a run of
+text is one slice assignment and readers can detect unchanged rows by identity. Positions outside the screen are
+clamped, so no method raises.
 """
 
 from __future__ import annotations
@@ -22,55 +22,55 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
 _LINES = dict(zip(range(0x5F, 0x7F), "\u00a0◆▒␉␌␍␊°±␤␋┘┐┌└┼⎺⎻─⎼⎽├┤┴┬│≤≥π≠£·", strict=True))
-"""The line drawing set, as the VT100 has it."""
+"""The VT100 line drawing character set."""
 _LONGEST_CELL = 32
-"""Code points in one cell. The longest emoji that is in use has ten; more is a heap of accents."""
+"""Maximum code points in one cell. The longest emoji in use has ten; anything longer is stacked accents."""
 _HISTORY_CELLS = 8192
-"""How many cells history may keep alive that nothing else shows: about 2 MiB, where each is unlike all others."""
+"""How many distinct cells the history may keep alive: about 2 MiB."""
 _LINE_CHARS = 4
-"""Characters of an undrawn line for each column; a longer one is smaller as cells."""
+"""Maximum characters per column of a line that is stored as text. A longer line takes less memory as cells."""
 
 _JOINER = "\u200d"
-"""What makes one emoji of two."""
+"""The zero-width joiner, which combines two emoji into one."""
 _NARROW = {1}
-"""The widths of a run that can be written at once."""
+"""The set of character widths in a run of text that can be written in one step."""
 
 
 class Grid(Movements):
-    """pyte's screen with rows, cells and movements of our own."""
+    """A pyte screen with our own rows, cells and cursor movement."""
 
     def __init__(self, columns: int, lines: int, history: int) -> None:
         self.palette = Palette()
         self.history: deque[Kept] = deque(maxlen=max(0, history))
-        """The rows that left the main screen at its top."""
+        """The rows that have scrolled off the top of the main screen."""
         self.history_total = 0
-        """How many rows have left, and not come back, since the start."""
+        """How many rows have scrolled off in total, minus those that came back."""
         super().__init__(max(1, columns), max(1, lines))
 
     # -- the whole screen ---------------------------------------------------------------------------------------------
 
     def reset(self) -> None:
-        """Start over (RIS). History stays."""
+        """Reset the terminal (RIS), keeping the history."""
         self.cursor = Cursor(0, 0)
         self.cursor_shape = 0
-        """The last DECSCUSR, 0 to 6."""
+        """The last DECSCUSR value, 0 to 6."""
         self.style = self.palette.plain
         self.rows = self._blank_rows(self.lines, BLANK)
         self.parked: list[Row] | None = None
-        """The rows of the main screen while the alternate one is in use."""
+        """The main screen's rows while the alternate screen is active."""
         self._parked_cursor: Saved | None = None
-        """The main screen's cursor as mode 1049 has kept it."""
+        """The main screen's cursor, as saved by mode 1049."""
         self._parked_y = 0
-        """The row in which the main screen was left."""
+        """The cursor's row when the main screen was left."""
         self.modes = {WRAP, CURSOR}
-        """The DEC private modes that are set by their number, the ANSI ones by their negative number."""
+        """The modes that are set: DEC private modes by their number, ANSI modes by their negated number."""
         self.tabstops = set(range(8, self.columns, 8))
         self.title = self.icon_name = ""
         self._top, self._bottom = 0, self.lines - 1
         self._forget()
 
     def soft_reset(self) -> None:
-        """Put back what a program may have left behind, and no text (DECSTR)."""
+        """Reset the style, modes and margins without erasing any text (DECSTR)."""
         self.style = self.palette.plain
         self.modes -= {ORIGIN, INSERT, NEWLINE, 1, 66}
         self.modes |= {WRAP, CURSOR}
@@ -81,19 +81,19 @@ class Grid(Movements):
         return [Row([cell] * self.columns) for _ in range(count)]
 
     def frozen(self, earlier: tuple[tuple[Cell, ...], ...]) -> tuple[tuple[Cell, ...], ...]:
-        """Return the rows as values: the very objects of an earlier reading where they show the same."""
+        """Return the rows as immutable tuples, reusing the objects in `earlier` for rows that have not changed."""
         return tuple([row.frozen or freeze(row, earlier, y) for y, row in enumerate(self.rows)])
 
     @property
     def display(self) -> list[str]:
-        """The text of the rows."""
+        """The text of each row."""
         return ["".join([cell.data for cell in row.cells]) for row in self.rows]
 
     def resize(self, lines: int | None = None, columns: int | None = None) -> None:
-        """Take a new size. Rows are cut or filled, never reflowed; the cursor stays inside.
+        """Resize the screen. Rows are truncated or padded, never reflowed, and the cursor stays on the screen.
 
-        Where there are too few lines those below the cursor go first, then the top ones, into history; where there are
-        more, rows come back from there.
+        When it shrinks, the rows below the cursor are dropped first, and then the top rows move into history. When it
+        grows, rows come back from history.
         """
         lines, columns = max(1, lines or self.lines), max(1, columns or self.columns)
         if (lines, columns) == (self.lines, self.columns):
@@ -109,11 +109,11 @@ class Grid(Movements):
             if self._parked_cursor:
                 self._parked_cursor = self._parked_cursor._replace(y=y)
             self._parked_y = y
-        cursor.x = min(cursor.x, columns)  # one that was further right waits behind the last column now
+        cursor.x = min(cursor.x, columns)  # a cursor that was further right now has a pending wrap
         self._top, self._bottom = 0, lines - 1
 
     def _fitted(self, rows: list[Row], y: int, *, is_main: bool) -> tuple[list[Row], int]:
-        """Return the rows in the new size, and where the row with the cursor is now."""
+        """Fit `rows` to the current screen size. Return them and the new index of the cursor's row."""
         y = min(y, len(rows) - 1)
         surplus = len(rows) - self.lines
         if surplus > 0:
@@ -128,10 +128,10 @@ class Grid(Movements):
             del rows[:from_above]
             y -= from_above
         else:
-            back = min(-surplus, len(self.history)) if is_main else 0
-            rows = [from_history(self.history.pop(), self.palette) for _ in range(back)][::-1] + rows
-            self.history_total -= back
-            y += back
+            restored = min(-surplus, len(self.history)) if is_main else 0
+            rows = [from_history(self.history.pop(), self.palette) for _ in range(restored)][::-1] + rows
+            self.history_total -= restored
+            y += restored
             rows += [Row([]) for _ in range(self.lines - len(rows))]
         for row in rows:
             fit(row, self.columns)
@@ -140,7 +140,7 @@ class Grid(Movements):
     # -- text ---------------------------------------------------------------------------------------------------------
 
     def draw(self, data: str) -> None:
-        """Write text at the cursor. A run of narrow characters is one assignment for each row."""
+        """Write text at the cursor. A run of single-width characters takes one slice assignment per row."""
         if self._line_drawing[self._shifted]:
             data = data.translate(_LINES)
         modes = self.modes
@@ -151,8 +151,8 @@ class Grid(Movements):
         cursor = self.cursor
         columns = self.columns
         cell_of = self.style.__getitem__
-        at, end = 0, len(data)
-        while at < end:
+        offset, end = 0, len(data)
+        while offset < end:
             x = cursor.x
             if x >= columns:
                 if WRAP in modes:
@@ -160,35 +160,35 @@ class Grid(Movements):
                     x = 0
                 else:
                     x = columns - 1
-            room = columns - x
-            if end - at <= room:
+            columns_left = columns - x
+            if end - offset <= columns_left:
                 stop = end
             elif WRAP in modes:
-                stop = at + room
+                stop = offset + columns_left
             else:
-                # The text sticks at the last column, where its last character stays.
-                data, at, stop = data[at : at + room - 1] + data[-1], 0, room
-                end = room
+                # Without wrapping, the excess overwrites the last column, so only the final character remains.
+                data, offset, stop = data[offset : offset + columns_left - 1] + data[-1], 0, columns_left
+                end = columns_left
             row = self.rows[cursor.y]
             cells = row.cells
             row.frozen = None
-            until = x + stop - at
+            end_x = x + stop - offset
             if not cells[x].data:
                 cells[x - 1] = BLANK
-            if until < columns and not cells[until].data:
-                cells[until] = BLANK
-            cells[x:until] = map(cell_of, data[at:stop])
-            cursor.x = until if until < columns or WRAP in modes else columns - 1
-            at = stop
+            if end_x < columns and not cells[end_x].data:
+                cells[end_x] = BLANK
+            cells[x:end_x] = map(cell_of, data[offset:stop])
+            cursor.x = end_x if end_x < columns or WRAP in modes else columns - 1
+            offset = stop
 
     def _is_joining(self) -> bool:
-        """Return whether the cell before the cursor ends in a joiner, so that what comes first now belongs to it."""
+        """Return whether the cell before the cursor ends in a zero-width joiner, which the next character joins."""
         x = self.cursor.x
         cells = self.rows[self.cursor.y].cells
         return x > 0 and (cells[x - 1].data or cells[x - 2].data)[-1] == _JOINER
 
     def _draw_each(self, data: str) -> None:
-        """Write text whose characters differ in width, or push others aside."""
+        """Write text one character at a time, as insert mode and mixed widths require."""
         for char in data:
             width = WIDTHS[char]
             if width < 0:
@@ -198,10 +198,9 @@ class Grid(Movements):
             self._put(char, width)
 
     def _join(self, char: str, *, is_needed: bool) -> bool:
-        """Add a character to the cell before the cursor; say whether it has found its place.
+        """Append a zero-width character, or one that follows a joiner, to the cell before the cursor.
 
-        One without a width of its own belongs there, and so does whatever follows a joiner. With no cell before it
-        the former has no place at all.
+        Returns whether the character was consumed. A zero-width character with no cell before it is dropped.
         """
         x = self.cursor.x - 1
         row = self.rows[self.cursor.y]
@@ -220,7 +219,7 @@ class Grid(Movements):
         return True
 
     def _put(self, char: str, width: int) -> None:
-        """Write one character of one or two columns."""
+        """Write one character that is one or two columns wide."""
         cursor = self.cursor
         columns = self.columns
         if width > columns:
@@ -248,7 +247,7 @@ class Grid(Movements):
             cursor.x = columns - 1
 
     def _wrap(self) -> None:
-        """Go on at the start of the next row."""
+        """Wrap the cursor to the start of the next row."""
         row = self.rows[self.cursor.y]
         row.wrapped = True
         row.joined = min(self.cursor.x, self.columns)
@@ -256,32 +255,33 @@ class Grid(Movements):
         self.cursor.x = 0
 
     def repeat(self, char: str, count: int) -> None:
-        """Write a character again (REP), to the end of the row at most."""
+        """Repeat a character (REP), at most to the end of the row."""
         self.draw(char * min(max(1, count), self.columns - self.cursor.x))
 
     # -- scrolling ----------------------------------------------------------------------------------------------------
 
     def index(self) -> None:
-        """Move down a row (IND), and scroll where the region ends."""
+        """Move the cursor down a row (IND), scrolling at the bottom of the scroll region."""
         self.rows[self.cursor.y].end()
         self._advance(self.style.erased)
 
     def linefeed(self) -> None:
-        """Move down a row, and to its start where that mode is set."""
+        """Move the cursor down a row, and to the first column in newline mode."""
         self.rows[self.cursor.y].end()
         self._advance(self.style.erased)
         if NEWLINE in self.modes:
             self.cursor.x = 0
 
     def next_line(self) -> None:
-        """Move to the start of the next row (NEL)."""
+        """Move the cursor to the start of the next row (NEL)."""
         self.index()
         self.cursor.x = 0
 
     def scroll_in(self, line: str, text: str) -> bool:
-        """Scroll, and put a line undrawn into the last row, if that is all that CR LF and its text would do; say so.
+        """Fast path for log output: scroll, and store `line` as the last row without creating its cells.
 
-        The cursor's column and style are left to the caller.
+        Returns False and does nothing unless that is all that CR LF and the line would do. The caller updates the
+        cursor's column and style.
         """
         rows, style = self.rows, self.style
         if (
@@ -309,7 +309,7 @@ class Grid(Movements):
             cursor.y += 1
 
     def reverse_index(self) -> None:
-        """Move up a row (RI), and scroll back where the region begins."""
+        """Move the cursor up a row (RI), scrolling down at the top of the scroll region."""
         cursor = self.cursor
         if cursor.y == self._top:
             self._scroll_down(self._top, self._bottom, 1)
@@ -317,20 +317,20 @@ class Grid(Movements):
             cursor.y -= 1
 
     def scroll_up(self, count: int) -> None:
-        """Move the rows of the region up (SU)."""
+        """Scroll the rows of the scroll region up (SU)."""
         self._scroll_up(self._top, self._bottom, count, self.style.erased)
 
     def scroll_down(self, count: int) -> None:
-        """Move the rows of the region down (SD)."""
+        """Scroll the rows of the scroll region down (SD)."""
         self._scroll_down(self._top, self._bottom, count)
 
     def insert_lines(self, count: int | None = None) -> None:
-        """Put blank rows before the cursor's (IL), if that is inside the region."""
+        """Insert blank rows at the cursor (IL), if it is inside the scroll region."""
         if self._top <= self.cursor.y <= self._bottom:
             self._scroll_down(self.cursor.y, self._bottom, count or 1)
 
     def delete_lines(self, count: int | None = None) -> None:
-        """Take rows out from the cursor's on (DL), if that is inside the region."""
+        """Delete rows starting at the cursor (DL), if it is inside the scroll region."""
         if self._top <= self.cursor.y <= self._bottom:
             self._end_above(self.cursor.y)
             self._take_out(self.cursor.y, self._bottom, count or 1, self.style.erased)
@@ -359,25 +359,25 @@ class Grid(Movements):
         rows[bottom].joined = 0
 
     def _end_above(self, y: int) -> None:
-        """Let the row above go on here no more: what it went on with is gone, or moved."""
+        """Mark the row above `y` as not wrapped, because its continuation was erased or moved."""
         if y:
             self.rows[y - 1].end()
         elif self.parked is None and self.history and self.history[-1][2]:
             self.history[-1] = (*self.history[-1][:2], 0, self.history[-1][3])
 
     def _put_away(self, row: Row) -> None:
-        """Add a row to history; let the oldest go where they hold too much."""
-        made = self.palette.made
+        """Add a row to the history, and drop the oldest rows if they keep too many cells alive."""
+        cells_created = self.palette.made
         history = self.history
-        history.append(for_history(row, made))
+        history.append(for_history(row, cells_created))
         self.history_total += 1
-        while history and made - history[0][0] > _HISTORY_CELLS:
+        while history and cells_created - history[0][0] > _HISTORY_CELLS:
             history.popleft()
 
     # -- editing ------------------------------------------------------------------------------------------------------
 
     def insert_characters(self, count: int | None = None) -> None:
-        """Put blanks before the cursor (ICH); what leaves at the right is lost."""
+        """Insert spaces at the cursor (ICH). Characters pushed past the right edge are lost."""
         row = self.rows[self.cursor.y]
         if self.cursor.x < self.columns:
             row.frozen = None
@@ -391,7 +391,7 @@ class Grid(Movements):
         cells[x:x] = [cell] * count
 
     def delete_characters(self, count: int | None = None) -> None:
-        """Take out characters at the cursor (DCH); the rest moves up to it."""
+        """Delete characters at the cursor (DCH), shifting the rest of the row left."""
         x = self.cursor.x
         if x >= self.columns:
             return
@@ -405,12 +405,12 @@ class Grid(Movements):
         cells += [self.style.erased] * count
 
     def erase_characters(self, count: int | None = None) -> None:
-        """Blank characters from the cursor on (ECH)."""
+        """Erase characters starting at the cursor (ECH)."""
         x = self.cursor.x
         self._erase(self.cursor.y, x, min(x + (count or 1), self.columns))
 
-    def erase_in_line(self, how: int = 0, private: bool = False) -> None:  # noqa: ARG002  (pyte's own)
-        """Blank the row from the cursor on (0), up to the cursor (1), or all of it (2)."""
+    def erase_in_line(self, how: int = 0, private: bool = False) -> None:  # noqa: ARG002  (pyte's signature)
+        """Erase the row from the cursor (0), up to the cursor (1), or entirely (2)."""
         cursor = self.cursor
         if how == 0:
             self._erase(cursor.y, cursor.x, self.columns)
@@ -419,8 +419,8 @@ class Grid(Movements):
         elif how == 2:
             self._erase(cursor.y, 0, self.columns)
 
-    def erase_in_display(self, how: int = 0, *args: Any, **kwargs: Any) -> None:  # noqa: ARG002  (pyte's own)
-        """Blank the screen from the cursor on (0), up to the cursor (1), all of it (2), or forget the history (3)."""
+    def erase_in_display(self, how: int = 0, *args: Any, **kwargs: Any) -> None:  # noqa: ARG002  (pyte's signature)
+        """Erase the screen from the cursor (0), up to the cursor (1) or entirely (2), or clear the history (3)."""
         y = self.cursor.y
         if how == 0:
             self.erase_in_line(0)
@@ -443,13 +443,13 @@ class Grid(Movements):
         part(cells, stop)
         cells[start:stop] = [self.style.erased] * (stop - start)
         if stop == self.columns:
-            row.joined = 0  # a program that draws a row anew blanks what is left of it
+            row.joined = 0  # a program that redraws a row erases the rest of it
         if stop - start == self.columns:
             row.end()
             self._end_above(y)
 
-    def _erase_rows(self, places: Iterable[int]) -> None:
-        for y in places:
+    def _erase_rows(self, indexes: Iterable[int]) -> None:
+        for y in indexes:
             self._erase(y, 0, self.columns)
 
     def alignment_display(self) -> None:
@@ -461,10 +461,10 @@ class Grid(Movements):
         self._top, self._bottom = 0, self.lines - 1
         self.cursor.x = self.cursor.y = 0
 
-    # -- both screens -------------------------------------------------------------------------------------------------
+    # -- main and alternate screens ------------------------------------------------------------------------------------
 
     def switch_screen(self, *, to_alternate: bool, with_cursor: bool) -> None:
-        """Go to the alternate screen, which begins blank, or back to the main one as it was left (47, 1047, 1049)."""
+        """Switch to a blank alternate screen, or back to the main screen as it was left (modes 47, 1047, 1049)."""
         if to_alternate and self.parked is None:
             if with_cursor:
                 self._parked_cursor = self._cursor_now()
@@ -478,6 +478,6 @@ class Grid(Movements):
                 self._come_back()
 
     def clear_and_home(self) -> None:
-        """Do what a change of width does, without the change (DECCOLM)."""
+        """Erase the screen and home the cursor, as DECCOLM does, but without changing the width."""
         self._erase_rows(range(self.lines))
         self.cursor_position()

@@ -1,7 +1,7 @@
-"""Finds an agent's input box on a screen and says what it holds. Pure; `agents/input_boxes.py` has the patterns.
+"""Finds an agent's input box on a screen and reads its contents. `agents/input_boxes.py` has the patterns.
 
-The box is always looked for around the cursor, so a picture of one in the conversation does not count. What is not
-clearly an empty box is refused.
+The box is always located from the cursor, so a drawing of one in the conversation is not mistaken for it. Typing is
+refused unless the box is clearly empty.
 """
 
 from __future__ import annotations
@@ -34,28 +34,28 @@ _DIALOG_KEYS = re.compile(r"(?i)\benter (?:to )?(?:submit|confirm|select)|\besc\
 _GREY = re.compile(r"(..)\1\1|brightblack")
 _BAR, _BAR_END = "┃", "╹"
 _STATUS_LINES = 6
-"""Lines above a box in which an agent may say that it works."""
+"""How many lines above the box may show that the agent is working."""
 _PADDING = 2
-"""Blank columns that may lie between a box's mark and the cursor of an empty box."""
+"""Maximum spaces between an empty box's prompt symbol and the cursor."""
 
 
 class InputBox(NamedTuple):
-    """Where the text of an input box is."""
+    """The position of the text area of an agent's input box on the screen."""
 
     first: int
-    """The row of its first line."""
+    """The row of the first line of text."""
     last: int
     left: int
-    """The column behind the mark of its first line."""
+    """The column after the prompt symbol on its first line."""
     right: int
-    """The column behind its last one."""
+    """The column after its last column."""
     in_shell_mode: bool = False
     is_loading: bool = False
-    """It does not name its model yet. It takes text, but ignores Enter."""
+    """Whether the box shows no model name yet. It then accepts text but ignores Enter."""
 
 
 def find(screen: Screen, style: BoxStyle) -> InputBox | None:
-    """Return the input box that the cursor is in."""
+    """Return the input box that contains the cursor, or None."""
     if style.shape == BARRED:
         return _beside_bar(screen)
     return _between_borders(screen, style) if style.shape == BORDERED else _behind_mark(screen, style)
@@ -76,7 +76,7 @@ def why_not_empty(screen: Screen, style: BoxStyle) -> str:
 
 
 def is_working(screen: Screen, style: BoxStyle, box: InputBox) -> bool:
-    """Tell whether the agent shows around its box that it is at work."""
+    """Return whether the lines around the input box show that the agent is working."""
     lines = text_of(screen)
     above, below = lines[: box.first][-_STATUS_LINES:], lines[box.last + 1 :]
     return bool(
@@ -85,9 +85,9 @@ def is_working(screen: Screen, style: BoxStyle, box: InputBox) -> bool:
 
 
 def holds(screen: Screen, style: BoxStyle, text: str) -> bool:
-    """Tell whether the box holds this text alone, with the cursor behind it, as far as the box shows it.
+    """Return whether the visible part of the input box contains only `text`, with the cursor at its end.
 
-    A long text may be scrolled, so that only its end is visible, or be replaced by placeholders.
+    Long text may be scrolled so that only its end is visible, or replaced by placeholders.
     """
     box = find(screen, style)
     if box is None or _other_mode(screen, style, box, with_hint=False):
@@ -95,20 +95,20 @@ def holds(screen: Screen, style: BoxStyle, text: str) -> bool:
     shown = "".join("".join(_lines(screen, style, box, to_cursor=True)).split())
     if not shown:
         return False
-    wanted, parts = _comparable(text), [_comparable(part) for part in re.split(style.collapsed, shown)]
+    expected, parts = _comparable(text), [_comparable(part) for part in re.split(style.collapsed, shown)]
     may_scroll = "\n" in text or 2 * len(text) > box.right - box.left
     if len(parts) == 1:
-        return wanted == parts[0] or (may_scroll and bool(parts[0]) and wanted.endswith(parts[0]))
-    at = 0
+        return expected == parts[0] or (may_scroll and bool(parts[0]) and expected.endswith(parts[0]))
+    offset = 0
     for part in parts[:-1]:
-        if (found := wanted.find(part, at)) < 0:
+        if (position := expected.find(part, offset)) < 0:
             return False
-        at = found + len(part)
-    return wanted[at:].endswith(parts[-1])
+        offset = position + len(part)
+    return expected[offset:].endswith(parts[-1])
 
 
 def has_gone(screen: Screen, style: BoxStyle, text: str) -> bool:
-    """Tell whether a text that stood in the box has left it. The user may have begun another one."""
+    """Return whether `text` is no longer in the input box. The user may have started typing something else."""
     box = find(screen, style)
     if box is None or _is_empty(screen, style, box):
         return True
@@ -119,7 +119,7 @@ def has_gone(screen: Screen, style: BoxStyle, text: str) -> bool:
 
 
 def menu_choice(screen: Screen, style: BoxStyle, before: Screen) -> str:
-    """Return the command that Enter would pick from a menu that has opened since `before`, or "" if none has."""
+    """Return the command that Enter would pick from a menu that has opened since the screen `before`, or ""."""
     box, old = find(screen, style), set(text_of(before))
     if box is None:
         return ""
@@ -128,14 +128,14 @@ def menu_choice(screen: Screen, style: BoxStyle, before: Screen) -> str:
 
 
 def stopped_by(screen: Screen, agent: str) -> str:
-    """Return "esc" or "error" if the screen shows that the last turn ended that way, else ""."""
+    """Return "esc" or "error" if the screen shows that the last turn was interrupted or failed, otherwise ""."""
     style = input_boxes.style_of(agent)
     box = find(screen, style) if style else None
     if style is None or box is None or is_working(screen, style, box):
         return ""
     rows = screen.rows[: max(box.first - (style.shape != OPEN), 0)]
     above = "\n".join(line for row in rows if (line := _text(row[: box.right]).rstrip()))
-    return next((how for how, pattern in style.stops if re.search(pattern, above)), "")
+    return next((cause for cause, pattern in style.stops if re.search(pattern, above)), "")
 
 
 def _between_borders(screen: Screen, style: BoxStyle) -> InputBox | None:
@@ -150,7 +150,7 @@ def _between_borders(screen: Screen, style: BoxStyle) -> InputBox | None:
         return InputBox(top + 1, bottom - 1, shell.end(), screen.columns, in_shell_mode=True)
     if mark := re.match(style.mark, line):
         return InputBox(top + 1, bottom - 1, mark.end(), screen.columns)
-    # A scrolled box has lost its mark. The margin, and the cursor behind the text, tell it from a dialog.
+    # A scrolled box shows no prompt symbol. Its margin, and the cursor after the text, distinguish it from a dialog.
     is_scrolled = (
         bottom - top > 2 and cursor == bottom - 1 and all(not row[:2].strip() for row in lines[top + 1 : bottom])
     )
@@ -175,7 +175,7 @@ def _behind_mark(screen: Screen, style: BoxStyle) -> InputBox | None:
 
 
 def _beside_bar(screen: Screen) -> InputBox | None:
-    """Find a box made of an empty line, the text, an empty line and the model's name."""
+    """Find an input box with a bar on its left, laid out as: empty line, text, empty line, model name."""
     rows, cursor = screen.rows, screen.cursor_y
     bar = text_of(screen)[cursor].find(_BAR)
     if not screen.cursor_visible or not 0 <= bar < screen.cursor_x or _text(rows[cursor][:bar]).strip():
@@ -187,7 +187,8 @@ def _beside_bar(screen: Screen) -> InputBox | None:
         return None
     edge = re.match(f"{_BAR_END}▀+", _text(rows[end][bar:])) if end < screen.lines else None
     right = bar + edge.end() if edge else screen.columns  # a wide screen has a sidebar
-    while top > 0 and rows[top - 1][bar].data == _BAR and rows[top - 1][right - 1].data != _BAR:  # else a menu
+    # A row that also has a bar on its right belongs to a menu.
+    while top > 0 and rows[top - 1][bar].data == _BAR and rows[top - 1][right - 1].data != _BAR:
         top -= 1
     filled = [row for row in range(cursor + 1, end) if _text(rows[row][bar + 1 : right]).strip()]
     name = max((row for row in filled if row - 1 not in {cursor, *filled}), default=0)
@@ -199,7 +200,7 @@ def _other_mode(screen: Screen, style: BoxStyle, box: InputBox, *, with_hint: bo
     if box.in_shell_mode:
         return SHELL_MODE
     below = "\n".join(_text(row[: box.right]) for row in screen.rows[box.last + 1 :])
-    if style.shape == OPEN:  # only its last line has hints; those above quote the user's first prompt
+    if style.shape == OPEN:  # only the last line has hints; those above quote the user's first prompt
         below = below.rstrip().rpartition("\n")[2]
     if with_hint and _DIALOG_KEYS.search(below):
         return DIALOG
@@ -228,7 +229,7 @@ def _is_empty(screen: Screen, style: BoxStyle, box: InputBox) -> bool:
 
 
 def _lines(screen: Screen, style: BoxStyle, box: InputBox, *, to_cursor: bool = False) -> list[str]:
-    """Return the text in the box, or the part of it before the cursor."""
+    """Return the lines of text in the input box, or only those before the cursor."""
     lines = []
     for row in range(box.first, (screen.cursor_y if to_cursor else box.last) + 1):
         right = _cursor_column(screen) if to_cursor and row == screen.cursor_y else box.right
@@ -240,7 +241,10 @@ def _lines(screen: Screen, style: BoxStyle, box: InputBox, *, to_cursor: bool = 
 
 
 def _cursor_column(screen: Screen) -> int:
-    """Prefer the cursor that the agent draws itself: behind emoji, it parks the hidden one in the wrong column."""
+    """Return the cursor's column, preferring the cursor that the agent draws itself.
+
+    After an emoji, the agent leaves the terminal's hidden cursor in the wrong column.
+    """
     drawn = [column for column, cell in enumerate(screen.rows[screen.cursor_y]) if cell.reverse]
     return drawn[-1] if drawn and not screen.cursor_visible else screen.cursor_x
 
@@ -250,7 +254,7 @@ def _text(cells: Sequence[Cell]) -> str:
 
 
 def _comparable(text: str) -> str:
-    """Keep what every agent draws faithfully: no spaces, emoji, accents or right-to-left scripts."""
+    """Keep only the characters that all agents draw faithfully: no spaces, emoji, accents or right-to-left text."""
     return "".join(
         char
         for char in unicodedata.normalize("NFKD", text)

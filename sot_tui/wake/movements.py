@@ -1,7 +1,7 @@
-"""The cursor of an emulated screen: how it moves, its margins and tab stops, and what is saved with it.
+"""Cursor handling for the terminal emulator: movement, margins, tab stops, and saving and restoring.
 
-Nothing here changes a cell. Where terminals differ, tmux is followed. Every method takes any number: what lies outside
-the screen is clamped, nothing raises.
+Nothing here changes a cell. Where terminals differ, we follow tmux. Positions outside the screen are clamped, so no
+method raises. After a write to the last column the cursor is at `x == columns`, with a wrap pending.
 """
 
 from __future__ import annotations
@@ -15,19 +15,19 @@ if TYPE_CHECKING:
     from sot_tui.wake.screen_rows import Row
 
 ORIGIN = 6
-"""DEC private mode: rows count from the top margin."""
+"""DEC private mode: rows are counted from the top margin."""
 WRAP = 7
-"""DEC private mode: text goes on in the next row."""
+"""DEC private mode: text wraps to the next row."""
 CURSOR = 25
-"""DEC private mode: the cursor is shown."""
+"""DEC private mode: the cursor is visible."""
 INSERT = -4
-"""ANSI mode: text moves what stands to the right."""
+"""ANSI mode: new text shifts existing text to the right."""
 NEWLINE = -20
-"""ANSI mode: a line feed returns the carriage too."""
+"""ANSI mode: a line feed also does a carriage return."""
 
 
 class Saved(NamedTuple):
-    """What is saved with a cursor."""
+    """The cursor state that DECSC saves and DECRC restores."""
 
     x: int
     y: int
@@ -38,7 +38,7 @@ class Saved(NamedTuple):
 
 
 class Movements(Screen):
-    """pyte's screen with movements of our own."""
+    """A pyte screen with our own cursor movement."""
 
     palette: Palette
     style: Style
@@ -49,7 +49,7 @@ class Movements(Screen):
     _line_drawing: list[bool]
 
     def set_margins(self, top: int | None = None, bottom: int | None = None) -> None:
-        """Choose the rows that scroll (DECSTBM); the cursor goes home. A region of less than two rows is none."""
+        """Set the scroll region (DECSTBM) and home the cursor. A region of fewer than two rows is ignored."""
         first = min(max(1, top or 1), self.lines) - 1
         last = min(bottom or self.lines, self.lines) - 1
         if first < last:
@@ -57,33 +57,33 @@ class Movements(Screen):
             self.cursor.x = self.cursor.y = 0
 
     def cursor_up(self, count: int | None = None) -> None:
-        """Move up, no further than the region's top if inside or below it."""
+        """Move the cursor up, stopping at the top of the scroll region unless it is already above it."""
         cursor = self.cursor
         stop = self._top if cursor.y >= self._top else 0
         cursor.y = max(stop, cursor.y - (count or 1))
         self._come_back()
 
     def cursor_down(self, count: int | None = None) -> None:
-        """Move down, no further than the region's bottom if inside or above it."""
+        """Move the cursor down, stopping at the bottom of the scroll region unless it is already below it."""
         cursor = self.cursor
         stop = self._bottom if cursor.y <= self._bottom else self.lines - 1
         cursor.y = min(stop, cursor.y + (count or 1))
         self._come_back()
 
     def _come_back(self) -> None:
-        """Put a cursor that waits behind the last column onto it."""
+        """Move a cursor that is past the last column back onto it."""
         self.cursor.x = min(self.cursor.x, self.columns - 1)
 
     def cursor_forward(self, count: int | None = None) -> None:
-        """Move right, to the last column at most."""
+        """Move the cursor right, stopping at the last column."""
         self.cursor.x = min(self.cursor.x + (count or 1), self.columns - 1)
 
     def cursor_back(self, count: int | None = None) -> None:
-        """Move left. One that waits behind the last column counts from there."""
+        """Move the cursor left. If a wrap is pending, count from just past the last column."""
         self.cursor.x = max(0, self.cursor.x - (count or 1))
 
     def backspace(self) -> None:
-        """Move left one column, and from the first one back to the end of a row that was too long."""
+        """Move the cursor left one column, or from the first column to the end of the previous row if that wrapped."""
         cursor = self.cursor
         if cursor.x:
             cursor.x -= 1
@@ -92,16 +92,16 @@ class Movements(Screen):
             cursor.x = self.columns - 1
 
     def cursor_position(self, line: int | None = None, column: int | None = None) -> None:
-        """Move to a place (CUP), counted from 1."""
+        """Move the cursor to a 1-based line and column (CUP)."""
         self.cursor.x = min(max(1, column or 1), self.columns) - 1
         self.cursor_to_line(line)
 
     def cursor_to_column(self, column: int | None = None) -> None:
-        """Move to a column (CHA, HPA), counted from 1."""
+        """Move the cursor to a 1-based column (CHA, HPA)."""
         self.cursor.x = min(max(1, column or 1), self.columns) - 1
 
     def cursor_to_line(self, line: int | None = None) -> None:
-        """Move to a row (VPA), counted from 1; from the region's top where that mode is set."""
+        """Move the cursor to a 1-based line (VPA), counted from the top of the scroll region in origin mode."""
         y = max(1, line or 1) - 1
         if ORIGIN in self.modes:
             self.cursor.y = min(self._top + y, self._bottom)
@@ -109,25 +109,25 @@ class Movements(Screen):
             self.cursor.y = min(y, self.lines - 1)
 
     def tab(self) -> None:
-        """Move to the next tab stop, or the last column. One that waits behind it goes on waiting."""
+        """Move the cursor to the next tab stop, or the last column. A pending wrap stays pending."""
         cursor = self.cursor
         if cursor.x < self.columns - 1:
             following = [stop for stop in self.tabstops if cursor.x < stop < self.columns]
             cursor.x = min(following, default=self.columns - 1)
 
     def tab_back(self, count: int) -> None:
-        """Move back over tab stops (CBT)."""
+        """Move the cursor back by `count` tab stops (CBT)."""
         cursor = self.cursor
         stops = sorted(stop for stop in self.tabstops if stop < min(cursor.x, self.columns - 1))
         cursor.x = stops[-count] if count <= len(stops) else 0
 
     def set_tab_stop(self) -> None:
-        """Put a tab stop at the cursor (HTS)."""
+        """Set a tab stop at the cursor's column (HTS)."""
         if self.cursor.x < self.columns:
             self.tabstops.add(self.cursor.x)
 
     def save_cursor(self) -> None:
-        """Keep the cursor, its style and its character sets (DECSC)."""
+        """Save the cursor's position, style and character sets (DECSC)."""
         self._saved = self._cursor_now()
 
     def _cursor_now(self) -> Saved:
@@ -135,7 +135,7 @@ class Movements(Screen):
         return Saved(self.cursor.x, self.cursor.y, self.style, (first, second), self._shifted, ORIGIN in self.modes)
 
     def restore_cursor(self) -> None:
-        """Put the cursor back as it was kept (DECRC): home and plain where it never was."""
+        """Restore the saved cursor (DECRC). If none was saved, home the cursor and reset its style."""
         self._restore(self._saved or Saved(0, 0, self.palette.plain, (False, False), False, False))
 
     def _restore(self, saved: Saved) -> None:
@@ -148,20 +148,20 @@ class Movements(Screen):
         if saved.is_origin:
             self.modes.add(ORIGIN)
 
-    def choose_set(self, place: str, name: str) -> None:
-        """Choose the character set in G0 or G1: line drawing, or plain as all others are taken for."""
-        self._line_drawing[place == ")"] = name == "0"
+    def choose_set(self, slot: str, name: str) -> None:
+        """Select the character set for G0 or G1. Every set other than line drawing is treated as ASCII."""
+        self._line_drawing[slot == ")"] = name == "0"
 
     def shift_out(self) -> None:
-        """Use G1."""
+        """Switch to the G1 character set."""
         self._shifted = True
 
     def shift_in(self) -> None:
-        """Use G0."""
+        """Switch to the G0 character set."""
         self._shifted = False
 
     def _forget(self) -> None:
-        """Forget the saved cursor and the chosen character sets."""
+        """Discard the saved cursor and reset the character sets."""
         self._line_drawing = [False, False]
         self._shifted = False
         self._saved = None

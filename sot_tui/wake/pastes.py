@@ -1,4 +1,4 @@
-"""Turns a prompt into the pastes that make an agent take it as it is. Pure."""
+"""Splits a prompt into pastes that an agent's input box accepts literally. No I/O."""
 
 from __future__ import annotations
 
@@ -12,16 +12,16 @@ _CONTROLS = re.compile("(?:\x1b\\[|\x9b)20[01]~|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 
 
 class Untypable(Exception):
-    """The agent would not take this text as a prompt. The message says why."""
+    """The agent would not accept this text as a prompt. The message says why."""
 
 
 def plain_text(prompt: str) -> str:
-    """Return a prompt without paste marks, control characters (but tabs and line feeds) and trailing space."""
+    """Remove bracketed-paste markers, control characters other than tab and newline, and trailing whitespace."""
     return _CONTROLS.sub("", prompt.replace("\r\n", "\n").replace("\r", "\n")).rstrip()
 
 
 def menu_command(text: str, style: BoxStyle) -> set[str]:
-    """Return the names under which a menu may list this text; none unless the menu decides what Enter does."""
+    """Return the names under which the agent's menu may list this command. Empty if the text opens no menu."""
     if not re.fullmatch(style.menu_for, text):
         return set()
     word = text.rsplit(maxsplit=1)[-1].removeprefix("/")
@@ -29,7 +29,7 @@ def menu_command(text: str, style: BoxStyle) -> set[str]:
 
 
 def pastes_for(text: str, style: BoxStyle) -> list[str]:
-    """Return what to paste, in order, for a text that `plain_text` has cleaned."""
+    """Return the strings to paste, in order, for text that `sanitize_prompt` has cleaned."""
     if not text:
         raise Untypable("the prompt is empty")
     if text.lstrip().startswith("!"):

@@ -1,10 +1,10 @@
-"""Whether a row may be typed into now, and whether its mail asks for it: every condition and every veto, with reasons.
+"""Decides whether a row has mail that calls for a wake, and whether it is safe to type into it now.
 
-WAK-01 to WAK-12 ask for a free prompt, 1.5 s without a change above the box's lower rule, no `stop_at`
-under a minute old, only a Claude row. That is necessary and not enough: a turn that streams can hold the picture of a
-free prompt for 19 s. So evidence of work is a veto on top, chosen by measuring both errors on every recording
-(docs/wake.md). A veto only makes the wake stricter, and what may stay for good in an idle row holds for a time only.
-Pure: the moment is an argument, and who looks brings what there is to see.
+WAK-01 to WAK-12 require a Claude row with a free prompt, 1.5 s without a change above the input box's lower border, and
+no `stop_at` under a minute old. That is necessary but not sufficient: a streaming turn can show a free prompt for 19 s.
+So evidence of work is an additional veto, chosen by measuring false positives and negatives on every recording
+(docs/wake.md). A veto only makes the wake stricter, and evidence that can linger in an idle row expires. No I/O: the
+caller passes in the time and the screen.
 """
 
 from __future__ import annotations
@@ -24,38 +24,40 @@ if TYPE_CHECKING:
     from sot_tui.wake.terminal import Screen
 
 STILL_SECS = 1.5
-"""Seconds that the screen must hold still before anything is typed (WAK-03)."""
+"""Seconds that the screen must be unchanged before anything is typed (WAK-03)."""
 STOP_SECS = 60.0
-"""Seconds in which a `stop_at` says that the Stop hook runs (WAK-12)."""
+"""Seconds after `stop_at` during which the Stop hook is assumed to be running (WAK-12)."""
 STOP_AHEAD_SECS = 1.0
-"""Seconds that a `stop_at` may lie ahead of our clock and still count."""
+"""How many seconds in the future a `stop_at` may be and still count."""
 REMIND_SECS = 600.0
-"""Seconds after which unread mail is told once more (WAK-08)."""
+"""Seconds after which an agent is reminded of unread mail (WAK-08)."""
 PERSON_SECS = 2.5
-"""Seconds after a person's last key in which nothing is typed into that row."""
+"""Seconds after the user's last keystroke during which nothing is typed into that row."""
 WEAK_SECS = 25.0
-"""Seconds of rest after which title and status report are no longer believed: longer than any turn was seen to rest
-(19 s), and an agent whose last word was `working` is not deaf for good."""
+"""Seconds of an unchanged screen after which a busy title or status report is ignored.
+
+This is longer than any pause observed in a turn (19 s), and lets us wake an agent whose last report was `working`.
+"""
 STRONG_SECS = 180.0
-"""The same for what is drawn in and below the box: another version may draw it while it is idle."""
+"""The same limit for busy indicators in and below the input box, which another version might draw while idle."""
 AGENTS_STILL_SECS = 3.0
-"""Seconds of rest that are asked for where title or status say `working` and background agents may be the reason."""
+"""The same limit when background agents may be the reason that the title or status says `working`."""
 ENTER_AGAIN_SECS = 10.0
-"""Seconds between two Enters for one line."""
+"""Minimum seconds between two presses of Enter for one wake line."""
 FLOOR_SECS = 20.0
-"""Seconds in which the floor, with its last heartbeat, says that a turn runs; one that Esc ended keeps it for good."""
+"""Seconds after the last heartbeat during which `floor` means a running turn. Esc leaves `floor` set forever."""
 
 _IDLE_COLOR = "default"
 _INTERRUPT = "esc to interrupt"
 _HINT_ROWS = 3
-"""Rows below the box in which the interrupt hint may stand, a status line of the user's before it."""
+"""How many rows below the box may contain the interrupt hint. The user's status line can come before it."""
 _BUSY_TITLES = "◐◑◒◓"
 _BRAILLE = ("\u2800", "\u28ff")
 _QUEUED_HINT = "edit queued messages"
 
 
 class Act(Enum):
-    """What may be done; the value is the word that `sot-tui screen` prints."""
+    """What may be sent to a row to wake it. The value is the word that `sot-tui screen` prints."""
 
     TYPE = "type"
     ENTER = "enter"
@@ -63,59 +65,59 @@ class Act(Enum):
 
 
 class Judged(NamedTuple):
-    """What may be done to a row at one moment, and why not more."""
+    """Whether a row may be typed into right now, and the reason if not."""
 
     act: Act
     reason: str = ""
     prompt: Prompt = Prompt(Verdict.REFUSED)
     waits: bool = False
-    """Only time is missing: the very same picture is enough a little later."""
+    """Whether the same screen would be accepted after a short wait."""
 
 
 class Sight(NamedTuple):
-    """A row's terminal at one moment."""
+    """A row's screen at one point in time, with the state of its input and output."""
 
     screen: Screen
     lag: int = 0
-    """Bytes of the agent's that are not on the screen yet."""
+    """Bytes of the agent's output that are not on the screen yet."""
     synchronizing: bool = False
-    """The agent is in the middle of a frame."""
+    """Whether the agent is in the middle of drawing a synchronized frame."""
     queued: int = 0
     """Bytes of input that the agent has not read yet."""
     person_s: float | None = None
-    """Seconds since a person last typed into the row; None when none ever did."""
+    """Seconds since the user last typed into the row, or None if they never have."""
     report: Report | None = None
-    """What its agent has told the terminal; None: as much as the screen has of it."""
+    """The status that the agent has reported to the terminal. If None, it is taken from `screen`."""
 
 
 class RowFacts(NamedTuple):
-    """What else is known of a row."""
+    """What the wake policy knows about a row besides its screen."""
 
     agent: str = catalog.DEFAULT.key
     vim: bool = False
-    """Vim mode was seen on the row, or stands in its agent's settings."""
+    """Whether vim mode was seen in the row or is enabled in its agent's settings."""
     stop_age: float | None = None
-    """Seconds since `stop_at`; None without one."""
+    """Seconds since `stop_at`, or None if it is not set."""
     floor_age: float | None = None
-    """Seconds since the last stamp of a turn that runs; None when none does."""
+    """Seconds since the running turn's last heartbeat, or None if no turn is running."""
     dialog: bool = False
-    """The registry says that a dialog or a question waits on a person."""
+    """Whether the registry says that a dialog or a question is waiting for the user."""
 
 
 class Stretch(NamedTuple):
-    """For how long the watched part of a screen has been as it is."""
+    """Tracks how long the relevant part of a screen has been unchanged."""
 
     part: object = None
     since: float = 0.0
 
     def watched(self, screen: Screen, now: float) -> Stretch:
-        """Return the stretch after one more look."""
+        """Return this tracker, or a new one that starts at `now` if the screen has changed."""
         part = watched_part(screen)
         return self if part == self.part else Stretch(part, now)
 
 
 UNSEEN = Stretch()
-"""Of a screen that was never looked at."""
+"""The initial value, for a screen that has not been observed yet."""
 DIALOG_OPEN = "dialog open"
 MOVING = "screen moving"
 LAGS = "its screen lags behind"
@@ -127,14 +129,17 @@ WORKING = "a turn is at work"
 
 
 def watched_part(screen: Screen) -> object:
-    """Return what must hold still: cursor and rows down to the box's lower rule, all rows where there is no box."""
+    """Return the part of a screen that must be unchanged before typing.
+
+    That is the cursor and the rows down to the input box's lower border, or all rows if there is no box.
+    """
     lower = prompt.lower_rule(screen)
     rows = screen.rows if lower is None else screen.rows[: lower + 1]
     return (screen.columns, screen.cursor_x, screen.cursor_y, rows)
 
 
 def row_refused(row: RowFacts) -> str:
-    """Return why a row is not typed into whatever its screen shows; empty when nothing forbids it."""
+    """Return why a row must not be typed into regardless of its screen, or ""."""
     if not catalog.table_of(row.agent).woken:
         return f"{row.agent}: never typed into"
     if row.vim:
@@ -144,30 +149,30 @@ def row_refused(row: RowFacts) -> str:
     return ""
 
 
-def work_seen(sight: Sight, row: RowFacts, seen: Prompt, rest_s: float) -> str:
-    """Return the evidence that a turn is at work though the prompt looks free, "" when there is none."""
-    screen, box = sight.screen, seen.box
+def work_seen(observation: Sight, row: RowFacts, prompt_state: Prompt, rest_s: float) -> str:
+    """Return evidence that a turn is running although the prompt looks free, or "" if there is none."""
+    screen, box = observation.screen, prompt_state.box
     if box is None:
         return ""
     if rest_s < STRONG_SECS:
         drawn = _work_drawn(screen, box)
         if drawn:
             return drawn
-    state = main_turn(sight.report or terminal_signs.meaning(terminal_signs.of_status(screen.status)))
+    state = main_turn(observation.report or terminal_signs.meaning(terminal_signs.of_status(screen.status)))
     if state is State.BLOCKED:
         return "status report: blocked"
     if row.floor_age is not None and row.floor_age < FLOOR_SECS:
         return "fresh heartbeat"
-    enough = AGENTS_STILL_SECS if has_background_agents(sight, seen) else WEAK_SECS
-    if rest_s >= enough:
-        return ""  # title and status stay at work while background agents do, and the prompt is free
+    expiry_s = AGENTS_STILL_SECS if has_background_agents(observation, prompt_state) else WEAK_SECS
+    if rest_s >= expiry_s:
+        return ""  # the title and status stay busy while background agents run, even with a free prompt
     if screen.title.startswith(tuple(_BUSY_TITLES)) or _BRAILLE[0] <= screen.title[:1] <= _BRAILLE[1]:
         return "title"
     return "status report: working" if state is State.WORKING else ""
 
 
 def _work_drawn(screen: Screen, box: Box) -> str:
-    """Return what in and below the box says that a turn is at work."""
+    """Return the indicator in or below the input box that shows a running turn, or ""."""
     glyph = screen.rows[box.upper + 1][box.glyph]
     if glyph.fg != _IDLE_COLOR or glyph.dim:
         return "colour of the prompt"
@@ -178,85 +183,86 @@ def _work_drawn(screen: Screen, box: Box) -> str:
     return "messages are queued" if _QUEUED_HINT in lines[box.upper + 1] else ""
 
 
-def has_background_agents(sight: Sight, seen: Prompt) -> bool:
-    """Tell whether sub-agents are at work: they are reported, or their panel stands below the box."""
-    if seen.box is None:
+def has_background_agents(observation: Sight, prompt_state: Prompt) -> bool:
+    """Return whether sub-agents are running, according to the status report or their panel below the input box."""
+    if prompt_state.box is None:
         return False
-    if sight.report is not None and any(not part.command for part in sight.report.parts):
+    if observation.report is not None and any(not part.command for part in observation.report.parts):
         return True
-    return any(line.startswith("  ● main") for line in prompt.text_of(sight.screen)[seen.box.lower + 1 :])
+    return any(line.startswith("  ● main") for line in prompt.text_of(observation.screen)[prompt_state.box.lower + 1 :])
 
 
-def judge(sight: Sight, row: RowFacts, still_s: float, rest_s: float = 0.0) -> Judged:
-    """Return what may be done to a row with unread mail, whose screen has held still for so long.
+def judge(observation: Sight, row: RowFacts, still_s: float, rest_s: float = 0.0) -> Judged:
+    """Decide what may be typed into a row with unread mail, whose screen has been unchanged for `still_s` seconds.
 
-    `rest_s` is the same by looks that lie seconds apart: enough to no longer believe evidence of work, never to type.
+    `rest_s` is the same duration measured by polls that are seconds apart. That is enough to expire evidence of work,
+    but never to allow typing.
     """
-    seen = prompt.read(sight.screen)
+    prompt_state = prompt.read(observation.screen)
 
-    def no(reason: str, *, waits: bool = False) -> Judged:
-        return Judged(Act.NO, reason, seen, waits)
+    def refuse(reason: str, *, waits: bool = False) -> Judged:
+        return Judged(Act.NO, reason, prompt_state, waits)
 
     refused = row_refused(row)
     if refused:
-        return no(refused)
-    if seen.vim:
-        return no(VIM)
-    if sight.lag or sight.synchronizing:
-        return no(LAGS, waits=True)
-    if seen.verdict is Verdict.REFUSED:
-        is_open = seen.box is None and (row.dialog or dialog.read(sight.screen) is not None)
-        return no(DIALOG_OPEN if is_open else seen.reason)
-    work = work_seen(sight, row, seen, max(still_s, rest_s))
+        return refuse(refused)
+    if prompt_state.vim:
+        return refuse(VIM)
+    if observation.lag or observation.synchronizing:
+        return refuse(LAGS, waits=True)
+    if prompt_state.verdict is Verdict.REFUSED:
+        is_open = prompt_state.box is None and (row.dialog or dialog.read(observation.screen) is not None)
+        return refuse(DIALOG_OPEN if is_open else prompt_state.reason)
+    work = work_seen(observation, row, prompt_state, max(still_s, rest_s))
     if work:
-        return no(f"{WORKING} ({work})", waits=has_background_agents(sight, seen))
-    if sight.queued:
-        return no(UNREAD_KEYS, waits=True)
-    if sight.person_s is not None and sight.person_s < PERSON_SECS:
-        return no(PERSON, waits=True)
+        return refuse(f"{WORKING} ({work})", waits=has_background_agents(observation, prompt_state))
+    if observation.queued:
+        return refuse(UNREAD_KEYS, waits=True)
+    if observation.person_s is not None and observation.person_s < PERSON_SECS:
+        return refuse(PERSON, waits=True)
     if still_s < STILL_SECS:
-        return no(MOVING, waits=True)
-    return Judged(Act.TYPE if seen.verdict is Verdict.FREE else Act.ENTER, "", seen)
+        return refuse(MOVING, waits=True)
+    return Judged(Act.TYPE if prompt_state.verdict is Verdict.FREE else Act.ENTER, "", prompt_state)
 
 
-# -- the mail -------------------------------------------------------------------------------------------------------
+# -- when mail calls for a wake ----------------------------------------------------------------------------------------
 
 
 class Rung(NamedTuple):
-    """What this daemon remembers of a handle that it has woken; a restart forgets it."""
+    """The daemon's in-memory record of the last wake of a handle."""
 
     newest: int
-    """The line of the inbox, from 1, that was the newest counted one when the line was typed."""
+    """The 1-based inbox line number of the newest unread message when the wake line was typed."""
     at: float
-    """The monotonic moment when it was typed."""
+    """The monotonic time at which it was typed."""
     owed: bool = False
-    """The line was typed, and was not sent."""
+    """Whether the wake line was typed but has not been submitted."""
     not_before: float = 0.0
-    """The monotonic moment before which Enter is not tried again: an agent that hangs still has the last one."""
+    """The monotonic time before which Enter is not retried, since a hung agent may not have read the last one yet."""
 
 
 class Due(Enum):
-    """What the mail of a handle asks for."""
+    """The wake action that a handle's unread mail calls for."""
 
     NOTHING = "nothing"
     FORGET = "forget"
-    """All is read: what was remembered is of no use."""
+    """All mail is read, so the record of the last wake can be dropped."""
     WAKE = "wake"
-    """A line is due, or Enter where the box holds it."""
+    """Type the wake line, or only press Enter if the input box already contains it."""
     COMPLETE = "complete"
-    """Enter alone is due, once the box holds exactly the line."""
+    """Only press Enter, once the input box contains exactly the wake line."""
 
 
-def due(unread: int, newest: int, rung: Rung | None, now: float) -> Due:
-    """Return what is due for a handle with so much unread mail, its newest counted line being `newest`.
+def due(unread: int, newest: int, last_wake: Rung | None, now: float) -> Due:
+    """Return the wake action for a handle with `unread` messages, the newest of which is on line `newest`.
 
-    An owed Enter comes before all else, even for mail that is read by now (WAK-09); within its ten minutes the
-    line is never typed again, though new mail came.
+    A pending Enter takes priority, even if the mail has since been read (WAK-09). For ten minutes the line is then not
+    typed again, even if new mail arrives.
     """
-    if rung is not None and rung.owed and now - rung.at < REMIND_SECS:
-        return Due.COMPLETE if now >= rung.not_before else Due.NOTHING
+    if last_wake is not None and last_wake.owed and now - last_wake.at < REMIND_SECS:
+        return Due.COMPLETE if now >= last_wake.not_before else Due.NOTHING
     if not unread:
-        return Due.FORGET if rung is not None else Due.NOTHING
-    if rung is None or newest > rung.newest or now - rung.at >= REMIND_SECS:
+        return Due.FORGET if last_wake is not None else Due.NOTHING
+    if last_wake is None or newest > last_wake.newest or now - last_wake.at >= REMIND_SECS:
         return Due.WAKE
     return Due.NOTHING

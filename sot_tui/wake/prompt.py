@@ -1,9 +1,10 @@
-"""Is this screen a free prompt, and does its input box hold exactly the wake line: one frame, and the reason of a no.
+"""Checks whether one screen shows a free prompt, or an input box that contains exactly the wake line.
 
-WAK-02: the cursor is at the start of the input line that the glyph and a no-break space mark, between the input
-box's two rules; what is drawn dim is no draft, a draft is one wherever its cursor sits. Whatever is not clearly free is
-refused with its reason (docs/wake.md has the open points, each decided that way). One frame proves no rest: a turn that
-streams shows this very picture for seconds, so `policy` asks for more. Pure: it reads cells and keeps nothing.
+WAK-02: the cursor is at the start of the input line, which is marked by the prompt glyph and a no-break space and lies
+between the input box's two horizontal rules. Dim text is not a draft; any other text is one, wherever the cursor is.
+Anything not clearly free is refused with a reason (docs/wake.md lists the ambiguous cases, all decided that way). One
+frame does not prove that the agent is idle, since a streaming turn can look the same for seconds, so `policy` checks
+more. No I/O.
 """
 
 from __future__ import annotations
@@ -20,19 +21,19 @@ if TYPE_CHECKING:
     from sot_tui.wake.terminal import Screen
 
 WAKE_LINE = "[sot-comm] you have mail: run comm-poll.sh"
-"""The one line that is ever typed (WAK-04)."""
+"""The only line that a wake ever types (WAK-04)."""
 GLYPH = "❯"
-"""What marks Claude Code's input line, U+276F."""
+"""The symbol that starts Claude Code's input line, U+276F."""
 NO_BREAK = "\u00a0"
-"""What follows it there; a menu's marker is followed by a plain space."""
+"""The character after the glyph on the input line. In a menu, the glyph is followed by a plain space."""
 CODEX_GLYPH = "›"
-"""What marks Codex's composer, U+203A; a plain space follows it."""
+"""The symbol that starts Codex's input line, U+203A. A plain space follows it."""
 SHELL_MARK = "!"
-"""What stands in the place of the glyph while Claude Code takes a shell command."""
+"""Replaces the glyph while Claude Code is in shell mode."""
 MOST_ROWS = 3
-"""Rows that the wake line may take in its box: a smaller box may scroll, and then not all of it can be read."""
+"""Maximum rows that the wake line may take. In a narrower box it may scroll, and could not be read back in full."""
 _WRAP_SLACK = 6
-"""Columns of the box's width that a wrapped line may leave unused beside its next word: margin, cursor, and some."""
+"""Columns that word wrapping may leave unused: the margin, the cursor, and a few to spare."""
 
 _RULE = "─"
 _LABEL = re.compile(r"─+ (?P<label>\S(?:.*\S)?) ─+")
@@ -41,13 +42,13 @@ _PANEL_MARKS = ("●", "◯")
 _PANEL_MAIN = "  ● main"
 _VIM = re.compile(r"-- (?:INSERT|NORMAL|VISUAL|REPLACE)\b")
 _PLACEHOLDER = re.compile(r"\[(?:Pasted text|Image|Attachment|File|\.\.\.Truncated text)[^\]]*\]")
-"""What Claude Code shows in the place of what was pasted; it is a draft however it is drawn."""
+"""Claude Code's placeholder for pasted content. It counts as a draft even if it is dim."""
 _OTHER_AGENT = re.compile(r"Message @\S")
-"""How the hint in another agent's input begins."""
+"""The start of the hint in another agent's input box."""
 
 
 class Verdict(Enum):
-    """What one frame shows; the value is the word that `sot-tui screen` prints."""
+    """Whether a prompt is free, contains the wake line, or neither. The value is what `sot-tui screen` prints."""
 
     FREE = "free"
     HOLDS = "holds-wake-line"
@@ -55,25 +56,25 @@ class Verdict(Enum):
 
 
 class Box(NamedTuple):
-    """Where the input box lies, by rows of the screen."""
+    """The position of Claude Code's input box on the screen."""
 
     upper: int
-    """The row of its upper rule."""
+    """The row of its upper border."""
     lower: int
     glyph: int
     """The column of the glyph."""
 
 
 class Prompt(NamedTuple):
-    """What one frame says of the prompt."""
+    """The state of an agent's prompt on one screen."""
 
     verdict: Verdict
     reason: str = ""
-    """Why it is not free; empty when it is."""
+    """Why the prompt is not free. Empty if it is."""
     box: Box | None = None
-    """The main input box, where there is one."""
+    """The main input box, if there is one."""
     vim: bool = False
-    """Whether the frame names a vim mode."""
+    """Whether the screen shows a vim mode indicator."""
 
 
 NO_BOX = "no input box under the cursor"
@@ -89,8 +90,8 @@ VIM_MODE = "vim mode is on"
 NO_GLYPH = "no prompt glyph under the cursor"
 
 
-def read(screen: Screen, typed: str = WAKE_LINE) -> Prompt:
-    """Return what a frame of Claude Code says of its prompt."""
+def read(screen: Screen, wake_line: str = WAKE_LINE) -> Prompt:
+    """Return the state of the prompt on a Claude Code screen."""
     lines = text_of(screen)
     box = _box(screen, lines)
     if box is None:
@@ -99,17 +100,17 @@ def read(screen: Screen, typed: str = WAKE_LINE) -> Prompt:
     refused = _around(screen, lines, box) or (VIM_MODE if vim else "")
     if refused:
         return Prompt(Verdict.REFUSED, refused, box, vim)
-    held = _held(screen, box)
-    if held == typed:
+    content = _held(screen, box)
+    if content == wake_line:
         if not _is_cursor_behind(screen, box):
             return Prompt(Verdict.REFUSED, NOT_AT_THE_END, box)
-        return Prompt(Verdict.HOLDS, f"it holds {typed}", box)
+        return Prompt(Verdict.HOLDS, f"it holds {wake_line}", box)
     shown = "".join(cell.data for cell in screen.rows[box.upper + 1])
     if _PLACEHOLDER.search(shown):
         return Prompt(Verdict.REFUSED, PASTED, box)
     if _OTHER_AGENT.search(shown):
         return Prompt(Verdict.REFUSED, ANOTHER_AGENT, box)
-    if held:  # a box of several rows never joins to nothing: an empty first row is no free prompt
+    if content:  # a multi-row box never reads as empty, so an empty first row is not a free prompt
         return Prompt(Verdict.REFUSED, DRAFT, box)
     if not box.glyph + 1 <= screen.cursor_x <= box.glyph + 2:
         return Prompt(Verdict.REFUSED, CURSOR_ELSEWHERE, box)
@@ -117,17 +118,17 @@ def read(screen: Screen, typed: str = WAKE_LINE) -> Prompt:
 
 
 def read_codex(screen: Screen) -> Prompt:
-    """Return what a frame of Codex says of its composer: for a person to read; nothing is ever typed there."""
+    """Return the state of the prompt on a Codex screen. This is only for display: Codex is never woken by typing."""
     lines = text_of(screen)
-    at = screen.cursor_y
-    line = lines[at]
+    cursor_row = screen.cursor_y
+    line = lines[cursor_row]
     if not line.startswith(f"{CODEX_GLYPH} ") and line != CODEX_GLYPH:
         return Prompt(Verdict.REFUSED, NO_GLYPH)
-    held = undimmed(screen.rows[at][2:]).rstrip(" ")
-    if held == WAKE_LINE and screen.cursor_x == 2 + len(WAKE_LINE):
+    content = undimmed(screen.rows[cursor_row][2:]).rstrip(" ")
+    if content == WAKE_LINE and screen.cursor_x == 2 + len(WAKE_LINE):
         return Prompt(Verdict.HOLDS, f"it holds {WAKE_LINE}")
-    below = screen.rows[at + 1] if at + 1 < screen.lines else ()
-    if held or undimmed(below).strip(" "):
+    below = screen.rows[cursor_row + 1] if cursor_row + 1 < screen.lines else ()
+    if content or undimmed(below).strip(" "):
         return Prompt(Verdict.REFUSED, DRAFT)
     if screen.cursor_x != 2 or not screen.cursor_visible:
         return Prompt(Verdict.REFUSED, CURSOR_ELSEWHERE)
@@ -135,40 +136,42 @@ def read_codex(screen: Screen) -> Prompt:
 
 
 _last: list[tuple[Sequence[Sequence[Cell]], tuple[str, ...]]] = [((), ())]
-"""The rows that were read last, and their text: one look asks five times, and the next screen shares most rows."""
+"""The last rows read and their text. One check needs them five times, and the next screen shares most rows."""
 
 
 def text_of(screen: Screen) -> tuple[str, ...]:
-    """Return the rows' text, cut behind by plain spaces alone: Python takes the no-break space for a blank too."""
+    """Return the text of each screen row, stripped of trailing spaces but not of no-break spaces."""
     rows, texts = _last[0]
     if screen.rows is not rows:
-        known = dict(zip(map(id, rows), texts, strict=True))
-        known |= {id(row): "".join(one.data for one in row).rstrip(" ") for row in screen.rows if id(row) not in known}
-        texts = tuple(known[id(row)] for row in screen.rows)
+        by_id = dict(zip(map(id, rows), texts, strict=True))
+        by_id |= {
+            id(row): "".join(cell.data for cell in row).rstrip(" ") for row in screen.rows if id(row) not in by_id
+        }
+        texts = tuple(by_id[id(row)] for row in screen.rows)
         _last[0] = (screen.rows, texts)
     return texts
 
 
 def undimmed(cells: Sequence[Cell]) -> str:
-    """Return the text of cells, where what is drawn dim reads as spaces."""
+    """Return the text of `cells`, with dim characters replaced by spaces."""
     return "".join(" " * len(cell.data) if cell.dim else cell.data for cell in cells)
 
 
 def is_rule(line: str, columns: int) -> bool:
-    """Tell whether a row is a rule over the whole width, plain or with one label that spaces pad."""
+    """Return whether a line is a full-width horizontal rule, either plain or with one space-padded label."""
     if len(line) != columns or not line.startswith(_RULE) or not line.endswith(_RULE):
         return False
     return not line.strip(_RULE) or _LABEL.fullmatch(line) is not None
 
 
 def lower_rule(screen: Screen) -> int | None:
-    """Return the row of the main box's lower rule, wherever its cursor is in it; None without such a box."""
+    """Return the row of the main input box's lower border, or None if the cursor is not in such a box."""
     box = _box(screen, text_of(screen))
     return None if box is None else box.lower
 
 
 def room(width: int) -> int:
-    """Return how many rows the wake line takes in a box so wide, by Claude Code's own wrapping at words."""
+    """Return how many rows the wake line takes in a box of this width, using Claude Code's word wrapping."""
     rows, used = 1, 0
     for word in WAKE_LINE.split(" "):
         if used and used + 1 + len(word) > width:
@@ -181,11 +184,11 @@ def room(width: int) -> int:
 
 
 def _box(screen: Screen, lines: Sequence[str]) -> Box | None:
-    """Return the box that the cursor is in: the nearest rules above and below it, the glyph on the first row."""
-    at = screen.cursor_y
-    upper = next((row for row in range(at - 1, -1, -1) if is_rule(lines[row], screen.columns)), None)
-    lower = next((row for row in range(at + 1, len(lines)) if is_rule(lines[row], screen.columns)), None)
-    if upper is None or lower is None or is_rule(lines[at], screen.columns):
+    """Return the input box around the cursor: the nearest rules above and below it, with the glyph on the first row."""
+    cursor_row = screen.cursor_y
+    upper = next((row for row in range(cursor_row - 1, -1, -1) if is_rule(lines[row], screen.columns)), None)
+    lower = next((row for row in range(cursor_row + 1, len(lines)) if is_rule(lines[row], screen.columns)), None)
+    if upper is None or lower is None or is_rule(lines[cursor_row], screen.columns):
         return None
     first = lines[upper + 1]
     glyph = len(first) - len(first.lstrip(" "))
@@ -195,16 +198,20 @@ def _box(screen: Screen, lines: Sequence[str]) -> Box | None:
 
 
 def _why_no_box(screen: Screen, lines: Sequence[str]) -> str:
-    at, columns = screen.cursor_y, screen.columns
-    if 0 < at < len(lines) - 1 and is_rule(lines[at - 1], columns) and is_rule(lines[at + 1], columns):
-        return SHELL_MODE if lines[at].startswith(SHELL_MARK + NO_BREAK) else NO_GLYPH
-    if at > 0 and any(is_rule(line, columns) and _MORE.search(line) for line in lines):
-        return DRAFT  # a box that is scrolled shows no glyph; only a draft is so long
+    cursor_row, columns = screen.cursor_y, screen.columns
+    if (
+        0 < cursor_row < len(lines) - 1
+        and is_rule(lines[cursor_row - 1], columns)
+        and is_rule(lines[cursor_row + 1], columns)
+    ):
+        return SHELL_MODE if lines[cursor_row].startswith(SHELL_MARK + NO_BREAK) else NO_GLYPH
+    if cursor_row > 0 and any(is_rule(line, columns) and _MORE.search(line) for line in lines):
+        return DRAFT  # a scrolled box shows no glyph, and only a draft is that long
     return NO_BOX
 
 
 def _around(screen: Screen, lines: Sequence[str], box: Box) -> str:
-    """Return what around the box forbids to type into it."""
+    """Return why the input box's size or surroundings forbid typing into it, or ""."""
     if any(_MORE.search(lines[row]) for row in (box.upper, box.lower)):
         return SCROLLED
     if room(screen.columns - box.glyph - 4) > MOST_ROWS:
@@ -217,7 +224,7 @@ def _around(screen: Screen, lines: Sequence[str], box: Box) -> str:
 
 
 def _held(screen: Screen, box: Box) -> str:
-    """Return what the box holds, its rows joined as Claude Code wraps a line at its words."""
+    """Return the text in the input box, with word-wrapped rows joined."""
     parts = []
     for row in range(box.upper + 1, box.lower):
         cells = list(screen.rows[row])
@@ -225,24 +232,24 @@ def _held(screen: Screen, box: Box) -> str:
         if row == screen.cursor_y:
             cells = _without_own_cursor(cells, screen.cursor_x)
         if row != box.upper + 1 and undimmed(cells[:start]).strip(" "):
-            return DRAFT  # a row that does not hang below the first one's text is no wrapped line's
+            return DRAFT  # a row that is not indented like the first is not a wrapped line
         parts.append(undimmed(cells[start:]).rstrip(" "))
     width = screen.columns - box.glyph - 2 - _WRAP_SLACK
     for part, following in pairwise(parts):
         if len(part) + 1 + len(following.partition(" ")[0]) <= width:
-            return DRAFT  # the next word had room: somebody began a new line there
+            return DRAFT  # the next word would have fitted, so the user typed a newline
     return " ".join(parts)
 
 
-def _without_own_cursor(cells: list[Cell], at: int) -> list[Cell]:
+def _without_own_cursor(cells: list[Cell], column: int) -> list[Cell]:
     """Return a row without the block cursor that Claude Code draws itself.
 
-    A suggestion's first letter is reverse and not dim; so is a draft's whose cursor is at its start. Only where the
-    cell right after it is dim is it a suggestion's. A blank under the cursor is blank either way.
+    The first letter of a suggestion is in reverse video and not dim, but so is that of a draft with the cursor at its
+    start. It belongs to a suggestion only if the next cell is dim. A space under the cursor stays a space either way.
     """
-    after = cells[at + 1] if at + 1 < len(cells) else None
-    if cells[at].reverse and after is not None and after.dim:
-        cells[at] = cells[at]._replace(data=" ", reverse=False)
+    after = cells[column + 1] if column + 1 < len(cells) else None
+    if cells[column].reverse and after is not None and after.dim:
+        cells[column] = cells[column]._replace(data=" ", reverse=False)
     return cells
 
 

@@ -1,8 +1,8 @@
-"""What the wake and the dialog check make of a recording, at each of its moments and by its own clock.
+"""Replays a terminal recording through the wake and dialog checks, using the recording's own clock.
 
-A recording is an asciicast of version 2 whose events are what a program wrote (`o`), what was sent to it (`i`), its
-sizes (`r`) and marks (`m`). It goes through the same terminal, prompt, dialog and policy as a live row; mail is taken
-to be unread all the time, and a key that was sent is a person's. Pure: whoever calls brings the events.
+A recording is a version 2 asciicast whose events are output (`o`), input (`i`), resizes (`r`) and markers (`m`). It
+goes through the same terminal, prompt, dialog and policy code as a live row. Mail is assumed to be unread throughout,
+and input is assumed to be the user's. No I/O.
 """
 
 from __future__ import annotations
@@ -27,32 +27,32 @@ if TYPE_CHECKING:
     from sot_tui.wake.terminal import Screen
 
 Event = tuple[float, str, str]
-"""Seconds, kind, data."""
+"""A recorded event: seconds, kind, data."""
 
 _ANSWER = re.compile(r"(?:\x1b\[[?>]?[\d;]*[cnRuy$]+|\x1b[\]P_][^\x07\x1b]*(?:\x07|\x1b\\))+")
-"""What a terminal answers by itself, which is no key of a person's."""
+"""Matches a terminal's automatic replies, which do not count as the user's keystrokes."""
 
 
 _ANY = terminal_signs.ANY_AGENT._replace(progress=copilot.TABLE.progress)
-"""A recording does not name its program."""
+"""Settings that fit any agent, since a recording does not name its program."""
 
 
 class Moment(NamedTuple):
-    """One moment of a recording."""
+    """The screen and the results of all checks at one point in a recording."""
 
     at: float
     screen: Screen
     prompt: Prompt
-    """One frame, by the rules of the agent whose screen it is."""
+    """The prompt's state, by the rules of the agent on the screen."""
     waiting: Waiting | None
     judged: Judged
-    """What the policy does with mail unread."""
+    """What the wake policy would do if there were unread mail."""
     verdict: evidence.Verdict
-    """What the list would show of a row that has not joined."""
+    """The state that the agent list would show for a row that has not joined."""
 
 
 class Replay:
-    """A recording on its way: feed its events, look at any moment between."""
+    """Plays a recording event by event, and can be inspected at any time between events."""
 
     def __init__(self, columns: int, lines: int) -> None:
         self._terminal = Terminal(columns, lines)
@@ -61,16 +61,15 @@ class Replay:
         self._table = catalog.DEFAULT
         self._signs = terminal_signs.NO_SIGNS
         self._answered = float("-inf")
-        """When the agent last reported that it asks no more."""
+        """When the agent last reported that it had stopped waiting for an answer."""
 
     def take(self, event: Event) -> None:
-        """Take the next event."""
         at, kind, data = event
         if kind == "o":
             self._terminal.feed(data.encode(), at)
-            for way, text in self._terminal.told():
-                was, self._signs = self._signs, terminal_signs.after(self._signs, way, text, at)
-                if terminal_signs.meaning(was).asks and not terminal_signs.meaning(self._signs).asks:
+            for report_kind, text in self._terminal.told():
+                previous, self._signs = self._signs, terminal_signs.after(self._signs, report_kind, text, at)
+                if terminal_signs.meaning(previous).asks and not terminal_signs.meaning(self._signs).asks:
                     self._answered = at
                 self._table = catalog.reporting(self._signs.report.app) or self._table
         elif kind == "r":
@@ -81,43 +80,48 @@ class Replay:
         self._stretch = self._stretch.watched(self._terminal.snapshot(at), at)
 
     def look(self, at: float) -> Moment:
-        """Return what there is to see, and to do, at a moment."""
+        """Return the screen and the results of all checks at time `at`."""
         screen = self._terminal.snapshot(at)
         self._stretch = self._stretch.watched(screen, at)
-        said, waiting = terminal_signs.meaning(self._signs, _ANY), dialog.read(screen)
-        person = None if self._person is None else at - self._person
-        sight = Sight(screen, synchronizing=self._terminal.synchronizing(at), person_s=person, report=said)
-        judged = policy.judge(sight, RowFacts(self._table.key), at - self._stretch.since)
-        shown = prompt.read_codex(screen) if self._table is codex.TABLE else judged.prompt
-        seen = waiting.as_report(at) if waiting and at - self._answered >= dialog.AGAIN_SECS else NOTHING
+        report, waiting = terminal_signs.meaning(self._signs, _ANY), dialog.read(screen)
+        user_idle_s = None if self._person is None else at - self._person
+        observation = Sight(screen, synchronizing=self._terminal.synchronizing(at), person_s=user_idle_s, report=report)
+        decision = policy.judge(observation, RowFacts(self._table.key), at - self._stretch.since)
+        prompt_state = prompt.read_codex(screen) if self._table is codex.TABLE else decision.prompt
+        screen_report = waiting.as_report(at) if waiting and at - self._answered >= dialog.AGAIN_SECS else NOTHING
         return Moment(
-            at, screen, shown, waiting, judged, evidence.weigh(evidence.Evidence(report=said, screen=seen), at)
+            at,
+            screen,
+            prompt_state,
+            waiting,
+            decision,
+            evidence.weigh(evidence.Evidence(report=report, screen=screen_report), at),
         )
 
 
 def moments(columns: int, lines: int, events: Iterable[Event]) -> Iterator[Moment]:
-    """Yield the moment after each event."""
+    """Replay a recording, yielding a snapshot after each event."""
     replay = Replay(columns, lines)
     for event in events:
         replay.take(event)
         yield replay.look(event[0])
 
 
-def told(moment: Moment) -> dict[str, object]:
-    """Return a moment as `sot-tui screen` prints it."""
-    screen = moment.screen
-    waiting = moment.waiting
-    reason = moment.prompt.reason if moment.prompt.verdict is Verdict.REFUSED else moment.judged.reason
+def told(snapshot: Moment) -> dict[str, object]:
+    """Return a replay snapshot as the JSON that `sot-tui screen` prints."""
+    screen = snapshot.screen
+    waiting = snapshot.waiting
+    reason = snapshot.prompt.reason if snapshot.prompt.verdict is Verdict.REFUSED else snapshot.judged.reason
     return {
-        "at": round(moment.at, 6),
-        "state": moment.verdict.state.value,
-        "says": moment.verdict.says,
-        "evidence": moment.verdict.source,
-        "prompt": moment.prompt.verdict.value,
+        "at": round(snapshot.at, 6),
+        "state": snapshot.verdict.state.value,
+        "says": snapshot.verdict.says,
+        "evidence": snapshot.verdict.source,
+        "prompt": snapshot.prompt.verdict.value,
         "reason": reason,
         "dialog": None if waiting is None else waiting.kind.value,
         "dialog_line": None if waiting is None else waiting.line,
-        "wake": moment.judged.act.value,
+        "wake": snapshot.judged.act.value,
         "cursor": {"row": screen.cursor_y, "col": screen.cursor_x, "visible": screen.cursor_visible},
         "lines": list(prompt.text_of(screen)),
         "dim": _spans(screen),
@@ -126,7 +130,7 @@ def told(moment: Moment) -> dict[str, object]:
 
 
 def _spans(screen: Screen) -> list[list[int]]:
-    """Return the columns of the cursor's row that are dim, as spans `[from, to)`."""
+    """Return the column ranges `[from, to)` of dim text in the cursor's row."""
     spans: list[list[int]] = []
     for column, cell in enumerate(screen.rows[screen.cursor_y]):
         if cell.dim:

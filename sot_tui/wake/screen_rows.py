@@ -1,7 +1,7 @@
-"""One row of an emulated screen, and its forms: cells that change, a frozen copy, a row of history.
+"""The rows of an emulated screen, in three forms: mutable cells, a frozen copy, and a history entry.
 
-A wide character takes two cells, and no row is ever left with half of one. A line of a log stays the text that it
-came as until somebody needs its cells: most scroll through screen and history unseen (decision 0054).
+A wide character takes two cells, and no row is ever left with half of one. A line of log output is stored as raw text
+until its cells are needed, since most lines scroll through the screen and history unseen (decision 0054).
 """
 
 from __future__ import annotations
@@ -10,11 +10,11 @@ from sot_tui.wake.attributes import SELECTION, selected
 from sot_tui.wake.cells import BLANK, PLAIN, Cell, Look, Palette
 
 Kept = tuple[int, tuple[Cell, ...] | str, int, Look]
-"""A row of history: how many cells were made by then, its cells or its line, `Row.joined`, its line's first look."""
+"""A history entry: the palette's cell count at the time, cells or raw text, `joined`, and initial attributes."""
 
 
 class Row:
-    """One row: its cells, and their frozen copy where a reader has seen it and nothing has changed since."""
+    """One row of the emulated screen: its cells, and a cached immutable copy that is dropped when they change."""
 
     __slots__ = ("cells", "frozen", "joined", "wrapped")
 
@@ -22,29 +22,29 @@ class Row:
         self.cells = cells
         self.frozen: tuple[Cell, ...] | None = None
         self.wrapped = False
-        """Whether its text goes on in the next row."""
+        """Whether its text wraps onto the next row."""
         self.joined = 0
-        """How many of its cells are of a line that goes on in the next row; 0 where a reader would not say so."""
+        """How many of its cells belong to a line that continues on the next row. 0 if readers should not join them."""
 
     def end(self) -> None:
-        """Let its text go on in the next row no more."""
+        """Mark the row as not wrapping onto the next one."""
         self.wrapped = False
         self.joined = 0
 
 
 class LogRow(Row):
-    """A row whose cells are made of a line when they are first used."""
+    """A screen row that is stored as raw text until its cells are first accessed."""
 
     __slots__ = ("_columns", "_palette", "line", "look")
 
-    def __init__(self, line: str, look: Look, palette: Palette, columns: int) -> None:
+    def __init__(self, line: str, attributes: Look, palette: Palette, columns: int) -> None:
         self.line: str | None = line
-        """None once it has cells."""
-        self.look, self._palette, self._columns = look, palette, columns
+        """None once the cells have been created."""
+        self.look, self._palette, self._columns = attributes, palette, columns
         self.frozen, self.wrapped, self.joined = None, False, 0
 
     def __getattr__(self, name: str) -> list[Cell]:
-        """Fill `cells`, the one slot that may be empty."""
+        """Create `cells` on first access. It is the only slot that may be unset."""
         if name != "cells" or self.line is None:
             raise AttributeError(name)
         cells = cells_of(self.line, self.look, self._palette)
@@ -52,14 +52,14 @@ class LogRow(Row):
         return self.cells
 
 
-def cells_of(line: tuple[Cell, ...] | str, look: Look, palette: Palette) -> list[Cell]:
-    """Return the cells of a line, which may still be narrow text and attributes that begin in a look."""
+def cells_of(line: tuple[Cell, ...] | str, attributes: Look, palette: Palette) -> list[Cell]:
+    """Return the cells of a stored line, rendering it first if it is raw single-width text with SGR sequences."""
     if not isinstance(line, str):
         return list(line)
-    style = palette.style(look)
+    style = palette.style(attributes)
     cells: list[Cell] = []
-    for place, piece in enumerate(SELECTION.split(line)):
-        if place % 2:
+    for index, piece in enumerate(SELECTION.split(line)):
+        if index % 2:
             style = selected(palette, style, piece)
         else:
             cells += map(style.__getitem__, piece)
@@ -67,22 +67,22 @@ def cells_of(line: tuple[Cell, ...] | str, look: Look, palette: Palette) -> list
 
 
 def part(cells: list[Cell], x: int) -> None:
-    """Blank a wide character that stands across the left edge of a column."""
+    """Erase a wide character that would be split by an edit starting or ending at column `x`."""
     if 0 < x < len(cells) and not cells[x].data:
         cells[x - 1] = cells[x] = BLANK
 
 
 def freeze(row: Row, earlier: tuple[tuple[Cell, ...], ...], y: int) -> tuple[Cell, ...]:
-    """Freeze a row: as the very object that an earlier reading had in its place, if that is equal."""
-    now = tuple(row.cells)
-    if y < len(earlier) and now == earlier[y]:
-        now = earlier[y]
-    row.frozen = now
-    return now
+    """Return a row's cells as a tuple and cache it, reusing the object `earlier[y]` if it is equal."""
+    frozen = tuple(row.cells)
+    if y < len(earlier) and frozen == earlier[y]:
+        frozen = earlier[y]
+    row.frozen = frozen
+    return frozen
 
 
 def fit(row: Row, columns: int) -> None:
-    """Cut a row to a width, or fill it."""
+    """Truncate or pad a row to `columns` cells."""
     cells = row.cells
     if len(cells) != columns:
         part(cells, columns)
@@ -90,13 +90,13 @@ def fit(row: Row, columns: int) -> None:
         cells += [BLANK] * (columns - len(cells))
         row.frozen = None
     if row.joined > columns:
-        row.joined = 0  # what its line went on with at the old edge is lost
+        row.joined = 0  # the text up to the old edge was truncated
 
 
-def for_history(row: Row, made: int) -> Kept:
-    """Return a row as history keeps it: its line, or its cells without most blanks behind its text."""
+def for_history(row: Row, cells_created: int) -> Kept:
+    """Convert a row to a history entry: its raw text, or its cells without most trailing spaces."""
     if isinstance(row, LogRow) and row.line is not None:
-        return made, row.line, row.joined, row.look
+        return cells_created, row.line, row.joined, row.look
     cells = row.cells
     length = len(cells)
     step = length // 2
@@ -104,12 +104,12 @@ def for_history(row: Row, made: int) -> Kept:
         if cells[length - step : length] == [BLANK] * step:
             length -= step
         step //= 2
-    return made, tuple(cells[:length]), row.joined, PLAIN
+    return cells_created, tuple(cells[:length]), row.joined, PLAIN
 
 
-def from_history(kept: Kept, palette: Palette) -> Row:
-    """Make a row of one that comes back from history."""
-    _, line, joined, look = kept
-    row = Row(cells_of(line, look, palette))
+def from_history(entry: Kept, palette: Palette) -> Row:
+    """Convert a history entry back to a screen row."""
+    _, line, joined, attributes = entry
+    row = Row(cells_of(line, attributes, palette))
     row.wrapped, row.joined = joined > 0, joined
     return row

@@ -1,7 +1,7 @@
-"""What each control and sequence does to the grid, and what the terminal answers.
+"""Applies control characters and escape sequences to the grid, and answers a program's terminal queries.
 
-It answers what agents ask of a terminal, and not the kitty keyboard query: that would change how keys must be sent. A
-sequence that it does not know is dropped whole. Titles, reports and answers that wait are bounded.
+It answers the queries that agents send, except the kitty keyboard query, which would change how keys must be encoded.
+An unknown sequence is dropped entirely. Titles, reports and pending replies are bounded.
 """
 
 from __future__ import annotations
@@ -21,57 +21,54 @@ if TYPE_CHECKING:
     from sot_tui.wake.grid import Grid
 
 CURSOR_KEYS = 1
-"""Mode: the arrow keys send their application form (DECCKM)."""
+"""Mode: the arrow keys send application sequences (DECCKM)."""
 KEYPAD = 66
-"""Mode: so does the keypad (DECKPAM)."""
+"""Mode: the keypad sends application sequences (DECKPAM)."""
 FOCUS = 1004
-"""Mode: the program wants to know when the person looks at it."""
+"""Mode: the program wants focus events."""
 MOUSE_SGR = 1006
 """Mode: mouse reports are SGR sequences."""
 PASTE = 2004
-"""Mode: a paste is bracketed."""
+"""Mode: bracketed paste."""
 SYNCHRONIZED = 2026
-"""Mode: what follows is not complete until it is reset."""
+"""Mode: synchronized output. The frame is incomplete until the mode is reset."""
 
 _MOUSE = frozenset({9, 1000, 1001, 1002, 1003})
 _FLAGS = frozenset({CURSOR_KEYS, 5, 12, KEYPAD, FOCUS, 1005, MOUSE_SGR, 1007, 1015, PASTE, WRAP, CURSOR})
-"""The private modes that do no more than be set, for a reader to see."""
+"""The private modes that are only recorded, and need no other handling."""
 _OFFERED = (_FLAGS | _MOUSE | {ORIGIN}) - {5, 12, 1001, 1005, 1007, 1015}
-"""The modes that DECRQM is told we know: not those that ask for input in a form which nobody here would send."""
+"""The modes that DECRQM reports as supported. This excludes input encodings that we never send."""
 _ALTERNATE = frozenset({47, 1047, 1049})
 
 _ATTRIBUTES = "\x1b[?62;22c"
-"""What we are (DA1): a VT220 with colours, the answer under which the recordings were made."""
+"""The reply to DA1: a VT220 with colour, as when the recordings were made."""
 _FOREGROUND, _BACKGROUND = "rgb:d0d0/d0d0/d0d0", "rgb:1010/1010/1414"
-"""The colours that OSC 10 and 11 are told: light on dark, as the recordings were made."""
+"""The replies to OSC 10 and 11: light on dark, as when the recordings were made."""
 _MOST_REPLIES = 4096
-"""Bytes of answers that wait; what is asked beyond them is not answered."""
+"""Maximum bytes of pending replies. Further queries go unanswered."""
 _MOST_TOLD = 1024
-"""Titles and reports that wait to be fetched; the oldest go."""
+"""Maximum number of pending titles and reports. The oldest are dropped."""
 
 _ASKED_COLORS = {"10": _FOREGROUND, "11": _BACKGROUND}
 _NAMES = frozenset({"0", "1", "2"})
-"""The system commands that name the window (2), its icon (1), or both."""
+"""The OSC commands that set the window title (2), the icon name (1), or both (0)."""
 _LONGEST_TITLE = 1024
-"""Characters of a title."""
 _TITLES = 10
-"""How many titles are put aside (XTWINOPS 22)."""
+"""The depth of the title stack (XTWINOPS 22)."""
 _PLANS = 2048
-"""How many different control sequences are remembered."""
+"""Maximum number of parsed control sequences to cache."""
 _LARGEST = 99_999
-"""What a larger parameter counts as."""
 _SHAPES = 6
-"""The last shape of the cursor."""
 _ANSI = frozenset({INSERT, NEWLINE})
-"""The ANSI modes that are known."""
+"""The supported ANSI modes."""
 _CONTROL = re.compile(r"\x1b\[([<=>?]?)([0-9;:]*)([ -/]*[@-~])")
-"""A control sequence: its prefix, its parameters, and what names it."""
+"""Matches a control sequence: its prefix, its parameters, and its intermediate and final characters."""
 LOUD = re.compile(rb"\x1b(?!\[[0-?]*(?:[A-Zdfhlmr]| q)|[78M]|\(B)")
-"""Finds a sequence that may ask or tell something, or is cut off. The others only draw."""
+"""Matches an escape sequence that may be a query or a report, or is incomplete. All others only draw."""
 
 
 class Sequences:
-    """The side of a terminal that a program speaks to."""
+    """Interprets the text, control characters and escape sequences in a program's output."""
 
     def __init__(self, grid: Grid) -> None:
         self._grid = grid
@@ -82,42 +79,41 @@ class Sequences:
         self._copy = ""
         self._told: deque[tuple[str, str]] = deque(maxlen=_MOST_TOLD)
         self._last = ""
-        """The last character written, where nothing has come since: what REP repeats."""
+        """The character that REP repeats: the last one written, unless something else has come since."""
         self._now = 0.0
         self._held_since: float | None = None
-        """When the frame began that is not complete yet."""
+        """When the current synchronized frame began, or None."""
         self._plans: dict[str, tuple[Callable[..., None], tuple[object, ...]]] = {}
         self._make_tables()
 
     def replies(self) -> bytes:
-        """Return, once, what must be written back to the program."""
+        """Return and clear the pending replies, which the caller must write back to the program."""
         if not self._replies:
             return b""
-        waiting = "".join(self._replies).encode()
+        pending = "".join(self._replies).encode()
         self._replies.clear()
         self._replies_length = 0
-        return waiting
+        return pending
 
     def told(self) -> list[tuple[str, str]]:
-        """Return, once, the titles, progress reports and status reports that came, each with its way."""
-        told = list(self._told)
+        """Return and clear the titles, progress reports and status reports received, as (kind, text) pairs."""
+        reports = list(self._told)
         self._told.clear()
-        return told
+        return reports
 
     def take_copy(self) -> str:
-        """Return, once, the base64 of the newest text that the program wants on the clipboard."""
+        """Return and clear the base64 of the program's latest clipboard write."""
         payload, self._copy = self._copy, ""
         return payload
 
-    # -- what the tokenizer calls -------------------------------------------------------------------------------------
+    # -- called by the tokenizer ---------------------------------------------------------------------------------------
 
     def text(self, text: str) -> None:
-        """Take printable text."""
         self._grid.draw(text)
         self._last = text[-1]
 
     def lines(self, lines: list[str]) -> None:
-        """Take lines of nothing but text and attributes. CR LF stands before each, and comes next."""
+        """Draw lines of log output, using the grid's fast path where possible."""
         grid = self._grid
         for line in lines:
             parts = SELECTION.split(line)
@@ -126,18 +122,16 @@ class Sequences:
                     self._select(params)
                 continue
             grid.next_line()
-            for place, part in enumerate(parts):
-                (self._select if place % 2 else grid.draw)(part)
+            for index, part in enumerate(parts):
+                (self._select if index % 2 else grid.draw)(part)
 
     def control(self, char: str) -> None:
-        """Take one C0 control."""
         self._last = ""
         handler = self._controls.get(char)
         if handler:
             handler()
 
     def escape(self, sequence: str) -> None:
-        """Take an escape sequence: its intermediates and its final character."""
         self._last = ""
         handler = self._escapes.get(sequence)
         if handler:
@@ -146,13 +140,11 @@ class Sequences:
             self._grid.choose_set(*sequence)
 
     def sequence(self, sequence: str) -> None:
-        """Take a whole control sequence, with its `ESC [`."""
         handler, arguments = self._plans.get(sequence) or self._plan(sequence)
         handler(*arguments)
         self._last = ""
 
     def command(self, payload: str, end: str) -> None:
-        """Take a system command and what ended it."""
         self._last = ""
         number, _, text = payload.partition(";")
         if number in _NAMES:
@@ -169,7 +161,7 @@ class Sequences:
         elif number in _ASKED_COLORS and text == "?":
             self._reply(f"\x1b]{number};{_ASKED_COLORS[number]}{_ended(end)}")
 
-    # -- what the sequences do ----------------------------------------------------------------------------------------
+    # -- sequence handlers ---------------------------------------------------------------------------------------------
 
     def _make_tables(self) -> None:
         grid = self._grid
@@ -219,7 +211,7 @@ class Sequences:
             "d": grid.cursor_to_line,
             "e": grid.cursor_down,
         }
-        """What takes one count, 1 where there is none."""
+        """Handlers that take one count, 1 by default."""
         self._chosen: dict[str, Callable[[int], None]] = {
             "J": grid.erase_in_display,
             "K": grid.erase_in_line,
@@ -228,13 +220,13 @@ class Sequences:
             "n": self._say_status,
             " q": self._shape,
         }
-        """What takes one choice, 0 where there is none."""
+        """Handlers that take one selector, 0 by default."""
         self._listed: dict[str, Callable[..., None]] = {
             "H": grid.cursor_position,
             "f": grid.cursor_position,
             "r": grid.set_margins,
         }
-        """What takes two numbers, or as many as there are."""
+        """Handlers that take up to two numbers."""
         self._several: dict[str, Callable[[list[int]], None]] = {
             "h": self._set_ansi,
             "l": self._reset_ansi,
@@ -245,19 +237,22 @@ class Sequences:
         }
 
     def _plan(self, sequence: str) -> tuple[Callable[..., None], tuple[object, ...]]:
-        """Find out what a control sequence means, and remember it. Prefix, intermediates and final decide together."""
-        found = _CONTROL.fullmatch(sequence)
-        plan: tuple[Callable[..., None], tuple[object, ...]] = (_nothing, ())
-        if found:
-            prefix, params, rest = found.groups()
+        """Parse a control sequence into a handler and its arguments, and cache the result.
+
+        The prefix, intermediates and final character together select the handler.
+        """
+        match = _CONTROL.fullmatch(sequence)
+        call: tuple[Callable[..., None], tuple[object, ...]] = (_nothing, ())
+        if match:
+            prefix, params, rest = match.groups()
             if prefix + rest == "m":
-                plan = (self._select, (params,))
+                call = (self._select, (params,))
             elif ":" not in params:
-                plan = self._meaning(prefix + rest, [min(int(each or 0), _LARGEST) for each in params.split(";")])
+                call = self._meaning(prefix + rest, [min(int(param or 0), _LARGEST) for param in params.split(";")])
         if len(self._plans) >= _PLANS:
             self._plans.clear()
-        self._plans[sequence] = plan
-        return plan
+        self._plans[sequence] = call
+        return call
 
     def _meaning(self, name: str, numbers: list[int]) -> tuple[Callable[..., None], tuple[object, ...]]:
         if name in self._counted:
@@ -340,7 +335,7 @@ class Sequences:
         if not is_on:
             self._held_since = None
         elif self._held_since is None:
-            # What stands now is the last complete screen. What is said again while one is held does not prolong it.
+            # The current grid is the last complete screen. Setting the mode again does not extend the timeout.
             self._frame_begins()
             self._held_since = self._now
 
@@ -348,7 +343,7 @@ class Sequences:
         raise NotImplementedError
 
     def _is_set(self, number: int) -> int:
-        """Return what DECRQM is told of a mode: 1 set, 2 reset, 0 unknown."""
+        """Return a mode's status for a DECRQM reply: 1 set, 2 reset, 0 unknown."""
         if number == SYNCHRONIZED:
             return 2 if self._held_since is None else 1
         if number in _ALTERNATE:
@@ -357,7 +352,7 @@ class Sequences:
             return 1 if number in self._grid.modes else 2
         return 0
 
-    # -- names, reports and answers -----------------------------------------------------------------------------------
+    # -- titles, reports and replies -----------------------------------------------------------------------------------
 
     def _name(self, number: str, text: str) -> None:
         name = "".join([char for char in text[:_LONGEST_TITLE] if char >= " " and not "\x7f" <= char <= "\x9f"])
@@ -368,31 +363,31 @@ class Sequences:
             self._icon = name
 
     def _title_stack(self, numbers: list[int]) -> None:
-        what, which = (*numbers, 0)[:2]
-        if which == 1:
+        operation, target = (*numbers, 0)[:2]
+        if target == 1:
             return
-        if what == 22 and len(self._titles) < _TITLES:
+        if operation == 22 and len(self._titles) < _TITLES:
             self._titles.append(self._title)
-        elif what == 23 and self._titles:
+        elif operation == 23 and self._titles:
             self._name("2", self._titles.pop())
 
     def _report(self, text: str, end: str) -> None:
         if text == "?":
-            # The answer is the query itself: who is answered reports from then on.
+            # Echoing the query tells the program that status reports are supported.
             self._reply(f"\x1b]7501;?{_ended(end)}")
             return
         self._told.append((REPORT, text))
         if not any(field.startswith("id=") for field in text.split(":")):
             self._status = text
 
-    def _say_attributes(self, which: int = 0) -> None:
-        if which == 0:
+    def _say_attributes(self, request: int = 0) -> None:
+        if request == 0:
             self._reply(_ATTRIBUTES)
 
-    def _say_status(self, which: int) -> None:
-        if which == 5:
+    def _say_status(self, request: int) -> None:
+        if request == 5:
             self._reply("\x1b[0n")
-        elif which == 6:
+        elif request == 6:
             grid = self._grid
             self._reply(f"\x1b[{grid.cursor.y + 1};{min(grid.cursor.x + 1, grid.columns)}R")
 
@@ -406,9 +401,9 @@ class Sequences:
 
 
 def _nothing() -> None:
-    """Do nothing: the sequence is unknown, and dropped whole."""
+    """Ignore an unknown sequence."""
 
 
 def _ended(end: str) -> str:
-    """Return what an answer ends with: as its question did."""
+    """Return the terminator for an OSC reply, which matches that of the query."""
     return end if end == "\x07" else "\x1b\\"

@@ -1,10 +1,9 @@
-"""The terminal that a row's agent writes to: bytes in, an immutable screen out.
+"""The terminal emulator for a row's agent: bytes in, immutable screen snapshots out.
 
-The free-prompt rule, the dialog check and the pane read this screen, so it shows what a person would see: dim cells,
-the alternate screen, joined characters, and never half of a frame that the agent has marked as one (mode 2026). It
-never raises and never loses what follows a sequence it does not know; title, status and history are bounded.
-
-It is fed by the process that owns the row's pseudo-terminal; it opens nothing, knows no clock, and is told the time.
+The prompt check, the dialog check and the dashboard's pane read these snapshots, so they show what the user would see:
+dim cells, the alternate screen, joined characters, and never half of a synchronized frame (mode 2026). The emulator
+never raises and never loses the text after an unknown sequence. Its title, status and history are bounded. The process
+that owns the row's pseudo-terminal feeds it and passes in the time; it does no I/O itself.
 """
 
 from __future__ import annotations
@@ -21,38 +20,40 @@ from sot_tui.wake.tokens import Tokens
 __all__ = ["Cell", "Screen", "Terminal"]
 
 _SYNCHRONIZED_S = 1.0
-"""Seconds an unfinished frame is waited for, as tmux and the terminals wait."""
+"""How long to wait for an unfinished synchronized frame, as tmux and other terminals do."""
 
 
 class Screen(NamedTuple):
-    """What a reader sees: the last complete screen."""
+    """An immutable snapshot of a terminal's last complete screen."""
 
     columns: int
     lines: int
     rows: tuple[tuple[Cell, ...], ...]
     """A row that is unchanged since the last snapshot is the same object."""
     cursor_x: int
-    """Always inside: a cursor that waits behind the last column is on it."""
+    """Always on the screen: a cursor past the last column is reported on it."""
     cursor_y: int
     cursor_visible: bool
     cursor_shape: int
-    """The last DECSCUSR, 0 to 6: 0 and 1 blinking block, 2 block, 3 and 4 underline, 5 and 6 bar."""
+    """The last DECSCUSR value, 0 to 6: 0 and 1 blinking block, 2 block, 3 and 4 underline, 5 and 6 bar."""
     title: str
     icon: str
     status: str
-    """The last program status report (OSC 7501) of the program itself; empty where it sent none."""
+    """The program's own last status report (OSC 7501), or "" if it has sent none."""
     alternate: bool
     modes: frozenset[int]
-    """DEC private modes by their number, ANSI ones by their negative number."""
+    """The modes that are set: DEC private modes by their number, ANSI modes by their negated number."""
     wrapped: tuple[int, ...]
-    """For each row how many of its cells are of a line that goes on in the next row, because the terminal wrapped it;
-    0 where none does. What stands behind them was never written."""
+    """For each row, how many of its cells belong to a line that the terminal wrapped onto the next row, or 0.
+
+    The cells after them were never written.
+    """
     revision: int
-    """Differs where anything else here does."""
+    """Changes whenever any other field does."""
 
 
 class Terminal(Sequences):
-    """An emulated terminal of one program."""
+    """A terminal emulator for one program."""
 
     def __init__(self, columns: int, lines: int, history: int = 2000) -> None:
         super().__init__(Grid(columns, lines, history))
@@ -61,10 +62,10 @@ class Terminal(Sequences):
         self._shown = Screen(0, 0, (), 0, 0, True, 0, "", "", "", False, frozenset(), (), 0)
         self._show()
 
-    # -- what the owner of the pseudo-terminal calls ------------------------------------------------------------------
+    # -- called by the owner of the pseudo-terminal --------------------------------------------------------------------
 
     def feed(self, data: bytes, now: float) -> None:
-        """Take what the program wrote, cut anywhere."""
+        """Process a chunk of the program's output, which may end in the middle of a character or sequence."""
         self._now = now
         self._give_up(now)
         self._is_touched = True
@@ -72,26 +73,26 @@ class Terminal(Sequences):
         self._tokens.feed(data)
 
     def only_draws(self, data: bytes) -> bool:
-        """Tell whether output, if it came next, would neither ask nor tell anything, and end between sequences."""
+        """Return whether feeding `data` next would only draw: no queries, no reports, and no unfinished sequence."""
         return not self._tokens.is_inside and not LOUD.search(data)
 
     def resize(self, columns: int, lines: int) -> None:
-        """Take a new size. A frame that was not complete is shown as it is: the program draws anew."""
+        """Resize the terminal. An unfinished synchronized frame is shown as it is, since the program will redraw."""
         self._grid.resize(lines, columns)
         self._held_since = None
         self._is_touched = True
 
-    # -- what a reader calls ------------------------------------------------------------------------------------------
+    # -- called by readers of the screen -------------------------------------------------------------------------------
 
     @property
     def revision(self) -> int:
-        """A number that has grown when anything a reader could see has changed."""
+        """A number that increases whenever the visible screen changes."""
         if self._is_touched and self._held_since is None:
             self._show()
         return self._shown.revision
 
     def synchronizing(self, now: float) -> bool:
-        """Return whether a frame has begun, is not complete, and is still waited for."""
+        """Return whether a synchronized frame is in progress and has not timed out."""
         return self._held_since is not None and now - self._held_since < _SYNCHRONIZED_S
 
     def snapshot(self, now: float) -> Screen:
@@ -103,29 +104,32 @@ class Terminal(Sequences):
 
     @property
     def history_length(self) -> int:
-        """How many rows that were scrolled off are kept."""
+        """The number of rows stored in the scrollback history."""
         return len(self._grid.history)
 
     @property
     def history_total(self) -> int:
-        """How many rows were scrolled off, kept or not: a row's place that does not move when older ones go."""
+        """The total number of rows ever scrolled off.
+
+        It gives rows positions that stay fixed as older ones are dropped.
+        """
         return self._grid.history_total
 
     def history_rows(self, start: int, stop: int) -> list[tuple[Cell, ...]]:
-        """Return some of the kept rows, the oldest being 0, in the width of the screen."""
+        """Return a range of history rows (0 is the oldest), fitted to the screen's width."""
         grid = self._grid
-        palette = Palette()  # what the grid's own makes would push rows out of history
-        found = []
-        for place in range(max(0, start), min(stop, len(grid.history))):
-            row = from_history(grid.history[place], palette)
+        palette = Palette()  # creating cells in the grid's own palette would evict history rows
+        rows = []
+        for index in range(max(0, start), min(stop, len(grid.history))):
+            row = from_history(grid.history[index], palette)
             fit(row, grid.columns)
-            found.append(tuple(row.cells))
-        return found
+            rows.append(tuple(row.cells))
+        return rows
 
     def history_wrapped(self, start: int, stop: int) -> list[int]:
-        """Return for each of some kept rows how many of its cells are of a line that goes on in the next row."""
+        """For a range of history rows, return how many cells of each belong to a line that wraps onto the next row."""
         history, columns = self._grid.history, self._grid.columns
-        joined = [history[place][2] for place in range(max(0, start), min(stop, len(history)))]
+        joined = [history[index][2] for index in range(max(0, start), min(stop, len(history)))]
         return [count if count <= columns else 0 for count in joined]
 
     def _give_up(self, now: float) -> None:
@@ -133,13 +137,13 @@ class Terminal(Sequences):
             self._held_since = None
 
     def _show(self) -> None:
-        """Make what a reader sees of what is there now."""
+        """Update the screen snapshot from the grid."""
         self._is_touched = False
-        grid, shown = self._grid, self._shown
-        seen = (
+        grid, previous = self._grid, self._shown
+        fields = (
             grid.columns,
             grid.lines,
-            grid.frozen(shown.rows),
+            grid.frozen(previous.rows),
             min(grid.cursor.x, grid.columns - 1),
             grid.cursor.y,
             CURSOR in grid.modes,
@@ -148,13 +152,13 @@ class Terminal(Sequences):
             self._icon,
             self._status,
             grid.parked is not None,
-            shown.modes if shown.modes == grid.modes else frozenset(grid.modes),
+            previous.modes if previous.modes == grid.modes else frozenset(grid.modes),
             tuple([row.joined for row in grid.rows]),
         )
-        if seen != shown[:-1]:
-            self._shown = Screen(*seen, shown.revision + 1)
+        if fields != previous[:-1]:
+            self._shown = Screen(*fields, previous.revision + 1)
 
     def _frame_begins(self) -> None:
-        if not self._ends_whole:  # else no reader comes before the frame is complete
+        if not self._ends_whole:  # otherwise the frame completes before anyone can read the screen
             self._show()
-            self._is_touched = True  # by what follows
+            self._is_touched = True  # the rest of the chunk will change it

@@ -1,9 +1,9 @@
-"""Cuts a program's output into text, controls and sequences, whatever the reads cut it into.
+"""Splits a program's output into text, control characters and escape sequences, across read boundaries.
 
-The grammar is the standard one (ECMA-48, as the VT500 parsers read it): parameter bytes, intermediates, one final byte;
-ESC starts over, CAN and SUB cancel; DCS, SOS, PM, APC and OSC are swallowed to their end. What comes whole goes through
-one regular expression; what is cut or odd goes through a machine with a state, one character at a time. Nothing raises,
-no part of a sequence is text, no text is lost behind one, and what is kept of an unfinished one is bounded.
+The grammar is ECMA-48 as the VT500 parsers read it: parameter bytes, intermediates, one final byte; ESC restarts, CAN
+and SUB cancel; DCS, SOS, PM, APC and OSC strings are consumed to their terminator. Complete tokens are matched by one
+regular expression, and split or unusual ones go through a state machine one character at a time. Nothing raises, no
+part of a sequence is emitted as text, no text after one is lost, and the buffer for an unfinished one is bounded.
 """
 
 from __future__ import annotations
@@ -17,90 +17,90 @@ from sot_tui.wake.passthrough import COPY_LIMIT
 _TEXT = r"[^\x00-\x1f\x7f-\x9f]"
 _TOKEN = re.compile(
     rf"({_TEXT}+)"  # 1: text
-    r"|(\x1b\[[0-?]{0,240}[ -/]{0,15}[@-~])"  # 2: a control sequence, no longer than the machine takes one
-    r"|\x1b\]([^\x00-\x1f\x7f]{0,4096})(\x07|\x1b\\)"  # 3, 4: a system command and its end
-    r"|\x1b([()][0-9A-Z]|[0-9=>DEHMZcno|}~])"  # 5: a plain escape, or a character set chosen
+    r"|(\x1b\[[0-?]{0,240}[ -/]{0,15}[@-~])"  # 2: a control sequence, within the state machine's length limit
+    r"|\x1b\]([^\x00-\x1f\x7f]{0,4096})(\x07|\x1b\\)"  # 3, 4: an OSC command and its terminator
+    r"|\x1b([()][0-9A-Z]|[0-9=>DEHMZcno|}~])"  # 5: a simple escape, or a character set selection
     rf"|((?:\r\n{_TEXT}*(?:\x1b\[[0-9;:]{{0,240}}m{_TEXT}*){{0,32}}(?=\r\n)){{1,32}})"  # 6: lines of a log
-    r"|([\x00-\x1a\x1c-\x1f])"  # 7: a control
-    r"|(\x1b)"  # 8: what nothing above took, and the machine does
-    r"|[\x7f-\x9f]+"  # DEL and C1, which as characters mean nothing
+    r"|([\x00-\x1a\x1c-\x1f])"  # 7: a control character
+    r"|(\x1b)"  # 8: any other escape, left to the state machine
+    r"|[\x7f-\x9f]+"  # DEL and C1 characters, which are ignored
 )
 _SEQUENCE = re.compile(r"[0-?]*[ -/]*[@-~]")
 _STRING_END = re.compile(r"[\x07\x18\x1a\x1b]")
 _LONGEST_SEQUENCE = 256
-"""Characters of a control sequence; a longer one is swallowed and means nothing."""
+"""Maximum characters of a control sequence. A longer one is consumed and ignored."""
 _LONGEST_STRING = 16384
-"""Characters kept of a system command other than a copy; a longer one is swallowed and means nothing."""
+"""Maximum characters of an OSC command other than a clipboard write. A longer one is consumed and ignored."""
 
 _STRINGS = {"P": "dcs", "X": "sos", "^": "pm", "_": "apc", "]": "osc", "k": "name"}
-"""What opens a string; `k` is the window's name, as screen and tmux have it."""
+"""The characters that start a string sequence. `k` sets the window name in screen and tmux."""
 
 
 class Sink(Protocol):
-    """Who is told what was found."""
+    """Receives the tokens that the tokenizer finds in a program's output."""
 
     def text(self, text: str) -> None:
-        """Take printable text."""
+        """Handle a run of printable text."""
 
     def lines(self, lines: list[str]) -> None:
-        """Take lines of nothing but text and attributes. CR LF stands before each, and comes next."""
+        """Handle lines that contain only text and SGR sequences. Each is preceded and followed by CR LF."""
 
     def control(self, char: str) -> None:
-        """Take one C0 control."""
+        """Handle one C0 control character."""
 
     def escape(self, sequence: str) -> None:
-        """Take an escape sequence: its intermediates and its final character."""
+        """Handle an escape sequence, given as its intermediates and final character."""
 
     def sequence(self, sequence: str) -> None:
-        """Take a whole control sequence, with its `ESC [`."""
+        """Handle a complete control sequence, including its `ESC [`."""
 
     def command(self, payload: str, end: str) -> None:
-        """Take a system command and what ended it."""
+        """Handle an OSC command, given its payload and its terminator."""
 
 
 class Tokens:
-    """The tokenizer, which knows where in a sequence the last read stopped."""
+    """An incremental tokenizer for terminal output, which can resume in the middle of a sequence."""
 
     def __init__(self, sink: Sink) -> None:
         self._sink = sink
         self._decode = codecs.getincrementaldecoder("utf-8")("replace").decode
         self._state = ""
-        """Empty between sequences; else `esc`, `inter`, `csi`, `skip` (a sequence too long), or a string's kind."""
+        """Empty between sequences. Otherwise `esc`, `inter`, `csi`, `skip` (too long), or the kind of a string."""
         self._kept: list[str] = []
         self._kept_length = 0
 
     @property
     def is_inside(self) -> bool:
-        """Whether the last read stopped inside a sequence."""
+        """Whether the last chunk ended in the middle of a sequence."""
         return bool(self._state)
 
     def feed(self, data: bytes) -> None:
-        """Take what was read, cut anywhere."""
+        """Tokenize a chunk of output, which may end in the middle of a character or sequence."""
         text = self._decode(data)
         sink = self._sink
         draw, sequence, control = sink.text, sink.sequence, sink.control
-        at, end = 0, len(text)
-        while at < end:
+        offset, end = 0, len(text)
+        while offset < end:
             if self._state:
-                at = self._resume(text, at)
+                offset = self._resume(text, offset)
                 continue
-            for found in _TOKEN.finditer(text, at):
-                kind = found.lastindex
+            for match in _TOKEN.finditer(text, offset):
+                kind = match.lastindex
                 if kind == 2:
-                    sequence(found[0])
+                    sequence(match[0])
                 elif kind == 1:
-                    draw(found[0])
+                    draw(match[0])
                 elif kind == 7:
-                    control(found[0])
+                    control(match[0])
                 elif kind == 4:
-                    sink.command(found[3], found[4])
+                    sink.command(match[3], match[4])
                 elif kind == 5:
-                    sink.escape(found[5])
+                    sink.escape(match[5])
                 elif kind == 6:
-                    sink.lines(found[0][2:].split("\r\n"))
+                    sink.lines(match[0][2:].split("\r\n"))
                 elif kind == 8:
                     self._open("esc")
-                    at = found.end()
+                    offset = match.end()
                     break
             else:
                 return
@@ -110,26 +110,26 @@ class Tokens:
         self._kept.clear()
         self._kept_length = 0
 
-    def _keep(self, text: str, most: int) -> bool:
-        """Keep a piece of what is unfinished; say whether it is still short enough to mean anything."""
+    def _keep(self, text: str, limit: int) -> bool:
+        """Buffer part of an unfinished sequence. Return whether it is still within `limit`."""
         self._kept_length += len(text)
-        if self._kept_length > most:
+        if self._kept_length > limit:
             return False
         self._kept.append(text)
         return True
 
-    def _resume(self, text: str, at: int) -> int:
-        """Go on inside a sequence to its end or the text's; return where."""
-        while self._state and at < len(text):
+    def _resume(self, text: str, offset: int) -> int:
+        """Continue an unfinished sequence until it or the text ends. Return the new offset."""
+        while self._state and offset < len(text):
             if self._state in _STRINGS.values():
-                at = self._string(text, at)
+                offset = self._string(text, offset)
                 continue
-            char = text[at]
+            char = text[offset]
             if char >= "\x80":
-                # No sequence holds such a character: it is text, and what came before it meant nothing.
+                # A non-ASCII character cannot be part of a sequence, so drop the sequence and treat it as text.
                 self._state = ""
-                return at
-            at += 1
+                return offset
+            offset += 1
             if char == "\x1b":
                 self._open("esc")
             elif char in "\x18\x1a":
@@ -138,17 +138,17 @@ class Tokens:
                 self._sink.control(char)
             elif char != "\x7f":
                 self._step(char)
-        return at
+        return offset
 
     def _step(self, char: str) -> None:
-        """Take one printable character inside a sequence."""
+        """Process one printable character inside a sequence."""
         if self._state in {"csi", "skip"}:
             within = self._keep(char, _LONGEST_SEQUENCE)
             if "@" <= char <= "~":
                 self._state = ""
-                whole = "".join(self._kept)
-                if within and _SEQUENCE.fullmatch(whole):
-                    self._sink.sequence(f"\x1b[{whole}")
+                body = "".join(self._kept)
+                if within and _SEQUENCE.fullmatch(body):
+                    self._sink.sequence(f"\x1b[{body}")
             return
         if self._state == "esc" and char in _STRINGS:
             self._open(_STRINGS[char])
@@ -162,19 +162,19 @@ class Tokens:
             if self._keep(char, _LONGEST_SEQUENCE):
                 self._sink.escape("".join(self._kept))
 
-    def _string(self, text: str, at: int) -> int:
-        """Swallow a string's payload to its end or the text's; return where."""
+    def _string(self, text: str, offset: int) -> int:
+        """Consume a string sequence's payload until its terminator or the end of the text. Return the new offset."""
         is_command = self._state == "osc"
-        found = _STRING_END.search(text, at)
-        stop = found.start() if found else len(text)
-        is_copy = "".join([*self._kept[:3], text[at : at + 3]]).startswith("52;")
-        fits = is_command and self._keep(text[at:stop], COPY_LIMIT if is_copy else _LONGEST_STRING)
-        if not found:
+        match = _STRING_END.search(text, offset)
+        stop = match.start() if match else len(text)
+        is_copy = "".join([*self._kept[:3], text[offset : offset + 3]]).startswith("52;")
+        fits = is_command and self._keep(text[offset:stop], COPY_LIMIT if is_copy else _LONGEST_STRING)
+        if not match:
             return stop
-        end = found[0]
+        end = match[0]
         if end == "\x07" and not is_command:
-            return found.end()  # no end of any other string
+            return match.end()  # BEL terminates only OSC strings
         if fits and end in "\x07\x1b":
             self._sink.command("".join(self._kept), end)
         self._open("esc" if end == "\x1b" else "")
-        return found.end()
+        return match.end()
