@@ -1,1 +1,1 @@
-"""What everybody stands on: clock, disk, text, JSON, paths, settings, errors."""
+"""The bottom layer: clock, file system, text, JSON, paths, settings and errors."""

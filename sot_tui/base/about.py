@@ -1,7 +1,7 @@
-"""Which version of this program runs, and what a window of it is called: one answer for both doors and for the wire.
+"""This program's version, shared by `sot-tui`, `sotd` and the socket protocol.
 
-A version names its commit: `0.1.0+g5de0a98`. A build and `git archive` write the commit into the file COMMIT; in a
-clone it is read from git's files. A process keeps its first answer, so an upgrade under it does not change what it is.
+The version includes the commit: `0.1.0+g5de0a98`. A build or `git archive` writes the commit to the file COMMIT; in a
+clone it is read from git's files. The result is cached, so an upgrade does not change a running process's version.
 """
 
 from __future__ import annotations
@@ -15,60 +15,62 @@ _ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file_
 
 
 @cache
-def version(package: str = "sot-tui", otherwise: str = UNKNOWN) -> str:
-    """Return the version of this program, or of another package as it is installed."""
+def version(package: str = "sot-tui", fallback: str = UNKNOWN) -> str:
+    """Return the version of this program, or of another installed package."""
     if package == "sot-tui":
         return version_of(commit())
-    from importlib.metadata import PackageNotFoundError, version as installed  # noqa: PLC0415  (few ask, and it is dear)
+    from importlib.metadata import PackageNotFoundError, version as installed  # noqa: PLC0415  (slow to import, rarely needed)
 
     try:
         return installed(package)
     except PackageNotFoundError:
-        return otherwise
+        return fallback
 
 
 def version_of(commit: str) -> str:
-    """Return the version of a commit; the bare release if the commit is unknown."""
+    """Return the version string for a commit, or just the release number if the commit is unknown."""
     return f"{RELEASE}+g{commit}" if commit else RELEASE
 
 
 def commit(root: str = _ROOT) -> str:
-    """Return the short commit of the package in a folder, with the build's mark for changes; empty if unknown."""
-    stamp = _text(f"{root}/sot_tui/COMMIT")
-    name, dot, changes = (_head(root) if stamp.startswith("$") else stamp).partition(".")
+    """Return the short commit hash, with the build's suffix for uncommitted changes; empty if unknown."""
+    recorded = _text(f"{root}/sot_tui/COMMIT")
+    name, dot, changes = (_head(root) if recorded.startswith("$") else recorded).partition(".")
     return f"{name[:7]}{dot}{changes}" if name and not name.strip("0123456789abcdef") else ""
 
 
 @cache
 def build_time(root: str = _ROOT) -> str:
     """Return the commit's time in epoch seconds, which orders the builds of one release; empty if unknown."""
-    stamp = _text(f"{root}/sot_tui/COMMIT_TIME")
-    if stamp.startswith("$"):
-        stamp = git(root, "log", "-1", "--no-show-signature", "--format=%ct")
-    return stamp if stamp.isdecimal() else ""
+    recorded = _text(f"{root}/sot_tui/COMMIT_TIME")
+    if recorded.startswith("$"):
+        recorded = git(root, "log", "-1", "--no-show-signature", "--format=%ct")
+    return recorded if recorded.isdecimal() else ""
 
 
 def _head(root: str) -> str:
     """Return the commit that a clone or a worktree has checked out."""
-    own = os.path.join(root, _text(f"{root}/.git").removeprefix("gitdir: ") or ".git")
-    head = _text(f"{own}/HEAD")
+    git_dir = os.path.join(root, _text(f"{root}/.git").removeprefix("gitdir: ") or ".git")
+    head = _text(f"{git_dir}/HEAD")
     if not head.startswith("ref: "):
         return head
-    branch, shared = head.removeprefix("ref: "), os.path.join(own, _text(f"{own}/commondir"))
-    return _text(f"{shared}/{branch}") or git(root, "rev-parse", "HEAD")  # packed, or in a reftable
+    branch, common_dir = head.removeprefix("ref: "), os.path.join(git_dir, _text(f"{git_dir}/commondir"))
+    return _text(f"{common_dir}/{branch}") or git(root, "rev-parse", "HEAD")  # the ref is packed, or in a reftable
 
 
-def git(root: str, *words: str) -> str:
-    """Return what git says of the clone in exactly this folder; empty if there is no clone or no git."""
-    import subprocess  # noqa: PLC0415  (an installed package never asks)
+def git(root: str, *args: str) -> str:
+    """Run git on the clone at exactly `root` and return its output; empty if git is missing or fails."""
+    import subprocess  # noqa: PLC0415  (an installed package never needs it)
 
-    command = ["git", "--git-dir=.git", *words]
+    command = ["git", "--git-dir=.git", *args]
     environ = {name: value for name, value in os.environ.items() if not name.startswith("GIT_")}
     try:
-        ran = subprocess.run(command, cwd=root, env=environ, stdin=subprocess.DEVNULL, capture_output=True, check=True)
+        result = subprocess.run(
+            command, cwd=root, env=environ, stdin=subprocess.DEVNULL, capture_output=True, check=True
+        )
     except (OSError, subprocess.CalledProcessError):
         return ""
-    return os.fsdecode(ran.stdout).strip()
+    return os.fsdecode(result.stdout).strip()
 
 
 def _text(path: str) -> str:
@@ -80,5 +82,5 @@ def _text(path: str) -> str:
 
 
 def window_name(pid: int) -> str:
-    """Return how a window is called where the connections of a daemon are named: it has no handle of its own."""
+    """Return a dashboard's name in the daemon's list of connections. A dashboard has no handle."""
     return f"dashboard-{pid}"

@@ -1,7 +1,7 @@
-"""Time, as one object that is passed in, and the protocol's stamps.
+"""An injectable clock, and the protocol's timestamps.
 
-A stamp is `YYYY-MM-DDTHH:MM:SSZ`, UTC, whole seconds. Ages are taken against the reader's clock (LIV-08); waits are
-taken against a clock that no person can set. Nothing here sleeps by itself.
+A timestamp is `YYYY-MM-DDTHH:MM:SSZ`: UTC, whole seconds. Ages are measured with the reader's wall clock (LIV-08), and
+waits with the monotonic clock. Nothing here sleeps unless asked to.
 """
 
 from __future__ import annotations
@@ -16,73 +16,67 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 SETTING_LIMIT_SECS = 86400.0
-"""The longest wait, or life, that a variable may set: a day. What is longer is a slip of the keys."""
+"""The longest timeout or lifetime that an environment variable may set. Over a day is probably a typo."""
 
 CLOCK_SLACK_SECS = 5
-"""Seconds that a stamp may lie in the future: two boxes that keep time by the network differ by less than one."""
+"""How far a timestamp may be in the future. Machines that use network time differ by less than a second."""
 
 _STAMP_CHARS = len("YYYY-MM-DDTHH:MM:SSZ")
 
 Stamp = NewType("Stamp", str)
-"""A moment in the protocol's format, `2026-05-29T18:04:00Z`."""
+"""A time in the protocol's format, such as `2026-05-29T18:04:00Z`."""
 
 
 class Clock(Protocol):
-    """What the product asks of time; a test passes one that jumps."""
+    """The source of time. Tests pass a fake clock that advances without waiting."""
 
     def now(self) -> float:
         """Return the wall clock in seconds since the epoch."""
 
     def monotonic(self) -> float:
-        """Return seconds on a clock that never steps; only differences mean something."""
+        """Return seconds on a clock that cannot be set. Only differences are meaningful."""
 
-    def sleep(self, seconds: float) -> None:
-        """Wait for `seconds`."""
+    def sleep(self, seconds: float) -> None: ...
 
 
 class SystemClock:
-    """The machine's own clocks."""
-
     def now(self) -> float:
-        """Return the wall clock in seconds since the epoch."""
         return time.time()
 
     def monotonic(self) -> float:
-        """Return seconds on a clock that never steps."""
         return time.monotonic()
 
     def sleep(self, seconds: float) -> None:
-        """Wait for `seconds`."""
         time.sleep(seconds)
 
 
 def stamp(seconds: float) -> Stamp:
-    """Return the stamp of a moment given in seconds since the epoch; the fraction is cut."""
+    """Format epoch seconds as a UTC timestamp, dropping the fraction."""
     return _stamp_of(int(seconds // 1))
 
 
 def seconds_of(text: object) -> float | None:
-    """Return the moment a stamp names in seconds since the epoch, or None when `text` is no stamp of a real date."""
+    """Convert a timestamp to epoch seconds; None if it is malformed or the date is invalid."""
     return _moment_of(text) if isinstance(text, str) and len(text) == _STAMP_CHARS else None
 
 
 def is_stamp_shape(text: object) -> bool:
-    """Tell whether `text` is a string of exactly the 20-byte shape `YYYY-MM-DDTHH:MM:SSZ`, whatever its digits say."""
+    """Return whether `text` has the form `YYYY-MM-DDTHH:MM:SSZ`, without checking that the date is valid."""
     return isinstance(text, str) and len(text) == _STAMP_CHARS and text.translate(_AS_NINES) == _SHAPE
 
 
-def is_live_stamp(seen: object, now: float, secs: float) -> bool:
-    """Tell whether a `last_seen` makes its handle live: the one rule of liveness.
+def is_live_stamp(last_seen: object, now: float, secs: float) -> bool:
+    """Return whether a `last_seen` timestamp is recent enough for its handle to count as live.
 
-    It has the stamp's shape and is later than the stamp of `secs` ago, as text. A date that no calendar has compares
-    like any other; the daemon and the scripts do the same.
+    This is the only liveness rule. Timestamps are compared as strings, so an impossible date compares like any other.
+    The daemon and the scripts do the same.
     """
-    return isinstance(seen, str) and is_stamp_shape(seen) and seen > stamp(now - secs)
+    return isinstance(last_seen, str) and is_stamp_shape(last_seen) and last_seen > stamp(now - secs)
 
 
 _SHAPE, _AS_NINES = "9999-99-99T99:99:99Z", str.maketrans("012345678", "9" * 9)
 
-# Each look at a fleet asks for the same few thousand stamps again, once for each line and each rule.
+# Cached because each fleet scan needs the same few thousand timestamps again, once per line and rule.
 
 
 @lru_cache(maxsize=16)
@@ -102,33 +96,33 @@ def _moment_of(text: str) -> float | None:
 
 @lru_cache(maxsize=64)
 def _midnight_of(date: str) -> int | None:
-    """Return when a day began; None for one that no calendar has (month 99)."""
-    import calendar  # noqa: PLC0415  (only ages need it: list and the dashboard)
+    """Return the start of a UTC date in epoch seconds; None for an invalid date such as month 99."""
+    import calendar  # noqa: PLC0415  (only `list` and the dashboard need it, for ages)
 
     year, month, day = map(int, date.split("-"))
     return calendar.timegm((year, month, day, 0, 0, 0)) if year and 1 <= month <= 12 and 1 <= day <= 31 else None
 
 
 def age_text(seconds: float) -> str:
-    """Return an age for a person in one unit, `12s`, `3m`, `2h`, `4d`; a moment in the future is `0s`."""
-    whole = max(0, int(seconds))
+    """Format an age in a single unit: `12s`, `3m`, `2h`, `4d`. A negative age gives `0s`."""
+    whole_seconds = max(0, int(seconds))
     for unit, size in (("d", 86400), ("h", 3600), ("m", 60)):
-        if whole >= size:
-            return f"{whole // size}{unit}"
-    return f"{whole}s"
+        if whole_seconds >= size:
+            return f"{whole_seconds // size}{unit}"
+    return f"{whole_seconds}s"
 
 
 def seconds_said(environ: Mapping[str, str], name: str, default: float) -> float:
-    """Return the seconds that a variable of the environment sets, or `default` when it is unset or empty.
+    """Read a duration from an environment variable; `default` if it is unset or empty.
 
-    Raises Misuse for anything but a plain number from 0 to a day: a wait that nobody meant is worse than no command.
+    Raises UsageError unless it is a plain number from 0 to a day, because failing is better than an unintended wait.
     """
-    said = environ.get(name, "")
-    if not said:
+    text = environ.get(name, "")
+    if not text:
         return default
-    whole, _, part = said.partition(".")
-    if said.isascii() and whole.isdigit() and (part.isdigit() or "." not in said):
-        seconds = float(said)
+    integer_part, _, fraction = text.partition(".")
+    if text.isascii() and integer_part.isdigit() and (fraction.isdigit() or "." not in text):
+        seconds = float(text)
         if seconds <= SETTING_LIMIT_SECS:
             return seconds
-    raise Misuse(f"{name} is not a number of seconds from 0 to {SETTING_LIMIT_SECS:.0f}: {said!r}")
+    raise Misuse(f"{name} is not a number of seconds from 0 to {SETTING_LIMIT_SECS:.0f}: {text!r}")

@@ -1,8 +1,8 @@
-"""The person's own settings, `$XDG_CONFIG_HOME/sot/tui.toml`.
+"""Reads the user's settings from `$XDG_CONFIG_HOME/sot/tui.toml`.
 
-Every key stands in `KEYS` with its type, default and one sentence; `docs/config.md` is made of that table. A file that
-cannot be read, a key that is not known, a value of another type: each is one warning and the default, never the end of
-a command or of the dashboard. Nothing here writes.
+`KEYS` lists every setting with its type, default and help text, and the settings reference is generated from it. An
+unreadable file, an unknown key or a value of the wrong type gives a warning and the default. It never stops a command
+or the dashboard.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ if TYPE_CHECKING:
     from typing import Any
 
 FILE_LIMIT = 1 << 20
-"""Bytes of a settings file that are read; one written by a person has a thousandth of it."""
+"""The maximum size of a settings file in bytes, about a thousand times that of a typical one."""
 SECS_LIMIT = 86400
-"""The longest time that a key may set, in seconds: a day."""
+"""The longest duration that a setting may have: one day."""
 PARTS_LIMIT = 32
-"""Parts of a dotted key that are read; no client writes more than three."""
+"""The maximum number of parts in a dotted TOML key. No client writes more than three."""
 _TOML_WORDS = (
     r'"""(?s:\\.|[^\\])*?(?:"{3,5}|\\?\Z)|'
     r"'''(?s:.)*?(?:'{3,5}|\Z)|"
@@ -32,24 +32,25 @@ _TOML_WORDS = (
     r"'[^'\n]*+'?+|"
     r"#[^\n]*+"
 )
-"""What stands in a TOML file as a text or a comment. A text that does not end goes to the end of its line, one of
-several lines to the file's: if it were none, each quote in it would be tried again, for hours in a long file."""
+"""Matches a TOML string or comment.
+
+An unterminated string extends to the end of the line, or of the file if it is multi-line. Otherwise the match would be
+retried at every quote, which takes hours in a long file.
+"""
 _BARE_TRUTH = r"=[ \t]*+(?P<truth>[A-Za-z]++)(?=[ \t]*+(?:[#,}\r\n]|\Z))"
-"""A value like `True` or `yes`, which TOML does not have."""
+"""Matches an unquoted value such as `True` or `yes`, which is not valid TOML."""
 
 _TOLD_KEYS = 10
-"""Keys of one table that are not known and are told by name."""
+"""How many unknown keys of a table are named in warnings."""
 _QUOTED_CHARS = 80
-"""What a sentence quotes of a name."""
 _REASON_CHARS = 200
-"""What is told of the reader's own words."""
+"""The length limit for an error message from the TOML parser."""
 _TWO = 2
-"""Digits of an hour, and of a minute."""
 _DAY_HOURS, _HOUR_MINUTES = 24, 60
 
 
 class Kind(Enum):
-    """What a value of the file may be; the value of the member says it to a person."""
+    """The type of a setting. Each member's value describes the type to the user."""
 
     TEXT = "text in quotes"
     SWITCH = "true or false"
@@ -60,21 +61,20 @@ class Kind(Enum):
 
 
 class Key(NamedTuple):
-    """One key of the file."""
+    """The definition of a setting in `tui.toml`."""
 
     name: str
     kind: Kind
     default: str | bool | float
     help: str
-    """One sentence for a person."""
     variables: tuple[str, ...] = ()
-    """Variables of the environment that set it when the file does not, the first that is set."""
+    """Environment variables to use if the file does not set this key. The first one that is set wins."""
     words: tuple[str, ...] = ()
-    """What a choice may be."""
+    """The allowed values of a CHOICE setting."""
 
     @property
     def fits(self) -> str:
-        """What a value has to be, in words."""
+        """A description of the valid values, for warnings."""
         return f"one of {', '.join(self.words)}" if self.words else self.kind.value
 
 
@@ -177,67 +177,58 @@ KEYS = (
     *(Key(name, Kind.TEXT, "", f"A shell command to run when {what}.") for name, what in ON_CHANGE.items()),
     Key("command_secs", Kind.SECONDS, 30, "Seconds after which a command like `on_done` is stopped."),
 )
-"""Every key there is, in the order in which they are shown."""
+"""All settings, in display order."""
 
 
 class Source(Enum):
-    """Where a value comes from."""
-
     DEFAULT = "default"
     FILE = "file"
     ENVIRONMENT = "environment"
 
 
 class Config(NamedTuple):
-    """The settings, and what was wrong with the file."""
-
     path: str
     values: Mapping[str, str | bool | float]
     sources: Mapping[str, Source]
-    """Where each value comes from."""
     warnings: tuple[str, ...] = ()
     unread: bool = False
-    """Whether the file is there and none of it could be used."""
+    """Whether the file exists but could not be read or parsed."""
 
     def of(self, name: str) -> str:
-        """Return a setting that is a text."""
         return str(self.values[name])
 
     def lines(self, name: str) -> list[str]:
-        """Return a setting that is a list of texts."""
         return self.of(name).splitlines()
 
     def switch(self, name: str) -> bool:
-        """Return a setting that is true or false."""
         return self.values[name] is True
 
     def seconds(self, name: str) -> float:
-        """Return a setting that is a time."""
         return float(self.values[name])
 
     def hours(self, name: str) -> tuple[int, int] | None:
-        """Return a setting that is a span of hours, as the minutes of the day it begins and ends at; None for none."""
+        """Return a time range as (start, end) in minutes since midnight; None if it is not set."""
         return hours_in(self.of(name))
 
 
 def read(environ: Mapping[str, str], disk: Disk | None = None) -> Config:
-    """Return the person's settings: the file's word, else the environment's, else the default."""
+    """Load the user's settings. The file takes precedence over the environment, and both over the defaults."""
     path = paths.settings_file(environ)
-    said, wrong = read_toml(path, disk or Disk())
-    said = respelled(said or {}, [key.name for key in KEYS])
-    warnings = [f"{path} is not used: {wrong}"] if wrong else []
+    table, error = read_toml(path, disk or Disk())
+    table = respelled(table or {}, [key.name for key in KEYS])
+    warnings = [f"{path} is not used: {error}"] if error else []
     values: dict[str, str | bool | float] = {}
     sources: dict[str, Source] = {}
     for key in KEYS:
         values[key.name], sources[key.name] = _unless_in_file(key, environ)
-        if key.name in said:
-            value = _fitting(key, said[key.name])
+        if key.name in table:
+            value = _fitting(key, table[key.name])
             if value is None:
                 warnings.append(f"{path}: {key.name!r} is not {key.fits}{line_of(path, disk, key.name)}")
             else:
                 values[key.name], sources[key.name] = value, Source.FILE
-    warnings += unknown_keys(path, said, [key.name for key in KEYS], lambda name: line_of(path, disk, name))
-    return Config(path, values, sources, tuple(warnings), unread=bool(wrong))
+    warnings += unknown_keys(path, table, [key.name for key in KEYS], lambda name: line_of(path, disk, name))
+    return Config(path, values, sources, tuple(warnings), unread=bool(error))
 
 
 def _unless_in_file(key: Key, environ: Mapping[str, str]) -> tuple[str | bool | float, Source]:
@@ -248,21 +239,25 @@ def _unless_in_file(key: Key, environ: Mapping[str, str]) -> tuple[str | bool | 
 
 
 def _fitting(key: Key, value: object) -> str | bool | float | None:
-    """Return a value of the file if it fits the key; `true` is no number, whatever Python says."""
+    """Convert a value from the file to the setting's type; None if invalid. A boolean is not a number here."""
     kind = key.kind
-    if kind is Kind.LINES and isinstance(value, list) and all(isinstance(it, str) and it.isprintable() for it in value):
+    if (
+        kind is Kind.LINES
+        and isinstance(value, list)
+        and all(isinstance(item, str) and item.isprintable() for item in value)
+    ):
         value = "\n".join(value)
     if kind in {Kind.TEXT, Kind.LINES}:
         return (_theme(value) if key.name == "theme" else value) if isinstance(value, str) else None
     if kind is Kind.CHOICE:
-        word = "off" if typed_values.truth(value) is False else str(value).strip().lower()
-        return word if word in key.words else None
+        choice = "off" if typed_values.truth(value) is False else str(value).strip().lower()
+        return choice if choice in key.words else None
     if kind is Kind.HOURS:
         return value if isinstance(value, str) and (not value or hours_in(value)) else None
     if kind is Kind.SWITCH:
         return typed_values.truth(value)
-    if isinstance(value, str) and (found := re.fullmatch(r"([0-9]{1,5}) ?(s?|m|min|h)", value.strip().lower())):
-        value = int(found[1]) * {"m": 60, "min": 60, "h": 3600}.get(found[2], 1)
+    if isinstance(value, str) and (match := re.fullmatch(r"([0-9]{1,5}) ?(s?|m|min|h)", value.strip().lower())):
+        value = int(match[1]) * {"m": 60, "min": 60, "h": 3600}.get(match[2], 1)
     if isinstance(value, bool) or not isinstance(value, int | float):
         return None
     return value if 1 <= value <= SECS_LIMIT else None
@@ -273,17 +268,19 @@ def _theme(text: str) -> str:
     return f"sot-{name}" if name in {"dark", "light", "ansi", "mono"} else name
 
 
-def respelled(said: Mapping[str, Any], known: Sequence[str]) -> dict[str, Any]:
-    """Return a table with keys like `Quiet-Hours` spelled as in `known`, unless it has that spelling too."""
-    found: dict[str, Any] = {}
-    for name, value in said.items():
-        plain = name.lower().replace("-", "_")
-        found[plain if plain in known and plain not in said and plain not in found else name] = value
-    return found
+def respelled(table: Mapping[str, Any], known: Sequence[str]) -> dict[str, Any]:
+    """Rename keys such as `Quiet-Hours` to their spelling in `known`, unless the table has that spelling too."""
+    result: dict[str, Any] = {}
+    for name, value in table.items():
+        normalized = name.lower().replace("-", "_")
+        result[normalized if normalized in known and normalized not in table and normalized not in result else name] = (
+            value
+        )
+    return result
 
 
 def line_of(path: str, disk: Disk | None, *keys: str) -> str:
-    """Return ` (line N)` for a key of a TOML file, given after the names of its tables; empty if it is not found."""
+    """Return ` (line N)` for a key in a TOML file; empty if not found. `keys` is the table names, then the key."""
     try:
         lines = saved_text.text((disk or Disk()).read_up_to(path, FILE_LIMIT)).lower().replace("-", "_").split("\n")
     except (OSError, ValueError):
@@ -299,9 +296,9 @@ def line_of(path: str, disk: Disk | None, *keys: str) -> str:
 
 
 def hours_in(text: str) -> tuple[int, int] | None:
-    """Return the minutes of the day at which a span like 22:00-07:00 begins and ends; None when a text is none.
+    """Parse a range such as 22:00-07:00 into (start, end) in minutes since midnight; None if invalid.
 
-    A span that ends where it begins is none: nobody can say whether it is all of the day or nothing of it.
+    Equal start and end are invalid, because that could mean either all day or never.
     """
     begin, dash, end = text.replace("\u2013", "-").partition("-")
     minutes = [_minute(part) for part in (begin, end)]
@@ -315,36 +312,36 @@ def _minute(text: str) -> int | None:
     digits = hour.isascii() and hour.isdigit() and minute.isascii() and minute.isdigit()
     if not (colon and digits and len(hour) <= _TWO and len(minute) == _TWO):
         return None
-    found = int(hour) * 60 + int(minute)
-    return found if int(hour) < _DAY_HOURS and int(minute) < _HOUR_MINUTES else None
+    total = int(hour) * 60 + int(minute)
+    return total if int(hour) < _DAY_HOURS and int(minute) < _HOUR_MINUTES else None
 
 
 def unknown_keys(
-    where: str, said: Iterable[str], known: Sequence[str], line: Callable[[str], str] = lambda _: ""
+    where: str, names: Iterable[str], known: Sequence[str], line: Callable[[str], str] = lambda _: ""
 ) -> list[str]:
-    """Return a warning for each key that is not known, for the last ones together where there are many."""
-    odd = [name for name in said if name not in known]
+    """Return a warning for each unknown key. If there are many, the last warning only counts the rest."""
+    unknown = [name for name in names if name not in known]
     warnings = [
-        f"{where}: the key {quoted(name)} is not known{_meant(name, known)}{line(name)}" for name in odd[:_TOLD_KEYS]
+        f"{where}: the key {quoted(name)} is not known{_meant(name, known)}{line(name)}"
+        for name in unknown[:_TOLD_KEYS]
     ]
-    more = len(odd) - _TOLD_KEYS
-    return [*warnings, f"{where}: {more} more of its keys are not known"] if more > 0 else warnings
+    extra_count = len(unknown) - _TOLD_KEYS
+    return [*warnings, f"{where}: {extra_count} more of its keys are not known"] if extra_count > 0 else warnings
 
 
 def _meant(name: str, known: Sequence[str]) -> str:
-    from difflib import get_close_matches  # noqa: PLC0415  (only a slip of the keys needs it)
+    from difflib import get_close_matches  # noqa: PLC0415  (only needed after a typo)
 
     close = get_close_matches(name, known, n=1)
     return f"; perhaps {close[0]!r} is meant" if close else ""
 
 
 def quoted(name: str) -> str:
-    """Return a name as a sentence quotes it."""
     return repr(name if len(name) <= _QUOTED_CHARS else f"{name[:_QUOTED_CHARS]}…")
 
 
 def read_toml(path: str, disk: Disk) -> tuple[dict[str, Any] | None, str]:
-    """Return what a file says, and why it says nothing; None without a reason is a missing file."""
+    """Return a TOML file's contents and an error message. A missing file gives None and no message."""
     try:
         data = disk.read_up_to(path, FILE_LIMIT)
     except FileNotFoundError:
@@ -353,40 +350,40 @@ def read_toml(path: str, disk: Disk) -> tuple[dict[str, Any] | None, str]:
         return None, getattr(error, "strerror", "") or str(error)
     try:
         return parse_toml(saved_text.text(data)), ""
-    except ValueError as error:  # no TOML, no UTF-8, or a number longer than Python reads
+    except ValueError as error:  # invalid TOML or UTF-8, or a number too long for Python
         return None, str(error)
 
 
 def parse_toml(text: str) -> dict[str, Any]:
-    """Return what a TOML text says; raises ValueError for one that is none, or is nested deeper than a person nests.
+    """Parse TOML. Raises ValueError if it is invalid or too deeply nested.
 
-    The reader's time grows with the square of a dotted key's parts: a file within its limit could hold it for hours. So
-    the parts are counted first, outside texts and comments.
+    Parsing time is quadratic in the number of parts of a dotted key, so a file within the size limit could take hours.
+    The parts are therefore counted first, ignoring strings and comments.
     """
-    import tomllib  # noqa: PLC0415  (most people have no such file)
+    import tomllib  # noqa: PLC0415  (most users have no settings file)
 
     text = re.sub(r"\r\n?", "\n", text.removeprefix("\ufeff"))
-    text = re.sub(f"{_TOML_WORDS}|(\xa0)", lambda found: " " if found[1] else found[0], text)
+    text = re.sub(f"{_TOML_WORDS}|(\xa0)", lambda match: " " if match[1] else match[0], text)
     if re.search(rf"(?<![\w-])(?:[\w-]++[ \t]*+\.[ \t]*+){{{PARTS_LIMIT}}}", bare_toml(text)):
         raise ValueError(f"a key of it has more than {PARTS_LIMIT} parts")
     text = re.sub(f"{_TOML_WORDS}|{_BARE_TRUTH}", _as_toml, text)
     try:
         return tomllib.loads(text)
-    except ValueError as error:  # its words quote whole keys
+    except ValueError as error:  # the message may quote a key of any length
         raise ValueError(visible(str(error), _REASON_CHARS) + _remedy(text, str(error))) from error
-    except RecursionError as error:  # the reader counts on its stack, and says nothing of its own
+    except RecursionError as error:  # the parser is recursive and has no depth limit
         raise ValueError("it is nested too deeply") from error
 
 
-def _as_toml(found: re.Match[str]) -> str:
-    truth = typed_values.truth(found["truth"])
-    return found[0] if truth is None else f"= {str(truth).lower()}"
+def _as_toml(match: re.Match[str]) -> str:
+    boolean = typed_values.truth(match["truth"])
+    return match[0] if boolean is None else f"= {str(boolean).lower()}"
 
 
 def _remedy(text: str, error: str) -> str:
-    """Return how to write the line that the TOML reader stopped at. Its value is not repeated: it may be a secret."""
-    at = re.search(r"\(at line (\d+), column \d+\)$", error)
-    line = text.split("\n")[int(at[1]) - 1 if at else -1].strip()
+    """Suggest a fix for the line with the TOML error. The value is left out, because it may be a secret."""
+    position = re.search(r"\(at line (\d+), column \d+\)$", error)
+    line = text.split("\n")[int(position[1]) - 1 if position else -1].strip()
     if line.startswith(("//", ";")):
         return "; comments start with #"
     if line.startswith("```"):
@@ -398,5 +395,5 @@ def _remedy(text: str, error: str) -> str:
 
 
 def bare_toml(text: str) -> str:
-    """Return a TOML text line by line without its comments, each text in it as one letter."""
-    return re.sub(_TOML_WORDS, lambda found: "" if found[0][0] == "#" else "w" + "\n" * found[0].count("\n"), text)
+    """Remove TOML comments and replace each string with one letter, preserving line numbers."""
+    return re.sub(_TOML_WORDS, lambda match: "" if match[0][0] == "#" else "w" + "\n" * match[0].count("\n"), text)

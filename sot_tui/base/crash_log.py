@@ -44,7 +44,7 @@ def last_crash(disk: Disk, environ: Mapping[str, str]) -> float | None:
 
 
 def report(environ: Mapping[str, str], error: BaseException) -> str:
-    """Log a crash and return the sentence for the user. If the log cannot be written, it includes the traceback."""
+    """Log a crash and return a message for the user. If logging fails, the message includes the traceback."""
     trace = format_error(environ, error)
     while isinstance(error, BaseExceptionGroup):
         error = error.exceptions[0]
@@ -53,8 +53,8 @@ def report(environ: Mapping[str, str], error: BaseException) -> str:
         _append(path(environ), "crash", trace)
     except OSError as failure:
         return f"{summary}. {visible(path(environ))} could not be written: {failure.strerror}\n{trace}"
-    sentence = f"{summary}. The traceback is in {visible(path(environ))}"
-    return f"{sentence}\n{trace}" if environ.get("SOT_TRACEBACK") else sentence
+    message = f"{summary}. The traceback is in {visible(path(environ))}"
+    return f"{message}\n{trace}" if environ.get("SOT_TRACEBACK") else message
 
 
 def warn(environ: Mapping[str, str], source: str, error: BaseException | None = None) -> None:

@@ -1,8 +1,8 @@
-"""What macOS knows and Python does not say: a mount's flags, the machine's and the boot's id, a process's start.
+"""macOS system calls that Python lacks: mount flags, host and boot UUIDs, and process start time.
 
-A Mac identifies a lock's holder by two UUIDs (host and boot session), the word `darwin`, the pid and the process's
-start time (LCK-03). It can prove a death only on a local disk, MNT_LOCAL (PRF-06). The system calls stand in one place,
-each beside a decoder of plain bytes. What a call refuses is unread, never a guess.
+On macOS a lock holder is identified by the host UUID, the boot session UUID, the word `darwin`, its pid and its start
+time (LCK-03). Its death can be proved only on a local disk, MNT_LOCAL (PRF-06). Each system call has a separate decoder
+that takes plain bytes. If a call fails, the value counts as unreadable and is never guessed.
 """
 
 from __future__ import annotations
@@ -12,33 +12,32 @@ import os
 import struct
 
 MNT_LOCAL = 0x1000
-"""Flag of a mount that is stored on the machine itself (sys/mount.h)."""
+"""The mount flag for a local file system (sys/mount.h)."""
 
 _STATFS_BYTES = 4096
-"""Room for a struct statfs (2168 bytes with 64-bit inodes)."""
+"""Buffer size for a struct statfs (2168 bytes with 64-bit inodes)."""
 _STATFS_FLAGS_AT = 64
 """Offset of f_flags in a struct statfs with 64-bit inodes (sys/mount.h)."""
 _KINFO_BYTES = 4096
-"""Room for a struct kinfo_proc (648 bytes)."""
+"""Buffer size for a struct kinfo_proc (648 bytes)."""
 _CTL_KERN, _KERN_PROC, _KERN_PROC_PID = 1, 14, 1
-"""The name of one process in the kernel's tables (sys/sysctl.h)."""
+"""The sysctl name for looking up a process by pid (sys/sysctl.h)."""
 
 
 def is_on_local_mount(path: str) -> bool:
-    """Tell whether `path` lies on a mount with MNT_LOCAL; raises OSError when that cannot be asked."""
-    import ctypes  # noqa: PLC0415  (this module is imported on macOS alone, and not by every command)
+    """Return whether `path` is on a mount with the MNT_LOCAL flag. Raises OSError if statfs fails."""
+    import ctypes  # noqa: PLC0415  (only some commands need it, and only on macOS)
 
     library = ctypes.CDLL(None, use_errno=True)
-    # Where two forms exist (x86-64) the plain name has 32-bit inodes and another layout.
+    # On x86-64, plain `statfs` uses 32-bit inodes and a different struct layout.
     statfs = getattr(library, "statfs$INODE64", None) or library.statfs
-    room = ctypes.create_string_buffer(_STATFS_BYTES)
-    if statfs(os.fsencode(path), room) != 0:
+    buffer = ctypes.create_string_buffer(_STATFS_BYTES)
+    if statfs(os.fsencode(path), buffer) != 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), path)
-    return bool(flags_of_statfs(room.raw) & MNT_LOCAL)
+    return bool(flags_of_statfs(buffer.raw) & MNT_LOCAL)
 
 
 def flags_of_statfs(data: bytes) -> int:
-    """Return f_flags of a struct statfs."""
     (flags,) = struct.unpack_from("=I", data, _STATFS_FLAGS_AT)
     return int(flags)
 
@@ -47,29 +46,29 @@ def host_uuid() -> str:
     """Return the machine's UUID in the form that `ioreg` prints; raises OSError when it cannot be read."""
     import ctypes  # noqa: PLC0415  (as above)
 
-    room = ctypes.create_string_buffer(16)
-    wait = (ctypes.c_long * 2)(1, 0)  # a struct timespec: at most a second
-    if ctypes.CDLL(None, use_errno=True).gethostuuid(room, ctypes.byref(wait)) != 0:
+    buffer = ctypes.create_string_buffer(16)
+    timeout = (ctypes.c_long * 2)(1, 0)  # a struct timespec: at most a second
+    if ctypes.CDLL(None, use_errno=True).gethostuuid(buffer, ctypes.byref(timeout)) != 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-    return uuid_text(room.raw)
+    return uuid_text(buffer.raw)
 
 
 def uuid_text(data: bytes) -> str:
-    """Return sixteen bytes as a UUID in capitals."""
+    """Format 16 bytes as an upper-case UUID."""
     digits = data.hex().upper()
     return "-".join((digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]))
 
 
 def boot_session() -> str:
-    """Return the UUID of the running boot; raises OSError when it cannot be read."""
+    """Return the UUID of the current boot session. Raises OSError if it cannot be read."""
     import ctypes  # noqa: PLC0415  (as above)
 
     library = ctypes.CDLL(None, use_errno=True)
-    room = ctypes.create_string_buffer(256)
+    buffer = ctypes.create_string_buffer(256)
     size = ctypes.c_size_t(256)
-    if library.sysctlbyname(b"kern.bootsessionuuid", room, ctypes.byref(size), None, ctypes.c_size_t(0)) != 0:
+    if library.sysctlbyname(b"kern.bootsessionuuid", buffer, ctypes.byref(size), None, ctypes.c_size_t(0)) != 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-    return room.raw[: size.value].split(b"\0", 1)[0].decode("ascii", "replace")
+    return buffer.raw[: size.value].split(b"\0", 1)[0].decode("ascii", "replace")
 
 
 def start_of(pid: int) -> str | None:
@@ -80,18 +79,18 @@ def start_of(pid: int) -> str | None:
     import ctypes  # noqa: PLC0415  (as above)
 
     name = (ctypes.c_int * 4)(_CTL_KERN, _KERN_PROC, _KERN_PROC_PID, pid)
-    room = ctypes.create_string_buffer(_KINFO_BYTES)
+    buffer = ctypes.create_string_buffer(_KINFO_BYTES)
     size = ctypes.c_size_t(_KINFO_BYTES)
     library = ctypes.CDLL(None, use_errno=True)
-    if library.sysctl(name, 4, room, ctypes.byref(size), None, ctypes.c_size_t(0)) != 0:
+    if library.sysctl(name, 4, buffer, ctypes.byref(size), None, ctypes.c_size_t(0)) != 0:
         if ctypes.get_errno() == errno.ESRCH:
             return None
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-    return start_of_kinfo(room.raw[: size.value])
+    return start_of_kinfo(buffer.raw[: size.value])
 
 
 def start_of_kinfo(data: bytes) -> str | None:
-    """Return the start in a struct kinfo_proc, whose first field is a timeval; no bytes are no process."""
+    """Return the start time from a struct kinfo_proc, whose first field is a timeval; None if `data` is empty."""
     if not data:
         return None
     (seconds,) = struct.unpack_from("=q", data, 0)

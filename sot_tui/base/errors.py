@@ -1,8 +1,7 @@
-"""Exit codes and the one tree of exceptions, ordered by what the caller does next.
+"""Exit codes, and the exception hierarchy, organised by how the caller should react.
 
-An outcome that can happen on a good day (a held lock, a busy inbox, a refused filing) is a value of the module that
-knows it, never an exception; what stands here is for what the caller could not have expected. Each exception carries
-one sentence that can be shown as it is; screen, log and stderr print it and none of them rewords it.
+Expected outcomes (a held lock, a busy inbox, a refused filing) are return values. Exceptions are for unexpected
+failures. Each carries a one-sentence message that the dashboard, the log and stderr show unchanged.
 """
 
 from __future__ import annotations
@@ -11,52 +10,52 @@ from enum import IntEnum
 
 
 class Exit(IntEnum):
-    """The exit codes that all commands share."""
+    """The exit codes shared by all commands."""
 
     OK = 0
-    """Done, or nothing was to be done."""
+    """The command succeeded or had nothing to do."""
     FAILED = 1
-    """Nothing, or not all, of what was asked was done; a FAILED line says why."""
+    """The command failed completely or in part. A FAILED line gives the reason."""
     USAGE = 2
-    """The words of the command were not understood."""
+    """The command line is invalid."""
     REFUSED = 3
     """The identity slot belongs to another project (VRB-04)."""
     BUSY = 75
-    """A writer holds the inbox; try again (RDR-04)."""
+    """A writer has locked the inbox; try again (RDR-04)."""
 
 
 class SotError(Exception):
-    """Something the caller could not have expected; `sentence` can be shown as it is."""
+    """The base class of this program's errors. The message is ready to show to the user."""
 
-    def __init__(self, sentence: str) -> None:
-        super().__init__(sentence)
-        self.sentence = sentence
-        """One sentence for a person, without a trailing newline."""
+    def __init__(self, message: str) -> None:
+        super().__init__(message)
+        self.sentence = message
+        """One sentence for the user, without a trailing newline."""
 
 
 class Unreadable(SotError):
-    """A file could not be read: show it or try again, and never treat it as absent."""
+    """A file could not be read. Report the error or retry; never treat the file as missing."""
 
 
 class Refused(SotError):
-    """A rule forbids it: show the reason."""
+    """The operation is not allowed. Show the reason to the user."""
 
 
 class Misuse(SotError):
-    """The user's words, or a variable of the environment, make no sense: exit 2."""
+    """A command-line argument or environment variable is invalid. The exit code is 2."""
 
 
 class Unheard(SotError):
-    """stdout did not take what was to be shown: whoever was to read it has not."""
+    """Writing to stdout failed, so the reader has not seen the output."""
 
-    def __init__(self, sentence: str, *, quiet: bool = False) -> None:
-        super().__init__(sentence)
+    def __init__(self, message: str, *, quiet: bool = False) -> None:
+        super().__init__(message)
         self.quiet = quiet
-        """Whether the reader went away by itself, as `head` does, so that nobody needs to be told."""
+        """Whether the reader closed the pipe, as `head` does, so that no error needs to be reported."""
 
 
 def told_by(error: Exception) -> str:
-    """Return what an error tells: where it is the system's, its words, and of which file if it names one."""
+    """Return an error's message. For an OSError, use the system's description and the file name, if any."""
     if isinstance(error, OSError) and error.strerror:
         return f"{error.strerror} ({error.filename})" if error.filename else error.strerror
     return str(error)

@@ -26,14 +26,17 @@ class Damaged(OSError):
 
 
 class JsonFile(NamedTuple):
-    """A `parse` function gets the file's fields and may index and convert freely: its errors mean a damaged file."""
+    """A versioned JSON file, read through a `parse` function that gets the file's fields.
+
+    `parse` may index and convert freely: its lookup, type and value errors are reported as a damaged file.
+    """
 
     disk: Disk
     path: str
     max_bytes: int = 1 << 23
 
     def read(self, parse: Callable[[dict[str, Any]], T]) -> T:
-        """Raises OSError, which includes Damaged and `stored_format.Newer`."""
+        """Read and parse the file. Raises OSError, including DamagedFileError and NewerFormatError."""
         try:
             fields = jsonline.decode_object(self.disk.read_up_to(self.path, self.max_bytes))
             stored_format.check(fields)
@@ -43,18 +46,18 @@ class JsonFile(NamedTuple):
             raise Damaged(errno.EBADMSG, "it is damaged") from error
 
     def read_or(self, parse: Callable[[dict[str, Any]], T], fallback: T) -> T:
-        """For caches, and for data whose loss is harmless: any failure gives the fallback."""
+        """Read the file, or return `fallback` on any failure. For caches and data whose loss is harmless."""
         try:
             return self.read(parse)
         except OSError:
             return fallback
 
     def fields_or_empty(self) -> dict[str, Any]:
-        """Like `read_or`, without parsing."""
+        """Return the file's unparsed fields, or an empty dict on any failure."""
         return self.read_or(lambda fields: fields, {})
 
     def load(self, parse: Callable[[dict[str, Any]], T], missing: T) -> T:
-        """For the user's data: only an absent file gives `missing`. Raises Unreadable, which names the file."""
+        """Read user data. Returns `missing` only if the file does not exist; other failures raise UnreadableError."""
         try:
             return self.read(parse)
         except FileNotFoundError:
@@ -70,24 +73,24 @@ class JsonFile(NamedTuple):
         self.disk.replace(f"{self.path}.tmp.{os.getpid()}.{get_ident()}", self.path, data)
 
     def save(self, fields: Mapping[str, object]) -> None:
-        """Like `write`, but raises Unreadable, which names the file."""
+        """Like `write`, but raises UnreadableError with the file name in the message."""
         try:
             self.write(fields)
         except OSError as error:
             raise Unreadable(f"{self.path} could not be written: {error.strerror}") from error
 
     def refuse_if_newer(self) -> None:
-        """Raise `stored_format.Newer` if the file must not be replaced or removed."""
+        """Raise NewerFormatError if a newer version wrote the file, which then must not be replaced or removed."""
         try:
             self.read(dict)
         except stored_format.Newer:
             raise
         except OSError:
-            return  # the caller decides what becomes of a damaged file
+            return  # the caller decides how to handle a damaged file
 
     @contextmanager
     def locked(self, *, wait: bool = True) -> Iterator[None]:
-        """Keep other processes out between a read and a write; raises OSError."""
+        """Hold an exclusive cross-process lock during a read-modify-write. Raises OSError."""
         paths.make_folder(self.disk, os.path.dirname(self.path))
         lock = self.disk.open(f"{self.path}.lock", os.O_RDWR | os.O_CREAT)
         try:
@@ -97,8 +100,8 @@ class JsonFile(NamedTuple):
             self.disk.close(lock)
 
 
-def expect(kind: type[T], value: object) -> T:
+def expect(expected_type: type[T], value: object) -> T:
     """Check a value's type inside a `parse` function."""
-    if not isinstance(value, kind):
-        raise TypeError(kind)
+    if not isinstance(value, expected_type):
+        raise TypeError(expected_type)
     return value

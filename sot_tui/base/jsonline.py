@@ -1,10 +1,12 @@
-"""One JSON value from bytes, read strictly or as jq reads it.
+"""JSON encoding, and decoding that is either strict or as lenient as jq.
 
-Only strict JSON counts as mail (FRM-14), though jq accepts more: NaN, out-of-range numbers, over 127 levels of nesting,
-a leading byte-order mark, broken UTF-8. `decode` is the strict reader, the one that counts; `decode_like_jq` is the one
-that shows, so that no line the shell would show stays unseen. No JSON library refuses a duplicate key, and the standard
-one takes a byte-order mark, NaN and lone surrogates, so the strict reader is built here. It must never take bytes that
-a second reader could read otherwise, nor raise anything but `NotStrict`.
+Only strict JSON counts as mail (FRM-14). jq also accepts NaN, out-of-range numbers, over 127 levels of nesting, a
+leading byte-order mark and invalid UTF-8. `decode` is strict and authoritative. `decode_like_jq` is for display, so
+that no line that the shell scripts would show is hidden.
+
+The strict decoder is built here because no JSON library rejects duplicate keys, and the standard one accepts a
+byte-order mark, NaN and lone surrogates. It must never accept input that another parser could read differently, and
+must raise only `StrictJsonError`.
 """
 
 from __future__ import annotations
@@ -23,22 +25,23 @@ DEPTH_LIMIT = 127
 """The deepest nesting of arrays and objects allowed (FRM-14)."""
 
 SHOWN_DEPTH_LIMIT = 256
-"""The same of a line that is shown; jq reads so many, and a reader that counted on its stack would take another number
-each time."""
+"""The nesting limit for displayed lines, the same as jq's.
+
+Relying on Python's recursion limit would make it vary from call to call.
+"""
 
 _DIGITS_IN_RANGE = 308
-"""An integer of no more digits than this is below the largest double, so it needs no look."""
+"""An integer with at most this many digits fits in a double, so it needs no range check."""
 
 
 class NotStrict(Refused):
-    """The bytes are not one strict JSON value; the sentence says what is wrong with them."""
+    """The input is not exactly one strict JSON value. The message gives the reason."""
 
 
 def decode(data: bytes, *, unique_keys: bool = False) -> Any:
-    """Return the one value in `data`, a line without its newline; raise NotStrict for what is not strict JSON.
+    """Decode a line (without its newline) as strict JSON, or raise StrictJsonError.
 
-    With `unique_keys` an object that names a key twice is refused too; without, the last one wins, as in every reader
-    of an inbox.
+    With `unique_keys`, duplicate keys are rejected too. Otherwise the last one wins, as in every other inbox reader.
     """
     try:
         # Decoded to a str first, so that a byte-order mark or UTF-16 is an error.
@@ -57,7 +60,7 @@ def decode(data: bytes, *, unique_keys: bool = False) -> Any:
 
 
 def decode_object(data: bytes, *, unique_keys: bool = False) -> dict[str, Any]:
-    """Return the one object in `data` by the rules of `decode`; any other value is refused."""
+    """Like `decode`, but also raise StrictJsonError if the value is not an object."""
     value = decode(data, unique_keys=unique_keys)
     if not isinstance(value, dict):
         raise NotStrict("not an object")
@@ -65,10 +68,10 @@ def decode_object(data: bytes, *, unique_keys: bool = False) -> dict[str, Any]:
 
 
 def decode_like_jq(data: bytes) -> Any:
-    """Return the one value in `data` as leniently as jq reads it, or None where jq would read nothing.
+    """Decode JSON as leniently as jq does; None if jq would reject it.
 
-    Invalid UTF-8 becomes U+FFFD, a byte-order mark is passed over, NaN and numbers out of range are taken. A JSON null
-    is None too: neither is anything that could be shown. Nor is what is nested deeper than can be written again.
+    Invalid UTF-8 becomes U+FFFD, a byte-order mark is skipped, and NaN and out-of-range numbers are accepted. JSON null
+    and values nested too deeply to encode again also give None, since neither can be displayed.
     """
     text = data.decode("utf-8", "replace").removeprefix("\ufeff")
     try:
@@ -81,46 +84,46 @@ def decode_like_jq(data: bytes) -> Any:
 
 
 def is_deeper(value: object, limit: int) -> bool:
-    """Tell whether arrays and objects stand within one another more than `limit` times; it never recurses."""
+    """Return whether arrays and objects are nested more than `limit` levels deep. Does not use recursion."""
     level = [value]
     for _ in range(limit + 1):
-        below: list[object] = []
+        children: list[object] = []
         flat = True
         for item in level:
             if isinstance(item, dict):
-                below.extend(item.values())
+                children.extend(item.values())
                 flat = False
             elif isinstance(item, list):
-                below.extend(item)
+                children.extend(item)
                 flat = False
         if flat:
             return False
-        level = below
+        level = children
     return True
 
 
 def encode(value: object, indent: int | None = 2) -> str:
-    """Return a value as one strict JSON document for a person or a program, with a newline at its end.
+    """Encode a value as strict JSON, with a trailing newline.
 
-    What a terminal could act on is written as an escape, which a reader takes for the very same character. What stands
-    for no character (a byte that is no UTF-8, half of a surrogate pair) becomes U+FFFD: no strict reader takes it.
+    Characters that could control a terminal are escaped, which does not change the decoded value. Invalid UTF-8 bytes
+    and lone surrogates become U+FFFD, because strict parsers reject them.
     """
     text = json.dumps(value, ensure_ascii=False, allow_nan=False, indent=indent)
     if text.isascii() and "\x7f" not in text:
         return text + "\n"
-    from sot_tui.base.text import ACTING  # noqa: PLC0415  (0.3 MB that a row need not hold)
+    from sot_tui.base.text import ACTING  # noqa: PLC0415  (saves 0.3 MB in each row's process)
 
-    acting = (ACTING & map(ord, set(text))) - {0x0A}
-    return (text.translate({code: _escape(code) for code in acting}) if acting else text) + "\n"
+    unsafe = (ACTING & map(ord, set(text))) - {0x0A}
+    return (text.translate({code: _escape(code) for code in unsafe}) if unsafe else text) + "\n"
 
 
 def compact(value: object) -> str:
-    """Return a value as JSON on one line, without blanks."""
+    """Encode a value as single-line JSON without extra spaces."""
     return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
 
 
 def text_at(fields: Mapping[str, object], key: str) -> str:
-    """Return a field of an object if it is a text, else nothing."""
+    """Return `fields[key]` if it is a string, otherwise an empty string."""
     value = fields.get(key)
     return value if isinstance(value, str) else ""
 
@@ -137,10 +140,10 @@ _TOO_DEEP = f"nested deeper than {DEPTH_LIMIT}"
 
 
 def _once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    found = dict(pairs)
-    if len(found) != len(pairs):
+    result = dict(pairs)
+    if len(result) != len(pairs):
         raise NotStrict("a key stands twice in one object")
-    return found
+    return result
 
 
 def _refuse_constant(word: str) -> NoReturn:
@@ -156,7 +159,7 @@ def _finite(text: str) -> float:
 
 def _in_range(text: str) -> int:
     if len(text) > _DIGITS_IN_RANGE:
-        # Also keeps the text from int(), which refuses thousands of digits with an error of its own.
+        # This also protects int(), which raises its own error for thousands of digits.
         _finite(text)
     return int(text)
 
@@ -165,7 +168,7 @@ def _any_size(text: str) -> float:
     return int(text) if len(text) <= _DIGITS_IN_RANGE else float(text)
 
 
-# Made once: a decoder takes longer to make than a line to read.
+# Created once, because creating a decoder takes longer than decoding a line.
 _STRICT = json.JSONDecoder(parse_constant=_refuse_constant, parse_float=_finite, parse_int=_in_range)
 _STRICT_UNIQUE = json.JSONDecoder(
     object_pairs_hook=_once, parse_constant=_refuse_constant, parse_float=_finite, parse_int=_in_range
@@ -174,7 +177,7 @@ _LIKE_JQ = json.JSONDecoder(parse_int=_any_size)
 
 
 def _refuse_lone_surrogate(value: object) -> None:
-    # Bytes in UTF-8 hold no surrogate, so only an escape can have brought one; the encoder finds it at C speed.
+    # Valid UTF-8 has no surrogates, so one can only come from an escape. The encoder finds it at C speed.
     try:
         json.dumps(value, ensure_ascii=False).encode("utf-8")
     except UnicodeEncodeError as error:

@@ -1,8 +1,8 @@
-"""Keeps modules out of a process that its libraries import, and that it never uses or only rarely.
+"""Imports libraries without the dependencies that we rarely or never use.
 
-A row would hold them for its whole life, and the dashboard's first frame would wait for them. Only a process that is
-starting, with one thread, may call this. Afterwards every import works as always, and so do the libraries: what was
-left out is loaded by its first call (decisions 0054 and 0055).
+Those would occupy memory in every row's process and delay the dashboard's first frame. Call this only at startup, while
+the process has one thread. Afterwards imports and the libraries work normally: a skipped module is loaded on its first
+call (decisions 0054 and 0055).
 """
 
 from __future__ import annotations
@@ -20,53 +20,56 @@ if TYPE_CHECKING:
 
 
 def for_capsule() -> None:
-    """Import pyte and ptyprocess without the 2 MB that they pull in; ptyprocess has a `which` of its own."""
+    """Import pyte and ptyprocess without their 2 MB of dependencies. ptyprocess has a fallback for `which`."""
     _load(("pyte", "ptyprocess"), {"wcwidth": "wcwidth", "copy": "copy", "shutil": "copy"})
 
 
 def for_dashboard() -> None:
-    """Import asyncio without TLS, which it never speaks here, and Textual without its palette and its downloads."""
+    """Import asyncio without TLS, and Textual without its command palette and download support."""
     _load(("asyncio",), {"ssl": ""})
-    spared = {"uuid": "uuid4", "mimetypes": "guess_type", "platformdirs": "user_downloads_path", "rich.table": "Table"}
+    stubbed = {"uuid": "uuid4", "mimetypes": "guess_type", "platformdirs": "user_downloads_path", "rich.table": "Table"}
     palette = "CommandListItem CommandPalette DiscoveryHit Hit Hits Provider SimpleProvider"
-    _load(("textual.app",), {**spared, "difflib": "get_close_matches", "textual.command": palette})
+    _load(("textual.app",), {**stubbed, "difflib": "get_close_matches", "textual.command": palette})
 
 
 def _load(libraries: Iterable[str], used: Mapping[str, str]) -> None:
-    """Import libraries while some modules are stand-ins with the names that are used; one without any is not found."""
-    spared = {module: names.split() for module, names in used.items() if module not in sys.modules}
-    for module, names in spared.items():
-        stand_in = SimpleNamespace(**{name: _Later(module, name) for name in names}) if names else None
-        sys.modules[module] = stand_in  # type: ignore[assignment]  # an import takes whatever stands there
+    """Import `libraries` while the modules in `used` are replaced by lazy stubs.
+
+    `used` maps a module to the names that its stub needs. A module with no names fails to import.
+    """
+    stubbed = {module: names.split() for module, names in used.items() if module not in sys.modules}
+    for module, names in stubbed.items():
+        stub = SimpleNamespace(**{name: _Later(module, name) for name in names}) if names else None
+        sys.modules[module] = stub  # type: ignore[assignment]  # any object works as a module
     try:
         for library in libraries:
             import_module(library)
     finally:
-        for module in spared:
+        for module in stubbed:
             del sys.modules[module]
 
 
 class _Later:
-    """A function or a class that is imported when it is called."""
+    """A proxy for a function or class that imports the real one when called."""
 
     def __init__(self, module: str, name: str) -> None:
         self._module, self._name = module, name
 
-    def __call__(self, *placed: object, **named: object) -> object:
-        return getattr(import_module(self._module), self._name)(*placed, **named)
+    def __call__(self, *args: object, **kwargs: object) -> object:
+        return getattr(import_module(self._module), self._name)(*args, **kwargs)
 
     def __mro_entries__(self, _bases: object) -> tuple[()]:
-        return ()  # only Textual's palette of themes derives from one, and the dashboard has its own
+        return ()  # only Textual's theme palette subclasses a stub, and the dashboard has its own
 
 
-def asked_apart(question: Callable[[], bool]) -> bool:
-    """Return what a child process answers, whose imports end with it; where it gives no answer, ask here."""
+def asked_apart(predicate: Callable[[], bool]) -> bool:
+    """Evaluate `predicate` in a forked child to keep its imports out of this process. On failure, run it here."""
     with suppress(OSError):
         if not (child := os.fork()):
             try:
-                os._exit(question())
+                os._exit(predicate())
             finally:
                 os._exit(2)
         if (code := os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])) in {0, 1}:
             return bool(code)
-    return question()
+    return predicate()

@@ -1,9 +1,9 @@
-"""What the light modules use of `typing`, without importing it.
+"""Fast replacements for the parts of `typing` that startup-critical modules use.
 
-That import takes a third of a whole bare interpreter, and each named tuple it makes takes as long as ten of these; a
-verb is started by every hook of every session and pays for both. A type checker sees `typing` itself. At run time a
-record behaves as a named tuple: the same fields, order, equality, `_replace`, pattern and pickle. What the
-dashboard's first frame waits for uses it too.
+Importing `typing` adds a third to the interpreter's startup time, and its named tuples take ten times as long to define
+as these. Every hook of every session starts a verb and would pay for both, as would the dashboard's first frame. Type
+checkers see the real `typing`. At run time these classes behave like named tuples: same fields, order, equality,
+`_replace`, pattern matching and pickling.
 """
 
 from __future__ import annotations
@@ -11,22 +11,22 @@ from __future__ import annotations
 __all__ = ["TYPE_CHECKING", "NamedTuple", "NewType", "Protocol"]
 
 TYPE_CHECKING = False
-"""False when the program runs; every type checker takes a name like this one for true."""
+"""False at run time. Type checkers treat any constant with this name as true."""
 
 if TYPE_CHECKING:
     from typing import NamedTuple, NewType, Protocol
 else:
-    # What reads a field by its place, as `collections.namedtuple` has it too; it is faster than a property.
+    # The field descriptor that `collections.namedtuple` uses. It is faster than a property.
     try:
         from _collections import _tuplegetter as _field
     except ImportError:  # not CPython
         from operator import itemgetter
 
-        def _field(place: int, doc: str) -> property:
-            return property(itemgetter(place), doc=doc)
+        def _field(index: int, doc: str) -> property:
+            return property(itemgetter(index), doc=doc)
 
     class _RecordMaker(type):
-        """Makes a tuple with named fields of each class that names `NamedTuple` as its base."""
+        """The metaclass that turns each subclass of `NamedTuple` into a tuple with named fields."""
 
         def __new__(mcs, name, bases, namespace):
             if not bases:
@@ -45,36 +45,36 @@ else:
             return type(name, (tuple,), namespace)
 
     class NamedTuple(metaclass=_RecordMaker):
-        """Base of the records of this room."""
+        """A fast-to-define replacement for `typing.NamedTuple`."""
 
-    def _new(cls, /, *args, **named):
+    def _new(cls, /, *args, **kwargs):
         fields = cls._fields
-        if named or len(args) != len(fields):
-            args = _filled(cls, args, named)
+        if kwargs or len(args) != len(fields):
+            args = _filled(cls, args, kwargs)
         return tuple.__new__(cls, args)
 
-    def _filled(cls, args, named):
-        """Return the values of all fields, or say which one is missing, unknown or given twice."""
-        left = cls._fields[len(args) :]
-        if not named and 0 < len(left) <= len(cls._last):
-            return args + cls._last[-len(left) :]
-        values = {**cls._field_defaults, **named}
-        if len(args) <= len(cls._fields) and named.keys() <= set(left):
+    def _filled(cls, args, kwargs):
+        """Return the values of all fields. Raises TypeError if one is missing, unknown or given twice."""
+        remaining = cls._fields[len(args) :]
+        if not kwargs and 0 < len(remaining) <= len(cls._last):
+            return args + cls._last[-len(remaining) :]
+        values = {**cls._field_defaults, **kwargs}
+        if len(args) <= len(cls._fields) and kwargs.keys() <= set(remaining):
             try:
-                return (*args, *[values[field] for field in left])
+                return (*args, *[values[field] for field in remaining])
             except KeyError:
-                pass  # said below
-        missing = [field for field in left if field not in values]
-        unknown = [field for field in named if field not in left]
-        wrong = ", ".join(repr(field) for field in missing + unknown) or "too many values"
-        raise TypeError(f"{cls.__name__}() was given {len(args)} values by place; wrong or missing: {wrong}")
+                pass  # reported below
+        missing = [field for field in remaining if field not in values]
+        unknown = [field for field in kwargs if field not in remaining]
+        problems = ", ".join(repr(field) for field in missing + unknown) or "too many values"
+        raise TypeError(f"{cls.__name__}() was given {len(args)} values by place; wrong or missing: {problems}")
 
     def _make(cls, values):
         return cls(*values)
 
-    def _replace(self, /, **named):
+    def _replace(self, /, **kwargs):
         values, places = list(self), self._places
-        for field, value in named.items():
+        for field, value in kwargs.items():
             if field not in places:
                 raise ValueError(f"Got unexpected field names: {[field]!r}")
             values[places[field]] = value
@@ -84,8 +84,8 @@ else:
         return dict(zip(self._fields, self, strict=True))
 
     def _repr(self):
-        said = ", ".join(f"{field}={value!r}" for field, value in zip(self._fields, self, strict=True))
-        return f"{type(self).__name__}({said})"
+        arguments = ", ".join(f"{field}={value!r}" for field, value in zip(self._fields, self, strict=True))
+        return f"{type(self).__name__}({arguments})"
 
     def _newargs(self):
         return tuple(self)
@@ -100,8 +100,8 @@ else:
     }
 
     class Protocol:
-        """Says what a seam offers; nothing is checked at run time."""
+        """A run-time placeholder for `typing.Protocol`. It checks nothing."""
 
-    def NewType(name, of):  # noqa: N802, ARG001  (typing's own name and words)
-        """Return the type itself: the new one is for the checker alone."""
-        return of
+    def NewType(name, base):  # noqa: N802, ARG001  (matches typing.NewType)
+        """Return the base type. The new type exists only for the type checker."""
+        return base

@@ -1,11 +1,11 @@
-"""The kernel's table of file locks, /proc/locks, as values. Pure."""
+"""Parses /proc/locks, the kernel's table of file locks. Does no I/O."""
 
 from __future__ import annotations
 
 from sot_tui.base.light_typing import NamedTuple
 
 _FIELDS = 7
-"""After its number and the mark of a waiter: kind, mode, access, pid, file, and the two ends of what is locked."""
+"""The fields after the entry number and waiter mark: kind, mode, access, pid, file, range start and range end."""
 
 _WAITS = "->"
 
@@ -16,38 +16,38 @@ class Listed(NamedTuple):
     kind: str
     """`FLOCK` for flock(2); others are `POSIX`, `OFDLCK`, `LEASE`."""
     writes: bool
-    """Whether it keeps everybody else out."""
+    """Whether the lock is exclusive."""
     pid: int
-    """Who took it; -1 for a kind that belongs to no process."""
+    """The owner's pid, or -1 for a kind of lock that belongs to no process."""
     device: tuple[int, int]
-    """Major and minor number of the device the file lies on."""
+    """The major and minor number of the file's device."""
     inode: int
     waits: bool
-    """Whether it is not held but waited for."""
+    """Whether the process is still waiting for the lock."""
 
 
 def parse(text: bytes) -> tuple[Listed, ...]:
-    """Return the locks that /proc/locks lists, in its order; a line of another shape is left out."""
-    found = []
+    """Parse the contents of /proc/locks, skipping malformed lines."""
+    locks = []
     for line in text.decode("ascii", "replace").split("\n"):
         fields = line.split()[1:]
-        waits = fields[:1] == [_WAITS]
-        if waits:
+        waiting = fields[:1] == [_WAITS]
+        if waiting:
             fields = fields[1:]
         if len(fields) < _FIELDS:
             continue
         kind, _, access, pid, file = fields[:5]
-        place = _place(file)
-        if place is not None and access in {"READ", "WRITE"} and pid.removeprefix("-").isdecimal():
-            found.append(Listed(kind, access == "WRITE", int(pid), (place[0], place[1]), place[2], waits))
-    return tuple(found)
+        file_id = _place(file)
+        if file_id is not None and access in {"READ", "WRITE"} and pid.removeprefix("-").isdecimal():
+            locks.append(Listed(kind, access == "WRITE", int(pid), (file_id[0], file_id[1]), file_id[2], waiting))
+    return tuple(locks)
 
 
 def _place(file: str) -> tuple[int, int, int] | None:
-    """Return the device and inode of `fe:00:1234`; the device is hexadecimal, the inode is not."""
+    """Parse `fe:00:1234` into major, minor and inode. The device numbers are hexadecimal; the inode is decimal."""
     parts = file.split(":")
     if len(parts) != 3:
-        return None  # the kernel says `<none>:0` of a file that it cannot name
+        return None  # the kernel prints `<none>:0` for a file that it cannot identify
     try:
         return int(parts[0], 16), int(parts[1], 16), int(parts[2])
     except ValueError:

@@ -1,8 +1,8 @@
-"""The name that this machine had when an engine first ran on it (decision 0046).
+"""A stable name for this machine: its host name when an engine first ran on it (decision 0046).
 
-Rows, handles and self files carry the host name, and a laptop may get a new one from every network. So the first name
-is kept, together with the machine's id: a state root that is copied to another machine does not bring the name along.
-The format number of this file also stands for the state root as a whole.
+Rows, handles and self files contain the host name, but a laptop may get a new one on every network. So the first name
+is stored with the machine id, and is ignored if the state root is copied to another machine. This file's format number
+also versions the whole state root.
 """
 
 from __future__ import annotations
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
 
 
 def file(environ: Mapping[str, str]) -> str:
-    """Return where the name is kept."""
     return f"{paths.own_state(environ)}/machine.json"
 
 
@@ -32,16 +31,16 @@ def system_name(procs: Procs) -> str:
 
 
 def name(environ: Mapping[str, str], procs: Procs) -> str:
-    """Return the name that was kept for this machine, else its current one."""
-    now = system_name(procs)
-    kept = JsonFile(Disk(), file(environ), 4096).fields_or_empty()
-    was = jsonline.text_at(kept, "name")
-    usable = was not in {"", now} and was.isprintable() and "/" not in was
-    return was if usable and kept.get("id") == procs.machine_id() != UNREAD else now
+    """Return the stored name of this machine, or its current host name if none is stored."""
+    current = system_name(procs)
+    stored = JsonFile(Disk(), file(environ), 4096).fields_or_empty()
+    stored_name = jsonline.text_at(stored, "name")
+    usable = stored_name not in {"", current} and stored_name.isprintable() and "/" not in stored_name
+    return stored_name if usable and stored.get("id") == procs.machine_id() != UNREAD else current
 
 
 def keep(disk: Disk, environ: Mapping[str, str], procs: Procs) -> None:
-    """Keep the name in use; raises OSError."""
+    """Store the machine's name and id. Raises OSError."""
     stored, fields = JsonFile(disk, file(environ)), {"id": procs.machine_id(), "name": name(environ, procs)}
     with suppress(FileNotFoundError, Damaged):
         if stored.read(dict) == fields:

@@ -1,9 +1,9 @@
-"""Where our own files are: the folders that are no part of the comm home.
+"""The paths of our own files, outside the comm home.
 
-The config folder is `$XDG_CONFIG_HOME/sot`, else `~/.config/sot`; the state root is `$XDG_STATE_HOME/sot`, else
-`~/.local/state/sot`. Our own files go in `tui/` under the state root; the comm home gets only the files that the
-protocol defines. A variable that is no absolute path counts as unset (XDG Base Directory Specification). Only the
-functions whose names say so make a folder.
+The config folder is `$XDG_CONFIG_HOME/sot` or `~/.config/sot`. The state root is `$XDG_STATE_HOME/sot` or
+`~/.local/state/sot`. Our own files go in `tui/` under the state root; the comm home holds only the files that the
+protocol defines. A variable that is not an absolute path counts as unset (XDG Base Directory Specification). Only the
+`make_*` functions create folders.
 """
 
 from __future__ import annotations
@@ -20,56 +20,54 @@ if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
 
 SOCKET_PATH_BYTES = 100
-"""Bytes of a socket's path at most; the systems take 103 or more."""
+"""The maximum length of a socket path. All supported systems allow at least 103 bytes."""
 
 
 def config_folder(environ: Mapping[str, str]) -> str:
-    """Return the folder of the person's settings and of the topology file."""
+    """Return the folder that holds the user's settings and the topology file."""
     return _below(environ, "XDG_CONFIG_HOME", ".config")
 
 
 def settings_file(environ: Mapping[str, str]) -> str:
-    """Return the path of the person's settings."""
     return f"{config_folder(environ)}/tui.toml"
 
 
 def topic_file(environ: Mapping[str, str]) -> str:
-    """Return the path of the file with the address for pushes, which counts where no variable names one."""
+    """Return the path of the file with the push notification URL, used if no environment variable sets one."""
     return f"{config_folder(environ)}/ntfy-url"
 
 
 def topology_file(environ: Mapping[str, str]) -> str:
-    """Return the path of the file that lists the boxes: `$SOT_HOSTS`, else `hosts.toml` beside the settings."""
+    """Return the path of the list of machines: `$SOT_HOSTS`, or `hosts.toml` in the config folder."""
     return typed_values.path(environ.get("SOT_HOSTS", ""), environ) or f"{config_folder(environ)}/hosts.toml"
 
 
 def state_root(environ: Mapping[str, str]) -> str:
-    """Return the folder of what a daemon keeps on this box."""
+    """Return the folder in which the daemon stores its state on this machine."""
     return _below(environ, "XDG_STATE_HOME", ".local/state")
 
 
 def own_state(environ: Mapping[str, str]) -> str:
-    """Return the folder of what the dashboard keeps for the person: drafts, marks, what was not sent."""
+    """Return the folder for the dashboard's user data: drafts, marks and unsent messages."""
     return f"{state_root(environ)}/tui"
 
 
 def events_log(environ: Mapping[str, str]) -> str:
-    """Return the path of the log of what the engine did and decided."""
+    """Return the path of the log of the engine's actions and decisions."""
     return f"{own_state(environ)}/events.log"
 
 
 def set_aside_file(environ: Mapping[str, str]) -> str:
-    """Return the path of what the person set aside."""
     return f"{own_state(environ)}/aside.json"
 
 
 def wakes_file(environ: Mapping[str, str]) -> str:
-    """Return the path of why rows are not woken."""
+    """Return the path of the file that records why rows are not being woken."""
     return f"{own_state(environ)}/wakes.json"
 
 
 def daemon_lock(environ: Mapping[str, str]) -> str:
-    """Return the path of the lock that says that an engine runs on this box."""
+    """Return the path of the lock file that is held while an engine runs on this machine."""
     return f"{state_root(environ)}/daemon.lock"
 
 
@@ -79,29 +77,27 @@ def upgrade_marker(environ: Mapping[str, str]) -> str:
 
 
 def daemon_log(environ: Mapping[str, str]) -> str:
-    """Return the path of the log of a daemon without a window."""
+    """Return the path of the background daemon's log."""
     return f"{state_root(environ)}/sotd.log"
 
 
 def make_state_root(disk: Disk, environ: Mapping[str, str]) -> None:
-    """Make the state root, 0700, with what is missing above it; raises the OSError of the step that failed."""
     make_folder(disk, state_root(environ))
 
 
 def make_own_state(disk: Disk, environ: Mapping[str, str]) -> None:
-    """Make the folder of what the dashboard keeps, 0700, as `make_state_root` does."""
     make_folder(disk, own_state(environ))
 
 
 def make_folder(disk: Disk, path: str) -> None:
-    """Make a folder, 0700, with what is missing above it; raises the OSError of the step that failed."""
+    """Create a folder and any missing parents with mode 0700. Raises OSError."""
     try:
         disk.mkdir(path)
     except FileExistsError:
         return
     except FileNotFoundError:
         make_folder(disk, os.path.dirname(path))
-        # Once: where what stands above is a link to a disk that is not there, it can never be made.
+        # Retry only once: if a parent is a symlink to an unmounted disk, this can never succeed.
         with suppress(FileExistsError):
             disk.mkdir(path)
 
@@ -112,22 +108,21 @@ def row_files(environ: Mapping[str, str], host: str) -> str:
 
 
 def row_folder(environ: Mapping[str, str], row_id: str) -> str:
-    """Return the folder of one row's runs."""
+    """Return the folder that holds a row's runs."""
     return f"{state_root(environ)}/workspaces/{row_id}"
 
 
-def lane_socket(row: str) -> str:
-    """Return the path of the socket that a row's capsule listens on."""
-    return _socket_in(row, "lane", row)
+def lane_socket(folder: str) -> str:
+    return _socket_in(folder, "lane", folder)
 
 
 def door_socket(folder: str) -> str:
-    """Return the path of a door: the engine's in its own state, that of an agent's server in a row's folder."""
+    """Return the answer socket in `folder`: the engine's state folder, or a row's folder for an agent's server."""
     return _socket_in(folder, "door", f"{folder}/door")
 
 
 def _socket_in(folder: str, name: str, key: str) -> str:
-    """Return a path in a folder; one that no socket can have (107 bytes on Linux) is replaced by one made of `key`."""
+    """Return `folder/name.sock`. If that is too long (107 bytes on Linux), return a short path hashed from `key`."""
     path = f"{folder}/{name}.sock"
     if len(os.fsencode(path)) <= SOCKET_PATH_BYTES:
         return path
@@ -137,17 +132,17 @@ def _socket_in(folder: str, name: str, key: str) -> str:
 
 
 def short_lanes() -> str:
-    """Return the folder of the lanes whose rows lie too deep; one that is not private must not be used."""
-    return f"/tmp/sot-{os.geteuid()}/lanes"  # noqa: S108  (as short as the control socket's own, and checked as that is)
+    """Return the folder for sockets whose usual path is too long. It must not be used unless it is private."""
+    return f"/tmp/sot-{os.geteuid()}/lanes"  # noqa: S108  (short, and checked like the control socket's folder)
 
 
 def home_folder(environ: Mapping[str, str]) -> str:
-    """Return the person's home folder: `$HOME`, else what the system's list of accounts says."""
+    """Return `$HOME`, or the user's home folder from the password database."""
     return environ.get("HOME") or _listed_home()
 
 
 def _listed_home() -> str:
-    import pwd  # noqa: PLC0415  (hardly a process has no $HOME)
+    import pwd  # noqa: PLC0415  ($HOME is nearly always set)
 
     try:
         return pwd.getpwuid(os.getuid()).pw_dir
@@ -155,7 +150,7 @@ def _listed_home() -> str:
         return "/"
 
 
-def _below(environ: Mapping[str, str], name: str, otherwise: str) -> str:
-    said = environ.get(name, "")
-    base = said.rstrip("/") or "/" if said.startswith("/") else f"{home_folder(environ).rstrip('/')}/{otherwise}"
+def _below(environ: Mapping[str, str], name: str, default: str) -> str:
+    value = environ.get(name, "")
+    base = value.rstrip("/") or "/" if value.startswith("/") else f"{home_folder(environ).rstrip('/')}/{default}"
     return f"{base.rstrip('/')}/sot"

@@ -1,8 +1,7 @@
-"""Who is at the other end of a socket, as the kernel has it.
+"""Identifies the user and process at the other end of a socket.
 
-A peer of another OS account is dropped before a byte is read, and a client sends nothing to a listener of another
-account. The kernel keeps the account from the moment of the connect or the listen, so nothing that the peer says or
-does later changes the answer.
+Servers drop a peer that belongs to another OS account before reading from it, and clients send nothing to such a
+listener. The kernel records the account at connect or listen time, so the peer cannot change it later.
 """
 
 from __future__ import annotations
@@ -23,14 +22,13 @@ _MACOS_PEER_PID = (0, 2)
 
 
 class Connection(Protocol):
-    """A socket, whatever wraps it."""
+    """Any socket or socket wrapper that has `getsockopt`."""
 
-    def getsockopt(self, level: int, option: int, length: int, /) -> bytes:
-        """Return what the kernel knows of the socket."""
+    def getsockopt(self, level: int, option: int, length: int, /) -> bytes: ...
 
 
 def account_of(connection: Connection) -> int:
-    """Return the user id at the other end; raises the OSError of a socket that is gone."""
+    """Return the peer's user id. Raises OSError if the socket is closed."""
     if sys.platform == "darwin":
         return int(struct.unpack_from("II", connection.getsockopt(*_MACOS_PEER, 128))[1])
     import _socket  # noqa: PLC0415  (loaded already: there is a socket)
@@ -40,10 +38,7 @@ def account_of(connection: Connection) -> int:
 
 
 def process_of(connection: Connection) -> int:
-    """Return the process that connected; raises the OSError of a socket that is gone.
-
-    0 is one of another pid namespace, which this one does not show.
-    """
+    """Return the peer's pid, or 0 if it is in another pid namespace. Raises OSError if the socket is closed."""
     if sys.platform == "darwin":
         return int(struct.unpack_from("i", connection.getsockopt(*_MACOS_PEER_PID, 4))[0])
     import _socket  # noqa: PLC0415  (as above)
@@ -53,23 +48,26 @@ def process_of(connection: Connection) -> int:
 
 
 def is_own(connection: Connection) -> bool:
-    """Tell whether the other end is of this process's own account."""
+    """Return whether the peer runs as the same OS user as this process."""
     return account_of(connection) == os.geteuid()
 
 
 def require_own(connection: Connection) -> None:
-    """Raise OSError unless the other end is of this account; it is called before the first byte."""
+    """Raise OSError unless the peer runs as the same OS user. Call this before sending or reading anything."""
     if not is_own(connection):
         raise PermissionError(errno.EACCES, FOREIGN)
 
 
 def is_foreign_on_loopback(caller: tuple[str, int], listener: tuple[str, int]) -> bool:
-    """Tell whether Linux lists the calling end of a TCP connection as another account's; root relays for anybody."""
+    """Return whether a loopback TCP client belongs to another user, according to Linux's socket table.
+
+    Root does not count as another user, because it may be forwarding the connection for anyone.
+    """
     ends = [
         f"{int.from_bytes(bytes(map(int, host.split('.'))), sys.byteorder):08X}:{port:04X}"
         for host, port in (caller, listener)
     ]
-    for table in ("tcp", "tcp6"):  # an IPv6 socket can call too; its addresses then end in the IPv4 ones
+    for table in ("tcp", "tcp6"):  # the client may use an IPv6 socket, whose addresses end in the IPv4 ones
         with suppress(FileNotFoundError), open(f"/proc/net/{table}", encoding="ascii") as file:
             for fields in map(str.split, file):
                 if all(map(str.endswith, fields[1:3], ends)) and int(fields[7]) not in {0, os.geteuid()}:

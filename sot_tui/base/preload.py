@@ -23,7 +23,7 @@ def load(root: str) -> None:
 
 
 def steps(root: str) -> Iterator[None]:
-    """Like `load`, but yield after each import, so that an event loop can run in between."""
+    """Like `import_reachable`, but yield after each import, so that an event loop can run in between."""
     __import__(root)
     pending, seen = [root], {root}
     while pending:
@@ -32,7 +32,9 @@ def steps(root: str) -> Iterator[None]:
         for module, listed in _IMPORT.findall(source):
             names, loaded = re.findall(r"\w+", listed), len(sys.modules)
             __import__(module, fromlist=names)
-            new = {one for one in (module, *(f"{module}.{name}" for name in names)) if one in sys.modules} - seen
+            new = {
+                candidate for candidate in (module, *(f"{module}.{name}" for name in names)) if candidate in sys.modules
+            } - seen
             seen |= new
             pending += sorted(new)
             if len(sys.modules) > loaded:

@@ -1,9 +1,9 @@
-"""Who this process is, and whether another one is proved dead.
+"""Identifies this process as a lock holder, and decides whether another holder is provably dead.
 
 A holder's record is `name:machine:boot:pidns:pid:start` (LCK-01). An unreadable field is written `-` and matches
 nothing (LCK-04). Only the machine a holder ran on can prove it dead: within one boot and pid namespace, the pid has
 vanished or has a new start time (PRF-01); or machine id and host name match but the boot differs (PRF-02). Elapsed time
-is no evidence, so a holder that is frozen or cannot be judged from here counts as alive (PRF-07).
+is not evidence, so a holder that is frozen or cannot be checked from here counts as alive (PRF-07).
 """
 
 from __future__ import annotations
@@ -22,168 +22,154 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 UNREAD = "-"
-"""A field that could not be read; it equals nothing, itself included."""
+"""Marks a field that could not be read. It matches nothing, not even itself."""
 
 _FIELD = r"[^:/\s\x00-\x1f\x7f]+"
 _RECORD = re.compile(rf"({_FIELD}):({_FIELD}):({_FIELD}):({_FIELD}):((?!0+:)[0-9]{{1,19}}):({_FIELD})\n")
 _UNFIT = re.compile(r"[:/\s\x00-\x1f\x7f]")
 _PLACEHOLDER_ID = "uninitialized"
-"""What stands in /etc/machine-id before a first boot is over, on every such machine (machine-id(5))."""
+"""The contents of /etc/machine-id on any machine whose first boot has not finished (machine-id(5))."""
 
 
 class Procs(Protocol):
-    """What the product asks of the machine about processes; a test passes a table."""
+    """Provides information about the machine and its processes. Tests pass a fake."""
 
-    def host_name(self) -> str:
-        """Return the machine's host name as the kernel has it."""
+    def host_name(self) -> str: ...
 
     def machine_id(self) -> str:
         """Return the machine's id (Linux /etc/machine-id, macOS the host UUID), or `-`."""
 
     def boot_id(self) -> str:
-        """Return the id of the running boot, or `-`."""
+        """Return the id of the current boot, or `-`."""
 
     def pid_namespace(self) -> str:
         """Return the pid namespace's inode number (macOS: `darwin`), or `-`."""
 
-    def pid(self) -> int:
-        """Return this process's id."""
+    def pid(self) -> int: ...
 
     def start_of(self, pid: int) -> str | None:
-        """Return a process's start (Linux: the tick of field 22), `-` when it cannot be read, None when it is gone."""
+        """Return a process's start time (Linux: stat field 22), `-` if unreadable, or None if the process is gone."""
 
     def serial(self) -> int:
-        """Return a number that this process has not given before, for names of temp files."""
+        """Return a number that is unique within this process, for temp file names."""
 
     def listing(self) -> str | None:
-        """Return what `ps` prints of every process where there is no /proc (macOS), None where /proc says it."""
+        """Return the output of `ps` for all processes on macOS (empty if it fails); None on other systems."""
 
 
 class SystemProcs:
-    """The machine itself. What cannot change while a process lives is read once in it."""
+    """Process information from the real system. Values that cannot change are cached per process."""
 
     _serial = count(1)
     _read: tuple[int, dict[str, str]] = (0, {})
 
     def host_name(self) -> str:
-        """Return the machine's host name as the kernel has it."""
         return os.uname().nodename
 
     def machine_id(self) -> str:
-        """Return the machine's id, or `-`."""
         return self._once("machine", _machine_id)
 
     def boot_id(self) -> str:
-        """Return the id of the running boot, or `-`."""
         return self._once("boot", _boot_id)
 
     def pid_namespace(self) -> str:
-        """Return the pid namespace's inode number, or `-`."""
         return self._once("namespace", _pid_namespace)
 
     def pid(self) -> int:
-        """Return this process's id."""
         return os.getpid()
 
     def start_of(self, pid: int) -> str | None:
-        """Return a process's start, `-` when it cannot be read, None when it is gone."""
         if pid == os.getpid():
             return self._once("start", lambda: _start_of(pid) or UNREAD)
         return _start_of(pid)
 
     def serial(self) -> int:
-        """Return a number that this process has not given before."""
         return next(SystemProcs._serial)
 
     def listing(self) -> str | None:
-        """Return what macOS `ps` prints of every process, nothing when it fails; None on any other system."""
         return _printed_by_ps() if sys.platform == "darwin" else None
 
-    def _once(self, fact: str, read: Callable[[], str]) -> str:
-        pid, facts = SystemProcs._read
-        if pid != os.getpid():  # a fork has a pid and a start of its own
-            facts = {}
-            SystemProcs._read = (os.getpid(), facts)
-        if fact not in facts:
-            facts[fact] = read()
-        return facts[fact]
+    def _once(self, key: str, read: Callable[[], str]) -> str:
+        pid, cache = SystemProcs._read
+        if pid != os.getpid():  # a forked child has its own pid and start time
+            cache = {}
+            SystemProcs._read = (os.getpid(), cache)
+        if key not in cache:
+            cache[key] = read()
+        return cache[key]
 
 
 class Record(NamedTuple):
-    """A holder as its lock, or the creator of a marker as the marker, names it."""
+    """Identifies the process that holds a lock or created a marker file."""
 
     name: str
-    """The host name: the kernel's, up to the first dot, in lower case."""
+    """The kernel's host name up to the first dot, in lower case."""
     machine: str
-    """The machine's id."""
     boot: str
-    """The id of the boot."""
     namespace: str
-    """The pid namespace."""
     pid: str
-    """The process id, as digits."""
     start: str
-    """The process's start."""
+    """The process's start time."""
 
     @property
     def line(self) -> str:
-        """The record as a lock or marker holds it, with its newline."""
+        """The record as stored in a lock or marker file, with a trailing newline."""
         return ":".join(self) + "\n"
 
     @property
     def id(self) -> str:
-        """The record in a file name, with dots for colons (LCK-06)."""
+        """The record as used in file names, with dots instead of colons (LCK-06)."""
         return ".".join(self)
 
     @property
     def proves(self) -> bool:
-        """Whether every proof field is there, so that the record can be known for a process's own."""
+        """Whether machine, boot, namespace and start time are all known, so that the record identifies one process."""
         return UNREAD not in {self.machine, self.boot, self.namespace, self.start}
 
     @property
     def proves_nothing(self) -> bool:
-        """Whether no proof field is there, so that no box can prove its process dead."""
+        """Whether machine, boot, namespace and start time are all unknown, so that no machine can prove it dead."""
         return {self.machine, self.boot, self.namespace, self.start} == {UNREAD}
 
 
 class Proof(Enum):
-    """What a box can say about another process; only the first three are a death."""
+    """The result of checking whether a process is alive. Only the first three members prove that it is dead."""
 
     GONE = "gone"
-    """Dead: its pid is gone from its own boot and pid namespace."""
+    """Dead: the pid no longer exists in the same boot and pid namespace."""
     REUSED = "reused"
-    """Dead: its pid has another start, so it belongs to another process now."""
+    """Dead: the pid has a different start time, so another process has reused it."""
     REBOOTED = "rebooted"
-    """Dead: its machine has started anew since."""
+    """Dead: the machine has rebooted."""
     RUNNING = "running"
-    """Alive, as far as anything shows: its pid runs here."""
+    """Presumed alive: the pid is running on this machine."""
     NAMESPACE = "namespace"
-    """Not provable from here: it is in another pid namespace of this machine."""
+    """Unknown: the process is in another pid namespace on this machine."""
     ELSEWHERE = "elsewhere"
-    """Not provable from here: it is on another machine, or this box cannot say that it is not."""
+    """Unknown: the process is, or may be, on another machine."""
     UNABLE = "unable"
-    """Not provable from here: this box proves no deaths on this comm home."""
+    """Unknown: this machine cannot prove any process dead in this comm home."""
     NO_FIELDS = "no fields"
-    """Not provable anywhere: its record has no proof fields."""
+    """Unknown on every machine: the record has no proof fields."""
 
 
 class Verdict(NamedTuple):
-    """A judgement with its reason, once for the FAILED line and once for the dialog."""
+    """Whether a lock holder is alive, with explanations for the FAILED line and for the locks screen."""
 
     proof: Proof
     why: str
     """The `<why>` of the FAILED line (FLD-01)."""
     words: str
-    """The verdict in plain words, for the locks screen."""
+    """The explanation shown on the locks screen."""
 
     @property
     def dead(self) -> bool:
-        """Whether the death is proved."""
+        """Whether the process is proved to be dead."""
         return self.proof in {Proof.GONE, Proof.REUSED, Proof.REBOOTED}
 
 
 def own_record(procs: Procs, *, fresh_reads: bool) -> Record:
-    """Return this process's record; without fresh reads on the comm home it has no proof fields (LCK-05)."""
+    """Return this process's record. Its proof fields are `-` if comm home reads may be stale (LCK-05)."""
     name, pid = procs.host_name(), procs.pid()
     if not fresh_reads:
         return _record(name, UNREAD, UNREAD, UNREAD, pid, UNREAD)
@@ -197,25 +183,25 @@ def _record(name: str, machine: str, boot: str, namespace: str, pid: int, start:
 
 
 def parse_record(data: bytes) -> Record | None:
-    """Return the record that a lock's or marker's bytes are, or None.
+    """Parse the contents of a lock or marker file; None if they are not a valid record.
 
-    It is one whole line: without its newline it could be the first part of another record, whose start then would
-    seem to have changed. A field with a slash would lead out of the comm home in a marker's name. No process has the
-    pid 0: asked about it, the kernel answers for this process's own group.
+    The newline is required, because a truncated record would seem to have a different start time. Slashes are rejected,
+    because in a marker's name they could lead outside the comm home. Pid 0 is rejected, because the kernel takes it to
+    mean the caller's process group.
     """
-    found = _RECORD.fullmatch(data.decode("utf-8", "replace"))
-    return Record(*found.groups()) if found and "\ufffd" not in found[0] else None
+    match = _RECORD.fullmatch(data.decode("utf-8", "replace"))
+    return Record(*match.groups()) if match and "\ufffd" not in match[0] else None
 
 
 def is_own(record: Record, me: Record) -> bool:
-    """Tell whether a record is this process's: all fields equal, and none of them `-`, which equals nothing."""
+    """Return whether `record` identifies this process: all fields match, and no proof field is unreadable."""
     return record == me and me.proves
 
 
-def judge(record: Record, me: Record, start_now: Callable[[int], str | None]) -> Verdict:
-    """Judge the process a record names, from the process `me`.
+def judge(record: Record, me: Record, get_start_time: Callable[[int], str | None]) -> Verdict:
+    """Decide whether the process in `record` is provably dead, as seen from the process `me`.
 
-    `start_now` is asked only for a pid of the very boot and pid namespace that `me` is in.
+    `get_start_time` is called only for a pid in the same boot and pid namespace as `me`.
     """
     machines_differ = UNREAD not in {record.machine, me.machine} and record.machine != me.machine
     if not machines_differ and _equal(record.boot, me.boot):
@@ -225,7 +211,7 @@ def judge(record: Record, me: Record, start_now: Callable[[int], str | None]) ->
                 "it is in another pid namespace",
                 "cannot be proved from here: another pid namespace of this machine",
             )
-        return _judge_pid(record, start_now(int(record.pid)))
+        return _judge_pid(record, get_start_time(int(record.pid)))
     if record.proves_nothing:
         return Verdict(
             Proof.NO_FIELDS, "it is on another machine", "cannot be proved anywhere: the record has no proof fields"
@@ -241,14 +227,14 @@ def judge(record: Record, me: Record, start_now: Callable[[int], str | None]) ->
     return Verdict(Proof.ELSEWHERE, "it is on another machine", "cannot be proved from here: another machine")
 
 
-def _judge_pid(record: Record, start_now: str | None) -> Verdict:
-    if start_now is None:
+def _judge_pid(record: Record, current_start: str | None) -> Verdict:
+    if current_start is None:
         return Verdict(Proof.GONE, f"pid {record.pid} is gone", f"dead: same boot, pid {record.pid} is gone")
-    if UNREAD in {start_now, record.start}:
+    if UNREAD in {current_start, record.start}:
         return Verdict(
             Proof.RUNNING, "it is running", f"cannot be proved: pid {record.pid} runs, and a start could not be read"
         )
-    if start_now != record.start:
+    if current_start != record.start:
         return Verdict(
             Proof.REUSED,
             f"pid {record.pid} is another process now",
@@ -257,20 +243,20 @@ def _judge_pid(record: Record, start_now: str | None) -> Verdict:
     return Verdict(Proof.RUNNING, "it is running", f"alive: pid {record.pid} runs on this machine")
 
 
-def _equal(one: str, other: str) -> bool:
-    return one == other != UNREAD
+def _equal(first: str, second: str) -> bool:
+    return first == second != UNREAD
 
 
 def _fit(field: str) -> str:
-    """Return a field as a record can hold it; one with a separator in it, or none, counts as unread."""
+    """Return `field`, or the unreadable mark `-` if it is empty or contains a separator."""
     return field if field and not _UNFIT.search(field) else UNREAD
 
 
 def _machine_id(path: str = "/etc/machine-id") -> str:
     if sys.platform == "darwin":
         return _of_macos("host_uuid")
-    said = _first_line(path) if sys.platform == "linux" else UNREAD
-    return said if said != _PLACEHOLDER_ID else UNREAD
+    value = _first_line(path) if sys.platform == "linux" else UNREAD
+    return value if value != _PLACEHOLDER_ID else UNREAD
 
 
 def _boot_id() -> str:
@@ -290,7 +276,7 @@ def _pid_namespace() -> str:
 
 def _start_of(pid: int, proc: str = "/proc") -> str | None:
     if sys.platform == "darwin":
-        from sot_tui.base import darwin  # noqa: PLC0415  (brings ctypes, which no other system needs)
+        from sot_tui.base import darwin  # noqa: PLC0415  (only macOS needs it and ctypes)
 
         try:
             start = darwin.start_of(pid)
@@ -303,7 +289,7 @@ def _start_of(pid: int, proc: str = "/proc") -> str | None:
         with open(f"{proc}/{pid}/stat", "rb") as file:
             status = file.read()
     except (FileNotFoundError, ProcessLookupError):
-        # /proc can hide other people's processes (hidepid); the kernel itself says who is there.
+        # /proc can hide other users' processes (hidepid), so check with a signal.
         return None if _is_gone(pid) else UNREAD
     except OSError:
         return UNREAD
@@ -314,7 +300,7 @@ def _start_of(pid: int, proc: str = "/proc") -> str | None:
 
 
 def _is_gone(pid: int) -> bool:
-    """Tell whether there is no process `pid` in this process's own pid namespace; signal 0 is never delivered."""
+    """Return whether `pid` does not exist in this pid namespace. Signal 0 only checks, and is never delivered."""
     try:
         os.kill(pid, 0)
     except ProcessLookupError:
@@ -325,7 +311,7 @@ def _is_gone(pid: int) -> bool:
 
 
 def _proc_is_ours(proc: str) -> bool:
-    """Tell whether /proc shows this process's pid namespace; in a new one it may still show the pids of the old."""
+    """Return whether /proc belongs to this process's pid namespace. A new namespace may inherit the old /proc."""
     try:
         return os.readlink(f"{proc}/self") == str(os.getpid())
     except OSError:
@@ -333,9 +319,9 @@ def _proc_is_ours(proc: str) -> bool:
 
 
 def _has_own_boot_clock(proc: str) -> bool:
-    """Tell whether this process is in a time namespace that counts from another boot (time_namespaces(7)).
+    """Return whether this process is in a time namespace with a boot time offset (time_namespaces(7)).
 
-    Every start is read off by as much there, so one that others wrote down would seem to have changed.
+    The offset shifts all start times, so those recorded by other processes would seem to have changed.
     """
     try:
         with open(f"{proc}/self/timens_offsets", "rb") as file:
@@ -346,18 +332,18 @@ def _has_own_boot_clock(proc: str) -> bool:
         return True
 
 
-def _of_macos(fact: str) -> str:
+def _of_macos(function_name: str) -> str:
     from sot_tui.base import darwin  # noqa: PLC0415  (as above)
 
     try:
-        return str(getattr(darwin, fact)())
+        return str(getattr(darwin, function_name)())
     except OSError:
         return UNREAD
 
 
 def _first_line(path: str) -> str:
     try:
-        with open(path, "rb") as file:  # as text it would load another codec, at each start of a verb
+        with open(path, "rb") as file:  # text mode would load another codec each time a verb starts
             return file.readline().decode("ascii", "replace").strip() or UNREAD
     except OSError:
         return UNREAD

@@ -1,4 +1,4 @@
-"""What /proc says of other processes. Where there is none, or a process is gone, every answer is empty."""
+"""Reads information about other processes from /proc. Results are empty if /proc or the process is missing."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Sequence
 
 ADOPTER = "sot-row:"
-"""With its agent's pid, the kernel's name for a capsule that adopts orphans: each other child of it is one."""
+"""The process name prefix of a capsule that adopts orphans. Its agent's pid follows; other children are adopted."""
 ROW_VARIABLE = "SOT_WORKSPACE_ID"
 
 _MOST_ANCESTORS = 64
@@ -18,7 +18,6 @@ _MOST_BYTES = 1 << 20
 
 
 def all_pids() -> list[int]:
-    """Return every process there is."""
     try:
         return [int(name) for name in os.listdir("/proc") if name.isdecimal()]
     except OSError:
@@ -26,12 +25,11 @@ def all_pids() -> list[int]:
 
 
 def words_of(pid: int) -> list[str]:
-    """Return a process's command line."""
-    return [word for word in _read(pid, "cmdline").split("\0") if word]
+    return [arg for arg in _read(pid, "cmdline").split("\0") if arg]
 
 
 def variables_of(pid: int, names: Collection[str]) -> dict[str, str]:
-    """Return some variables of a process, and never the others: they hold its secrets."""
+    """Return only the named environment variables of a process, because the others may hold secrets."""
     return {name: value for name, value in environment_of(pid, "replace").items() if name in names}
 
 
@@ -42,12 +40,11 @@ def environment_of(pid: int, errors: str = "surrogateescape") -> dict[str, str]:
 
 
 def folder_of(pid: int) -> str:
-    """Return the folder that a process works in."""
     return _target(pid, "cwd")
 
 
 def terminal_of(pid: int) -> str:
-    """Return the terminal that a process reads from, like `pts/3`."""
+    """Return the terminal on a process's stdin, such as `pts/3`."""
     path = _target(pid, "fd/0")
     return path.removeprefix("/dev/") if path.startswith(("/dev/pts/", "/dev/tty")) else ""
 
@@ -60,53 +57,57 @@ def controlling_terminal(pid: int) -> str:
 
 
 def above(pid: int) -> Iterator[int]:
-    """Yield a process's ancestors, the nearest first; a capsule that has only adopted it is none."""
+    """Yield a process's ancestors, nearest first. Stops at a capsule that only adopted it as an orphan."""
     parent = _status(pid)[1]
     for _ in range(_MOST_ANCESTORS):
         if not parent:
             return
-        name, following = _status(parent)
+        name, grandparent = _status(parent)
         if has_adopted(name, pid):
             return
         yield parent
-        pid, parent = parent, following
+        pid, parent = parent, grandparent
 
 
 def has_adopted(name: str, child: int) -> bool:
-    """Tell whether a parent of this name is a capsule, and `child` is not its agent."""
+    """Return whether the parent called `name` is a capsule that adopted `child`, rather than starting it."""
     return name.startswith(ADOPTER) and name != f"{ADOPTER}{child}"
 
 
 def row_of(pid: int) -> str | None:
-    """Return the row that a process came from, even if it let go of its parent; None when that cannot be read."""
-    named = variables_of(pid, [ROW_VARIABLE]).get(ROW_VARIABLE, "")
+    """Return the id of the row in which a process started, even if it has since detached; None if unknown."""
+    env_row_id = variables_of(pid, [ROW_VARIABLE]).get(ROW_VARIABLE, "")
     for _ in range(_MOST_ANCESTORS + 1):
-        words, parent = words_of(pid), _status(pid)[1]
-        if words and os.path.basename(words[0]) == "sot-capsule":
-            return next((os.path.basename(word) for word in words[1:] if word.startswith("/")), None)
+        argv, parent = words_of(pid), _status(pid)[1]
+        if argv and os.path.basename(argv[0]) == "sot-capsule":
+            return next((os.path.basename(arg) for arg in argv[1:] if arg.startswith("/")), None)
         if parent is None:
             break
         if not parent:
-            return named
+            return env_row_id
         pid = parent
-    return named or None
+    return env_row_id or None
 
 
 def is_stopped(pid: int) -> bool:
-    """Tell whether a process is known to be stopped by a signal, such as SIGSTOP."""
+    """Return whether a process is known to be stopped by a signal, such as SIGSTOP."""
     return _read(pid, "stat").rpartition(")")[2].split()[:1] == ["T"]
 
 
 def crowding(holders: Sequence[int], newcomer: int) -> int | None:
-    """Return which place of a full socket goes to a newcomer: the last of a process with over an eighth of them."""
-    most = max(set(holders), key=holders.count)
-    if holders.count(most) <= max(len(holders) // 8, holders.count(newcomer) + 1):
+    """Choose a connection to evict from a full server, given each connection's pid; None to evict none.
+
+    Returns the index of the last connection of the busiest process, if that process holds over an eighth of them and at
+    least two more than the newcomer.
+    """
+    busiest = max(set(holders), key=holders.count)
+    if holders.count(busiest) <= max(len(holders) // 8, holders.count(newcomer) + 1):
         return None
-    return max(place for place, pid in enumerate(holders) if pid == most)
+    return max(index for index, pid in enumerate(holders) if pid == busiest)
 
 
 def _status(pid: int) -> tuple[str, int | None]:
-    """Return the kernel's name for a process, and its parent."""
+    """Return a process's name and its parent's pid."""
     head, _, rest = _read(pid, "stat").rpartition(")")
     fields = rest.split()
     return head.partition("(")[2], int(fields[1]) if len(fields) > 1 else None

@@ -1,7 +1,7 @@
-"""This program's own command: where it lies, and how it can be typed here.
+"""Finds the `sot-tui` executable, and the command that runs it in the user's shell.
 
-Every next step we suggest is a command that works exactly as shown. It only looks: what has to change so that the name
-alone is found is a person's to do.
+Every command that we suggest must work exactly as shown. This module changes nothing: putting the executable on PATH is
+up to the user.
 """
 
 from __future__ import annotations
@@ -17,117 +17,123 @@ if TYPE_CHECKING:
 
 NAME = "sot-tui"
 NAMED_BY = "SOT_TUI_BIN"
-"""The variable that points the scripts in the comm home's `bin/` at another command."""
+"""The environment variable that overrides which executable the scripts in the comm home's `bin/` run."""
 NO_PROGRAMS = "SOT_TUI_NO_PROGRAMS"
-"""The variable by which a verb forbids itself to start another program."""
+"""The environment variable that forbids a verb to start other programs."""
 LINKS = ".local/bin"
-"""The folder below HOME in which a person's own commands are linked."""
+"""The folder for the user's own commands, relative to HOME."""
 OWN_ENVIRONMENT = "install sot-tui in an environment of its own with `pipx install` or `uv tool install`"
-"""The advice where the environment is shared or temporary."""
+"""The advice to show if the Python environment is shared or temporary."""
 
 
 def folder() -> str:
     """Return the folder into which the installer put `sot-tui` and `sotd`."""
-    beside = os.path.dirname(os.path.abspath(sys.executable))
-    places = [beside]
-    if sys.prefix == sys.base_prefix:  # outside a virtual environment they need not be beside the interpreter
+    python_folder = os.path.dirname(os.path.abspath(sys.executable))
+    candidates = [python_folder]
+    if sys.prefix == sys.base_prefix:  # outside a virtual environment, scripts may be installed elsewhere
         import sysconfig  # noqa: PLC0415
 
-        user = sysconfig.get_path("scripts", sysconfig.get_preferred_scheme("user"))
-        places = [sysconfig.get_path("scripts"), beside]
-        places.insert(2 if __file__.startswith(f"{sys.prefix}/") else 0, user)
+        user_scripts = sysconfig.get_path("scripts", sysconfig.get_preferred_scheme("user"))
+        candidates = [sysconfig.get_path("scripts"), python_folder]
+        candidates.insert(2 if __file__.startswith(f"{sys.prefix}/") else 0, user_scripts)
     if os.path.basename(sys.argv[0]) in {NAME, "sotd"}:
-        called = os.path.dirname(os.path.realpath(sys.argv[0]))
-        places.insert(0, beside if os.path.realpath(beside) == called else called)
-    return next((place for place in places if os.path.isfile(f"{place}/sotd")), beside)
+        invoked_folder = os.path.dirname(os.path.realpath(sys.argv[0]))
+        candidates.insert(0, python_folder if os.path.realpath(python_folder) == invoked_folder else invoked_folder)
+    return next((candidate for candidate in candidates if os.path.isfile(f"{candidate}/sotd")), python_folder)
 
 
 def own_path() -> str:
-    """Return the path of this very command; in the daemon or under `python -m`, that of the installed `sot-tui`."""
+    """Return the path of the running `sot-tui`. In the daemon or under `python -m`, return the installed one."""
     return os.path.abspath(sys.argv[0]) if os.path.basename(sys.argv[0]) == NAME else f"{folder()}/{NAME}"
 
 
 def own_command(environ: Mapping[str, str]) -> str:
-    """Return this command as a shell word: by its name where the search path finds this very one, else by its path."""
-    own = own_path()
-    found = on_path(NAME, environ)
-    return NAME if found and os.path.realpath(found) == os.path.realpath(own) else shell_word(own)
+    """Return `sot-tui` if PATH resolves that name to this executable, otherwise the shell-quoted path."""
+    executable = own_path()
+    path = on_path(NAME, environ)
+    return NAME if path and os.path.realpath(path) == os.path.realpath(executable) else shell_word(executable)
 
 
 def lasting_path(environ: Mapping[str, str]) -> str:
-    """Return the path that agents' settings name: a link to this command if there is one, which outlasts upgrades.
+    """Return the executable path to write into agents' settings, preferring a symlink that survives upgrades.
 
-    The link in `~/.local/bin` comes first, so that the answer is the same whatever environment is activated.
+    The link in `~/.local/bin` comes first, so that the result does not depend on the active virtual environment.
     """
-    own = own_path()
-    real = os.path.realpath(own)
-    for path in (f"{environ.get('HOME', '')}/{LINKS}/{NAME}", on_path(NAME, environ), own):
+    executable = own_path()
+    real = os.path.realpath(executable)
+    for path in (f"{environ.get('HOME', '')}/{LINKS}/{NAME}", on_path(NAME, environ), executable):
         if path.startswith("/") and os.path.realpath(path) == real and not _cache_above(path, environ):
             return path
     return real
 
 
 def in_cache(environ: Mapping[str, str]) -> str:
-    """Return a sentence if this command runs from a cache, as with `uvx` and `pipx run`; else nothing."""
+    """Return a warning if this executable runs from a cache, as with `uvx` and `pipx run`; otherwise empty."""
     cache = _cache_above(os.path.realpath(own_path()), environ)
     return cache and f"this copy runs from the cache {cache}, which can be emptied at any time"
 
 
 def refuse_cache(environ: Mapping[str, str]) -> None:
-    """Raise Refused if this command's path will not last, and so must not be written into anyone's settings."""
-    if why := in_cache(environ):
-        raise Refused(f"{why}, so nothing was written; first {OWN_ENVIRONMENT}")
+    """Raise RefusedError if this executable is in a cache, whose path must not be written to settings files."""
+    if reason := in_cache(environ):
+        raise Refused(f"{reason}, so nothing was written; first {OWN_ENVIRONMENT}")
 
 
 def _cache_above(path: str, environ: Mapping[str, str]) -> str:
     home = environ.get("HOME", "")
-    named = (environ.get("XDG_CACHE_HOME"), environ.get("UV_CACHE_DIR"), f"{home}/.cache", f"{home}/Library/Caches")
-    caches = {os.path.realpath(one) for one in named if one}
-    above = os.path.realpath(os.path.dirname(path))
-    while above != "/":
+    candidates = (
+        environ.get("XDG_CACHE_HOME"),
+        environ.get("UV_CACHE_DIR"),
+        f"{home}/.cache",
+        f"{home}/Library/Caches",
+    )
+    caches = {os.path.realpath(candidate) for candidate in candidates if candidate}
+    parent = os.path.realpath(os.path.dirname(path))
+    while parent != "/":
         # uv and virtualenv also tag every environment, only to keep it out of backups.
-        if above in caches or (os.path.exists(f"{above}/CACHEDIR.TAG") and not os.path.exists(f"{above}/pyvenv.cfg")):
-            return above
-        above = os.path.dirname(above)
+        if parent in caches or (
+            os.path.exists(f"{parent}/CACHEDIR.TAG") and not os.path.exists(f"{parent}/pyvenv.cfg")
+        ):
+            return parent
+        parent = os.path.dirname(parent)
     return ""
 
 
 def as_typed(command: str, environ: Mapping[str, str]) -> str:
-    """Return a command line that begins with `sot-tui` or `sotd` as it can be typed here."""
-    name, blank, words = command.partition(" ")
+    """Prefix a `sot-tui` or `sotd` command line with the executable's path if the bare name would not work."""
+    name, space, arguments = command.partition(" ")
     if name == "sotd" and not on_path(name, environ):
-        return f"{shell_word(f'{folder()}/{name}')}{blank}{words}"
-    return f"{own_command(environ)}{blank}{words}" if name == NAME else command
+        return f"{shell_word(f'{folder()}/{name}')}{space}{arguments}"
+    return f"{own_command(environ)}{space}{arguments}" if name == NAME else command
 
 
 def on_path(name: str, environ: Mapping[str, str]) -> str:
-    """Return what a shell runs under a name, empty for nothing; a name with a slash is a path."""
+    """Find an executable on PATH, like `which`; empty if not found. A name with a slash is used as a path."""
     folders = [""] if "/" in name else environ.get("PATH", os.defpath).split(os.pathsep)
-    for found in (os.path.join(folder, name) for folder in folders if folder or "/" in name):
-        if os.path.isfile(found) and os.access(found, os.X_OK):
-            return found
+    for path in (os.path.join(folder, name) for folder in folders if folder or "/" in name):
+        if os.path.isfile(path) and os.access(path, os.X_OK):
+            return path
     return ""
 
 
 def of_the_scripts(environ: Mapping[str, str]) -> tuple[str, str]:
-    """Return which command the scripts of the comm home name here, and what they run by it, empty for nothing."""
+    """Return the command that the comm home's scripts run, and its resolved path (empty if not found)."""
     name = environ.get(NAMED_BY, "") or NAME
     return name, on_path(name, environ)
 
 
 def to_link(environ: Mapping[str, str]) -> str:
-    """Return the command line after which this one is found by its name."""
+    """Return a shell command that puts this executable on PATH."""
     links = os.path.join(environ.get("HOME", ""), LINKS)
     export = f'export PATH="$HOME/{LINKS}:$PATH"'
     if os.path.realpath(f"{links}/{NAME}") == os.path.realpath(own_path()):
         return export
     line = f"mkdir -p ~/{LINKS} && ln -s {shell_word(own_path())} ~/{LINKS}/"
-    listed = links in environ.get("PATH", os.defpath).split(os.pathsep)
-    return line if listed else f"{line} && {export}"
+    is_on_path = links in environ.get("PATH", os.defpath).split(os.pathsep)
+    return line if is_on_path else f"{line} && {export}"
 
 
 def shell_word(text: str) -> str:
-    """Return a text as one word of a shell command."""
-    from shlex import quote  # noqa: PLC0415  (only a path needs it)
+    from shlex import quote  # noqa: PLC0415  (only needed for paths)
 
     return quote(text)

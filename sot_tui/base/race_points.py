@@ -1,7 +1,7 @@
-"""The named points at which another process could act.
+"""Named points in the code at which tests can trigger race conditions.
 
-`reach("lock.settled")` does nothing. A test listens, and stops or kills the process at exactly that point: that is how
-a race is made to happen each time, with no sleep. Nothing in the product listens, and nothing may depend on a listener.
+`reach("lock.settled")` normally does nothing. A test sets a listener that stops or kills the process at exactly that
+point, which reproduces a race without sleeping. Production code never sets a listener and must not depend on one.
 """
 
 from __future__ import annotations
@@ -15,12 +15,12 @@ _listener: Callable[[str], None] | None = None
 
 
 def reach(point: str) -> None:
-    """Say that this process, or this thread, has come to a point."""
+    """Call the test listener, if there is one, with the name of this point."""
     if _listener is not None:
         _listener(point)
 
 
 def listen(listener: Callable[[str], None] | None) -> None:
-    """Let a test hear of every point; None ends it."""
-    global _listener  # noqa: PLW0603  (the one place for it)
+    """Set the function that is called at every race point; None removes it. For tests only."""
+    global _listener  # noqa: PLW0603  (the only place that sets it)
     _listener = listener

@@ -1,4 +1,4 @@
-"""Runs a program to its end, with a time limit, and captures its output."""
+"""Runs a program to completion with a timeout, and captures its output."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def run(
     cwd: str | None = None,
     stdin: bytes = b"",
 ) -> Completed:
-    """Raises TimeoutError and other OSErrors. On a timeout or an interrupt, the program's children are killed too."""
+    """Run a program. Raises TimeoutError or another OSError. A timeout or interrupt kills its children too."""
     import signal  # noqa: PLC0415  (as below)
     import subprocess  # noqa: PLC0415  (slow to import, and most commands start no process)
 

@@ -1,7 +1,7 @@
-"""Text files as editors save them (decision 0043).
+"""Decodes text files in the encodings that editors save (decision 0043).
 
-UTF-8, UTF-16 and UTF-32 can be recognised. Latin-1 cannot be told from the other 8-bit encodings, so it is refused with
-the line and a way to convert it. No letter is ever guessed, dropped or replaced.
+UTF-8, UTF-16 and UTF-32 are detected. Latin-1 is indistinguishable from other 8-bit encodings, so it is rejected with
+the line number and a conversion command. No character is ever guessed, dropped or replaced.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 import codecs
 
 _MARKS = (
-    (codecs.BOM_UTF32_LE, "UTF-32"),  # before UTF-16, whose mark it starts with
+    (codecs.BOM_UTF32_LE, "UTF-32"),  # must come before UTF-16, whose byte-order mark is a prefix of this one
     (codecs.BOM_UTF32_BE, "UTF-32"),
     (codecs.BOM_UTF16_LE, "UTF-16"),
     (codecs.BOM_UTF16_BE, "UTF-16"),
@@ -18,7 +18,7 @@ _SAMPLE_BYTES = 4096
 
 
 def encoding(data: bytes) -> str:
-    """Return the encoding of a file: by its byte-order mark, or by the zero in every second byte of UTF-16."""
+    """Detect a file's encoding from its byte-order mark, or from UTF-16's alternating zero bytes."""
     for mark, name in _MARKS:
         if data.startswith(mark):
             return name
@@ -30,11 +30,11 @@ def encoding(data: bytes) -> str:
 
 
 def text(data: bytes) -> str:
-    """Return the text of a file, without its byte-order mark; raises ValueError with the line and the remedy."""
+    """Decode a file and strip its byte-order mark. Raises ValueError with the line number and a suggested fix."""
     name = encoding(data)
     try:
         return data.decode(name).removeprefix("\ufeff")
     except UnicodeDecodeError as error:
         line = data[: error.start].decode(name, "replace").count("\n") + 1
-        how = " (from Latin-1 or Windows: iconv -f cp1252 -t utf-8)" if name == "UTF-8" else ""
-        raise ValueError(f"line {line} is not {name}; save it as UTF-8{how}") from error
+        hint = " (from Latin-1 or Windows: iconv -f cp1252 -t utf-8)" if name == "UTF-8" else ""
+        raise ValueError(f"line {line} is not {name}; save it as UTF-8{hint}") from error

@@ -1,7 +1,7 @@
-"""The format number in our own files (decision 0046).
+"""The format version number in our own files (decision 0046).
 
-A file without a number is of format 1. A file with a higher number than its reader knows is neither read nor replaced.
-That is raised as an OSError, so callers treat it like any other file that they cannot read or write.
+A file without a number has format 1. A file with a newer format than this version supports is neither read nor
+replaced. That raises an OSError, so callers treat it like any other file that they cannot read or write.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 KEY = "format"
 FORMAT = 1
 _LARGEST = 1 << 23
-"""Bytes of the largest file that we write."""
+"""The size of the largest file that we write."""
 
 
 class Newer(OSError):
@@ -29,19 +29,18 @@ class Newer(OSError):
 
 
 def check(fields: Mapping[str, object]) -> None:
-    """Raise Newer unless this version knows the format of these fields."""
+    """Raise NewerFormatError unless this version supports the format number in `fields`."""
     number = fields.get(KEY, 1)
     if type(number) is not int or not 1 <= number <= FORMAT:
         raise Newer(errno.ENOTSUP, f"a newer sot-tui wrote it (format {number!a:.20}); upgrade this one")
 
 
 def numbered(fields: Mapping[str, object]) -> dict[str, object]:
-    """Return fields with the format number added."""
     return {**fields, KEY: FORMAT}
 
 
 def read(disk: Disk, path: str, limit: int = _LARGEST) -> dict[str, Any]:
-    """Return a JSON file's fields without the number; raises OSError and NotStrict."""
+    """Return a JSON file's fields without the format number. Raises OSError or StrictJsonError."""
     fields = jsonline.decode_object(disk.read_up_to(path, limit))
     check(fields)
     fields.pop(KEY, None)
@@ -49,14 +48,14 @@ def read(disk: Disk, path: str, limit: int = _LARGEST) -> dict[str, Any]:
 
 
 def protect(disk: Disk, path: str) -> None:
-    """Raise Newer if the JSON file at this path must not be replaced or removed."""
+    """Raise NewerFormatError if a newer version wrote the file, which then must not be replaced or removed."""
     fields = {}
-    with suppress(OSError, jsonline.NotStrict):  # what becomes of a damaged file is up to the caller
+    with suppress(OSError, jsonline.NotStrict):  # the caller decides how to handle a damaged file
         fields = jsonline.decode_object(disk.read_up_to(path, _LARGEST))
     check(fields)
 
 
-def write(disk: Disk, draft: str, path: str, fields: Mapping[str, object]) -> None:
-    """Replace a JSON file in one step, by way of `draft`; raises OSError."""
+def write(disk: Disk, temp_path: str, path: str, fields: Mapping[str, object]) -> None:
+    """Replace a JSON file atomically through `temp_path`. Raises OSError."""
     protect(disk, path)
-    disk.replace(draft, path, jsonline.encode(numbered(fields)).encode())
+    disk.replace(temp_path, path, jsonline.encode(numbered(fields)).encode())

@@ -1,7 +1,7 @@
-"""Values as people type them: truth values, handles, paths and commands (decision 0043).
+"""Leniently parses values that the user types: booleans, handles, paths and commands (decision 0043).
 
-Verbs, forms, settings and variables all read through here. A spelling is accepted only if it has one meaning, and an
-exact match always wins. Nothing is run: quotes, backslashes, `~` and variables are all the shell syntax there is.
+Verbs, forms, settings and environment variables all use this. A spelling is accepted only if it is unambiguous, and an
+exact match always wins. Nothing is executed: the only shell syntax supported is quotes, backslashes, `~` and variables.
 """
 
 from __future__ import annotations
@@ -22,78 +22,87 @@ _TILDE = r"^~[\w.-]*(?=/|\Z)"
 
 
 def bare(text: str) -> str:
-    """Return a value without what pasting leaves around it: blanks, a byte-order mark, a pair of quotes."""
+    """Strip what copy and paste leaves around a value: whitespace, a byte-order mark and a pair of quotes."""
     text = text.strip().strip("\ufeff\u200b").strip()
     return text[1:-1].strip() if text[:1] + text[1:][-1:] in {'""', "''", "“”"} else text
 
 
 def truth(value: object) -> bool | None:
-    """Return what true, yes, on, 1 and their opposites mean, in any letter case; None for anything else."""
+    """Parse true, yes, on, 1 and their opposites, ignoring case; None for anything else."""
     if isinstance(value, int):
         return {0: False, 1: True}.get(value)
     return _TRUTHS.get(bare(value).lower()) if isinstance(value, str) else None
 
 
 def is_on(text: str) -> bool:
-    """Tell whether a variable is set to anything but a spelling of false."""
+    """Return whether an environment variable's value is non-empty and does not mean false."""
     return bool(bare(text)) and truth(text) is not False
 
 
 def handle(text: str, known: Iterable[str] = ()) -> str:
-    """Return a handle without its `@`, spelled as in `known`; raises Misuse if that has several spellings of it."""
+    """Strip the `@` from a handle and match its case to `known`. Raises UsageError if the match is ambiguous."""
     name = text.strip().removeprefix("@")
-    alike = sorted({one for one in known if one.lower() == name.lower()})
-    if name in alike or not alike:
+    matches = sorted({candidate for candidate in known if candidate.lower() == name.lower()})
+    if name in matches or not matches:
         return name
-    if len(alike) > 1:
-        raise Misuse(f"@{name} could be @{' or @'.join(alike)}; type it with the exact capitals")
-    return alike[0]
+    if len(matches) > 1:
+        raise Misuse(f"@{name} could be @{' or @'.join(matches)}; type it with the exact capitals")
+    return matches[0]
 
 
 def command(text: str, environ: Mapping[str, str]) -> list[str]:
-    """Split a command into words as a shell would; raises ValueError. A variable that is not set stays as written."""
-    words = re.finditer(rf"""(?s)((?:{_QUOTED}|[^ \t\r\n'"\\])+)|['"\\]""", text)
-    found = []
-    for word in words:
-        if not word[1]:
-            raise ValueError("No escaped character" if word[0] == "\\" else "No closing quotation")
-        found.append(_unquoted(word[0], environ))
-    return found
+    """Split a command into arguments as a shell would. Unset variables are left as written. Raises ValueError."""
+    tokens = re.finditer(rf"""(?s)((?:{_QUOTED}|[^ \t\r\n'"\\])+)|['"\\]""", text)
+    argv = []
+    for token in tokens:
+        if not token[1]:
+            raise ValueError("No escaped character" if token[0] == "\\" else "No closing quotation")
+        argv.append(_unquoted(token[0], environ))
+    return argv
 
 
 def path(text: str, environ: Mapping[str, str], cwd: str = "") -> str:
-    """Return the path that a text names, relative to `cwd` if one is given. Blanks inside it need no quotes.
+    """Resolve a path that the user typed, relative to `cwd` if given. Spaces need no quoting.
 
-    A file whose name really contains a quote, a `$` or a backslash is found first.
+    An existing file whose name literally contains a quote, `$` or backslash takes precedence.
     """
-    said = text.strip()
-    if not said:
+    stripped = text.strip()
+    if not stripped:
         return ""
-    quote = said[0] if said[0] in "'\"" and said.count(said[0]) == 1 else ""  # still being typed
-    readings = (text, _expanded(said, environ), _expanded(bare(said), environ), _unquoted(said + quote, environ))
-    paths = list(dict.fromkeys(os.path.join(cwd, one) for one in readings))
+    quote = (
+        stripped[0] if stripped[0] in "'\"" and stripped.count(stripped[0]) == 1 else ""
+    )  # the closing quote is not typed yet
+    variants = (
+        text,
+        _expanded(stripped, environ),
+        _expanded(bare(stripped), environ),
+        _unquoted(stripped + quote, environ),
+    )
+    paths = list(dict.fromkeys(os.path.join(cwd, candidate) for candidate in variants))
     if len(paths) == 1:
         return paths[0]
-    found = next(filter(os.path.lexists, paths), "")
-    return found or next((one for one in paths[:0:-1] if os.path.isdir(os.path.dirname(one) or ".")), paths[-1])
+    existing = next(filter(os.path.lexists, paths), "")
+    return existing or next(
+        (candidate for candidate in paths[:0:-1] if os.path.isdir(os.path.dirname(candidate) or ".")), paths[-1]
+    )
 
 
 def _expanded(text: str, environ: Mapping[str, str]) -> str:
-    return re.sub(f"{_TILDE}|{_VARIABLE}", lambda found: _meaning(found[0], environ), text)
+    return re.sub(f"{_TILDE}|{_VARIABLE}", lambda match: _meaning(match[0], environ), text)
 
 
 def _unquoted(text: str, environ: Mapping[str, str]) -> str:
-    return re.sub(f"(?s){_TILDE}|{_VARIABLE}|{_QUOTED}", lambda found: _meaning(found[0], environ), text)
+    return re.sub(f"(?s){_TILDE}|{_VARIABLE}|{_QUOTED}", lambda match: _meaning(match[0], environ), text)
 
 
-def _meaning(piece: str, environ: Mapping[str, str]) -> str:
-    match piece[0]:
+def _meaning(fragment: str, environ: Mapping[str, str]) -> str:
+    match fragment[0]:
         case "~":
-            return (environ.get("HOME") if piece == "~" else "") or os.path.expanduser(piece)
+            return (environ.get("HOME") if fragment == "~" else "") or os.path.expanduser(fragment)
         case "$":
-            return environ.get(piece.strip("${}"), piece)
+            return environ.get(fragment.strip("${}"), fragment)
         case '"':
-            return re.sub(rf'\\[$"`\\]|{_VARIABLE}', lambda found: _meaning(found[0], environ), piece[1:-1])
+            return re.sub(rf'\\[$"`\\]|{_VARIABLE}', lambda match: _meaning(match[0], environ), fragment[1:-1])
         case "'":
-            return piece[1:-1]
-    return piece[1:]
+            return fragment[1:-1]
+    return fragment[1:]
