@@ -1,1 +1,1 @@
-"""Who this process is, and how it joins, sends and starts others."""
+"""Resolves a session's identity, and implements joining, sending messages and spawning agents."""

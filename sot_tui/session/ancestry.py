@@ -1,8 +1,8 @@
-"""Which agents lie above a process, and whether it is shown to run inside a row's capsule.
+"""Walks a process's ancestors to find the agents above it and the row capsule that it runs in.
 
-The walk climbs from a process to its row's capsule, or to the root of the process tree. Meeting a second agent (claude
-or codex) on the way bars the process from using a handle (SUB-03). If its identity names a row, that row's capsule has
-to be an ancestor (ROW-01). An incomplete walk is a refusal (SUB-07). The judge is pure; the readers only read.
+The walk ends at a capsule or at the root of the process tree. A process with two agents (claude or codex) above it may
+not use a handle (SUB-03). If its identity names a row, that row's capsule must be an ancestor (ROW-01). An incomplete
+walk means refusal (SUB-07). `analyze_ancestry` is pure, and the rest only reads.
 """
 
 from __future__ import annotations
@@ -19,25 +19,22 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 WALK_LIMIT = 64
-"""Ancestors a walk reads at most; a longer one is refused (SUB-07)."""
+"""The most ancestors that are read. A process with more is refused (SUB-07)."""
 AGENTS = {table.program: table.package for table in catalog.IN_CONTRACT}
-"""The agents that count, each with its npm package; launchers do not count (SUB-06)."""
+"""The programs that count as agents, with their npm packages. Launchers do not count (SUB-06)."""
 
 _CAPSULE = "sot-capsule"
 _TOP = ("!end",)
-"""A whole command line that ends a walk on Linux as the top does (LIM-06)."""
+"""On Linux, a process with exactly this command line counts as the root of the tree (LIM-06)."""
 _ID_DIGITS = 10
-"""Digits of a process id, at most."""
 _SCRIPT_ENDINGS = (".js", ".cjs", ".mjs")
 
 
 class Process(NamedTuple):
-    """One process of a walk."""
-
     args: tuple[str, ...]
-    """Its whole argument list, argv[0] first; bytes that are no UTF-8 are kept as surrogates."""
+    """The argument list, starting with argv[0]. Invalid UTF-8 bytes are kept as surrogates."""
     whole: bool = True
-    """False when only its name could be read (macOS); such arguments equal nothing."""
+    """False if only the program name could be read (macOS). Such arguments never match anything."""
 
 
 class Walk(NamedTuple):
@@ -45,11 +42,11 @@ class Walk(NamedTuple):
 
     chain: tuple[Process, ...]
     complete: bool
-    """Whether the walk came to the top; False also past the limit."""
+    """Whether the walk reached the root within `MAX_ANCESTORS` steps."""
 
 
 class Verdict(Enum):
-    """How a walk ended for the row it was asked about; the value is the golden table's word."""
+    """Whether a process runs in the capsule of the expected row. The values are those of the golden test table."""
 
     OK = "ok"
     UNREAD = "cannot be read in full"
@@ -58,14 +55,14 @@ class Verdict(Enum):
 
 
 class Judgement(NamedTuple):
-    """What a walk shows."""
+    """The agents above a process, and whether it runs in the expected row's capsule."""
 
     agents: tuple[str, ...]
-    """The agents below the first capsule, nearest first; a node host and its own native child are one."""
+    """The agents below the first capsule, nearest first. A node wrapper and its native child count as one."""
     verdict: Verdict
 
     def refusal(self, row: str) -> str | None:
-        """Return why the process has no comm identity, or None; `row` is the row its identity names, or empty."""
+        """Return why the process may not have an identity, or None. `row` is the row that it claims, or empty."""
         if self.verdict is Verdict.UNREAD:
             return (
                 "this process's ancestors cannot be read in full, so it has no comm identity; "
@@ -86,68 +83,70 @@ class Judgement(NamedTuple):
 
 
 def judge(walk: Walk, row: str) -> Judgement:
-    """Judge a walk for a process whose identity names `row`, or no row when that is empty."""
+    """List the agents among the ancestors, and check that the nearest capsule belongs to `row` (if not empty)."""
     agents: list[str] = []
-    below: Process | None = None
-    last = Process(())
+    child: Process | None = None
+    last_agent = Process(())
     for process in walk.chain:
         name = _program(process.args[0]) if process.args else ""
         if name == _CAPSULE:
-            ours = not row or (process.whole and _is_capsule_of(process.args, row))
-            return Judgement(tuple(agents), Verdict.OK if ours else Verdict.OTHER_CAPSULE)
+            is_expected_row = not row or (process.whole and _is_capsule_of(process.args, row))
+            return Judgement(tuple(agents), Verdict.OK if is_expected_row else Verdict.OTHER_CAPSULE)
         if name == "node":
             if not process.whole:
                 return Judgement(tuple(agents), Verdict.UNREAD)
-            agent, rest = _hosted(process.args)
-            name = "" if below is not None and _is_native_child(below, agent, rest) else agent
+            agent, agent_args = _hosted(process.args)
+            name = "" if child is not None and _is_native_child(child, agent, agent_args) else agent
         if name in AGENTS:
-            if not (agents and name == agents[-1] and _is_server_of(last, process, is_parent=last is below)):
+            if not (
+                agents and name == agents[-1] and _is_server_of(last_agent, process, is_parent=last_agent is child)
+            ):
                 agents.append(name)
-            last = process
-        below = process
+            last_agent = process
+        child = process
     if not walk.complete:
         return Judgement(tuple(agents), Verdict.UNREAD)
     return Judgement(tuple(agents), Verdict.TOP if row else Verdict.OK)
 
 
 def _is_server_of(server: Process, terminal: Process, *, is_parent: bool) -> bool:
-    """Tell whether two processes are one Codex: a terminal, and the server that it started or shares a socket with."""
+    """Return whether two processes are one Codex instance: its UI and a server that it started or connects to."""
     if codex.SERVER not in server.args or codex.SERVER in terminal.args:
         return False
     socket = codex.own_socket(server.args)
     if socket and socket == codex.own_socket(terminal.args):
         return True
-    words = _hosted(server.args)[1] if _program(server.args[0]) == "node" else server.args[1:]
-    while words and words[0] in codex.SETTINGS:
-        words = words[2:]
-    return is_parent and (words[:1] == (codex.SERVER,) or codex.SHARED in words)
+    server_args = _hosted(server.args)[1] if _program(server.args[0]) == "node" else server.args[1:]
+    while server_args and server_args[0] in codex.SETTINGS:
+        server_args = server_args[2:]
+    return is_parent and (server_args[:1] == (codex.SERVER,) or codex.SHARED in server_args)
 
 
 def _program(path: str) -> str:
-    """Return a program's name: the base name in lower case, without a login shell's dash and an `.exe`."""
+    """Return a program's base name in lower case, without a login shell's leading dash or an `.exe` suffix."""
     return path.replace("\\", "/").rpartition("/")[2].lower().removeprefix("-").removesuffix(".exe")
 
 
 def _hosted(args: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
-    """Return the agent a node process hosts, or an empty name, and the arguments after the one that names it."""
-    for place, argument in enumerate(args[1:], 2):
+    """Return the agent that a node command line runs (empty if none) and the arguments passed to that agent."""
+    for index, argument in enumerate(args[1:], 2):
         path = "/" + argument.replace("\\", "/")
         name = path.rpartition("/")[2].lower().removesuffix(".exe")
         for ending in _SCRIPT_ENDINGS:
             name = name.removesuffix(ending)
         for agent, package in AGENTS.items():
             if name == agent or f"/{package}/" in path.lower():
-                return agent, args[place:]
+                return agent, args[index:]
     return "", ()
 
 
-def _is_native_child(below: Process, agent: str, rest: tuple[str, ...]) -> bool:
-    """Tell whether the process just below a node host is that host's own native program."""
-    return bool(below.whole and below.args and _program(below.args[0]) == agent and below.args[1:] == rest)
+def _is_native_child(child: Process, agent: str, agent_args: tuple[str, ...]) -> bool:
+    """Return whether `child` is the native agent binary that its node parent launched with the same arguments."""
+    return bool(child.whole and child.args and _program(child.args[0]) == agent and child.args[1:] == agent_args)
 
 
 def _is_capsule_of(args: Sequence[str], row: str) -> bool:
-    """Tell whether a capsule is the row's: an argument before `--` ends in its folder or lies in its voyages."""
+    """Return whether a capsule belongs to `row`: an argument before `--` is the row's folder or one of its runs."""
     for argument in args[1:]:
         if argument == "--":
             return False
@@ -157,46 +156,50 @@ def _is_capsule_of(args: Sequence[str], row: str) -> bool:
     return False
 
 
-# -- the readers --------------------------------------------------------------------------------------------------
+# -- Reading the process tree ------------------------------------------------------------------------------------------
 
 
 def walk_from(home: Home, pid: int) -> Walk:
-    """Read the ancestors of the process `pid`, nearest first, as mail asks: up to `!end` or an adoption (ROW-06)."""
+    """Read the ancestors of `pid` for an identity check, stopping at `!end` or an adopting capsule (ROW-06)."""
     listing = home.procs.listing()
     return _walk_in_proc(home, pid) if listing is None else walk_in_listing(listing, pid)
 
 
 def lineage(home: Home, pid: int) -> Walk:
-    """Read the process `pid` and its ancestors, itself first, past `!end` and past an adoption."""
+    """Read the process `pid` and all its ancestors, without stopping at `!end` or an adopting capsule."""
     listing = home.procs.listing()
-    above = _walk_in_proc(home, pid, to_the_root=True) if listing is None else walk_in_listing(listing, pid)
-    own = _command_line(home, pid) if listing is None else _listed(listing, pid)
-    return Walk((own, *above.chain), above.complete) if own is not None else Walk(above.chain, complete=False)
+    ancestors = _walk_in_proc(home, pid, to_the_root=True) if listing is None else walk_in_listing(listing, pid)
+    process = _command_line(home, pid) if listing is None else _listed(listing, pid)
+    return (
+        Walk((process, *ancestors.chain), ancestors.complete)
+        if process is not None
+        else Walk(ancestors.chain, complete=False)
+    )
 
 
 def not_a_person(home: Home, pid: int) -> str:
-    """Return what keeps the process `pid` from acting for a person; empty when nothing does.
+    """Return why the process `pid` may not act as the user; empty if it may.
 
-    Agents are recognized by name (SUB-06), and an incomplete walk is a refusal (SUB-07). A process below an agent, or
-    inside a row's capsule, does what its session says, and not what a person asked for.
+    Agents are recognized by name (SUB-06), and an incomplete walk means refusal (SUB-07). A process under an agent or
+    inside a row's capsule acts for that session, not for the user.
     """
     walk = lineage(home, pid)
-    judged = judge(walk, "")
-    if judged.agents:
-        return f"it runs below {judged.agents[0]}, an agent"
-    # A command line that is empty belongs to a process that is just becoming another program.
-    if judged.verdict is Verdict.UNREAD or not all(process.args for process in walk.chain):
+    analysis = judge(walk, "")
+    if analysis.agents:
+        return f"it runs below {analysis.agents[0]}, an agent"
+    # An empty command line means that the process is in the middle of an exec.
+    if analysis.verdict is Verdict.UNREAD or not all(process.args for process in walk.chain):
         return "its ancestors cannot be read in full"
     inside = any(process.args and _program(process.args[0]) == _CAPSULE for process in walk.chain)
     if inside:
         return "it runs inside a row"
-    # What has outlived its row, or left a capsule that adopts nothing.
-    marked = any(processes.variables_of(pid, [processes.ROW_VARIABLE]).values())
-    return f"it has a row's {processes.ROW_VARIABLE} in its environment" if marked else ""
+    # Catches a process that outlived its row, or detached from a capsule that does not adopt orphans.
+    has_row_variable = any(processes.variables_of(pid, [processes.ROW_VARIABLE]).values())
+    return f"it has a row's {processes.ROW_VARIABLE} in its environment" if has_row_variable else ""
 
 
 def parent_name(home: Home, pid: int) -> str:
-    """Return the program name of a process's parent, or nothing when it cannot be read."""
+    """Return the program name of a process's parent; empty if it cannot be read."""
     chain = walk_from(home, pid).chain
     return _program(chain[0].args[0]) if chain and chain[0].args else ""
 
@@ -210,26 +213,26 @@ def _walk_in_proc(home: Home, pid: int, *, to_the_root: bool = False) -> Walk:
             return Walk(tuple(chain), complete=True)
         if len(chain) == WALK_LIMIT:
             break
-        above, seen = None, _status(home, parent)
-        # A parent that started after its child is a later process that got the same id.
-        if seen is not None and seen[1] <= started:
-            above = _command_line(home, parent)
-        if above is None or seen is None:
-            # The parent may have just exited, and the child is another's now: only then is there something new to read.
-            again = _status(home, pid)
-            if again is None or again == child:
+        ancestor, parent_stat = None, _status(home, parent)
+        # A parent that started after its child is a different process that reused the pid.
+        if parent_stat is not None and parent_stat[1] <= started:
+            ancestor = _command_line(home, parent)
+        if ancestor is None or parent_stat is None:
+            # The parent may have just exited. Retry only if the child has been reparented.
+            reread = _status(home, pid)
+            if reread is None or reread == child:
                 break
-            child = again
+            child = reread
             continue
-        if not to_the_root and (above.args == _TOP or processes.has_adopted(seen[2], pid)):
+        if not to_the_root and (ancestor.args == _TOP or processes.has_adopted(parent_stat[2], pid)):
             return Walk(tuple(chain), complete=True)
-        chain.append(above)
-        pid, child = parent, seen
+        chain.append(ancestor)
+        pid, child = parent, parent_stat
     return Walk(tuple(chain), complete=False)
 
 
 def _status(home: Home, pid: int) -> tuple[int, int, str] | None:
-    """Return a process's parent, start tick and name, None when they cannot be read or it has ended."""
+    """Return a process's parent pid, start tick and name; None if it is unreadable or has exited."""
     try:
         status = home.disk.read(f"/proc/{pid}/stat")
     except OSError:
@@ -253,47 +256,47 @@ def _command_line(home: Home, pid: int) -> Process | None:
 
 
 def walk_in_listing(listing: str, pid: int) -> Walk:
-    """Return the ancestors of `pid` in what macOS `ps` prints: process, parent and command, one process on a line.
+    """Find the ancestors of `pid` in macOS `ps` output, which has a pid, parent pid and command on each line.
 
-    Its commands are one text, split at blanks. A command in parentheses stands for arguments that `ps` cannot read.
-    A process that is listed twice is none: an argument with a line break in it may have forged one of the two.
+    Commands are split at spaces. A command in parentheses means that `ps` could not read the arguments. A pid that is
+    listed twice is not trusted, because an argument with a newline could have forged either line.
     """
-    listed, doubled = _table(listing)
+    table, duplicates = _table(listing)
     chain: list[Process] = []
-    while pid in listed and pid not in doubled:
-        pid = listed[pid][0]
+    while pid in table and pid not in duplicates:
+        pid = table[pid][0]
         if pid == 0:
             return Walk(tuple(chain), complete=True)
-        if len(chain) == WALK_LIMIT or pid not in listed:
+        if len(chain) == WALK_LIMIT or pid not in table:
             break
-        chain.append(_of_command(listed[pid][1]))
+        chain.append(_of_command(table[pid][1]))
     return Walk(tuple(chain), complete=False)
 
 
 def _listed(listing: str, pid: int) -> Process | None:
-    listed, doubled = _table(listing)
-    return _of_command(listed[pid][1]) if pid in listed and pid not in doubled else None
+    table, duplicates = _table(listing)
+    return _of_command(table[pid][1]) if pid in table and pid not in duplicates else None
 
 
 def _table(listing: str) -> tuple[dict[int, tuple[int, str]], set[int]]:
-    """Return each listed process's parent and command, and the processes that are listed twice."""
-    listed: dict[int, tuple[int, str]] = {}
-    doubled: set[int] = set()
+    """Parse `ps` output into a mapping from pid to (parent pid, command), and the set of pids listed twice."""
+    table: dict[int, tuple[int, str]] = {}
+    duplicates: set[int] = set()
     for line in listing.split("\n"):
         number, _, rest = line.lstrip(" ").partition(" ")
         parent, _, command = rest.lstrip(" ").partition(" ")
         if _is_id(number) and _is_id(parent):
-            if int(number) in listed:
-                doubled.add(int(number))
-            listed[int(number)] = (int(parent), command)
-    return listed, doubled
+            if int(number) in table:
+                duplicates.add(int(number))
+            table[int(number)] = (int(parent), command)
+    return table, duplicates
 
 
 def _of_command(command: str) -> Process:
     text = command.strip(" ")
-    known = not (text.startswith("(") and text.endswith(")"))
-    return Process(tuple(filter(None, text.split(" "))) if known else (text[1:-1],), known)
+    has_args = not (text.startswith("(") and text.endswith(")"))
+    return Process(tuple(filter(None, text.split(" "))) if has_args else (text[1:-1],), has_args)
 
 
-def _is_id(word: str) -> bool:
-    return word.isdecimal() and len(word) <= _ID_DIGITS
+def _is_id(text: str) -> bool:
+    return text.isdecimal() and len(text) <= _ID_DIGITS

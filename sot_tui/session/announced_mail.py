@@ -1,7 +1,7 @@
-"""Of which mail a session was told: one mark that every way goes by, so that a batch is told once.
+"""Tracks which mail a session has been notified of, so that each batch is announced only once.
 
-The mark is the end-of-turn check's own `state/mail-<session>.tick`, the length of the inbox at the last notice. Whoever
-wants to tell claims the batch first, under a lock.
+All notification channels share the end-of-turn check's file `state/mail-<session>.tick`, which holds the inbox length
+at the last notice. A notifier first claims the batch under a lock.
 """
 
 from __future__ import annotations
@@ -18,29 +18,29 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 NOTICE = "[sot-comm] You have new mail. Run sot-tui poll (or comm-poll.sh) and act on it."
-"""All that a door ever says; nothing of a message is in it."""
+"""The only text that a mail notification contains. It never includes any part of a message."""
 _WAIT_SECS = 0.05
 
 
 def mark_of(session: str) -> str:
-    """Return the name of a session's mark."""
+    """Return the name of the file that records the last mail notice to a session."""
     return f"mail-{scratch.key(session)}.tick"
 
 
 def is_news(home: Home, session: str, count: inbox.Count) -> bool:
-    """Tell whether some of the unread mail came after the last notice."""
-    said = scratch.read(home, mark_of(session))[:18]
-    return bool(count.unread) and not (said.isdecimal() and count.newest <= int(said) <= count.total)
+    """Return whether any unread mail arrived after the last notice."""
+    announced = scratch.read(home, mark_of(session))[:18]
+    return bool(count.unread) and not (announced.isdecimal() and count.newest <= int(announced) <= count.total)
 
 
 def untold(home: Home, handle: str, session: str) -> inbox.Count | None:
-    """Return the count of a handle's mail, if a session has news in it; a busy inbox waits for the next look."""
+    """Return the inbox count if there is unannounced mail; None if there is none or the inbox is busy."""
     count = inbox.unread(home, handle, wait_s=_WAIT_SECS)
     return count if isinstance(count, inbox.Count) and is_news(home, session, count) else None
 
 
 def claim(home: Home, session: str, count: inbox.Count) -> bool:
-    """Tell whether the caller is the one to tell of this mail; from now on it counts as told."""
+    """Mark this mail as announced. Returns True if the caller won the claim and should send the notice."""
     try:
         paths.make_folder(home.disk, home.scratch)
         descriptor = home.disk.open(f"{home.scratch}/{mark_of(session)}", os.O_RDWR | os.O_CREAT)
@@ -53,12 +53,12 @@ def claim(home: Home, session: str, count: inbox.Count) -> bool:
         return False
 
 
-def hand_on(home: Home, before: str, session: str) -> None:
-    """Let a session count as told of all that the one before it was."""
-    if said := scratch.read(home, mark_of(before)):
-        scratch.write(home, mark_of(session), said)
+def hand_on(home: Home, previous_session: str, session: str) -> None:
+    """Copy the record of announced mail from a previous session to its successor."""
+    if announced := scratch.read(home, mark_of(previous_session)):
+        scratch.write(home, mark_of(session), announced)
 
 
 def take_back(home: Home, session: str) -> None:
-    """Give up a claim whose notice did not go out."""
+    """Forget the last notice, for example if it could not be delivered, so that the mail is announced again."""
     scratch.remove(home, mark_of(session))

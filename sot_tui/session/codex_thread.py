@@ -1,7 +1,7 @@
-"""What is different for a command or a hook of Codex: whose environment it has, and what it may start.
+"""Adjusts the environment of commands and hooks that Codex runs, and limits what they may start.
 
-On the shared server both have the environment of whoever started that server, perhaps another session's row. There a
-session is known by its id alone: it gets a self file of its own when it joins.
+On Codex's shared server they inherit the environment of the process that started the server, which may be another
+session's row. A session there is identified only by its thread id, and gets its own self file when it joins.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 UNSANDBOXED = frozenset({"join", "send", "poll", "status", "ask", "answer"})
-"""The verbs that `agents/files/sot-tui.rules` lets out."""
+"""The verbs that `agents/files/sot-tui.rules` allows to run outside the sandbox."""
 _OF_THE_STARTER = (
     "SOT_WORKSPACE_ID",
     "SOT_COMM_SELF_FILE",
@@ -34,13 +34,13 @@ _OF_THE_STARTER = (
 
 
 def nearest_agent(pid: int) -> list[str]:
-    """Return the command line of the nearest agent above a process."""
-    lines = map(processes.words_of, processes.above(pid))
-    return next((words for words in lines if catalog.running(catalog.program_in(words))), [])
+    """Return the command line of the nearest ancestor that is an agent."""
+    command_lines = map(processes.words_of, processes.above(pid))
+    return next((argv for argv in command_lines if catalog.running(catalog.program_in(argv))), [])
 
 
 def own_environment(home: Home, environ: MutableMapping[str, str], thread: str, *, joins: bool = False) -> None:
-    """On the shared server, take the starter's identity out of an environment, and put the thread's own in."""
+    """On Codex's shared server, replace the inherited identity variables with this thread's own self file."""
     if codex.SHARED not in nearest_agent(home.procs.pid()):
         return
     for name in (*_OF_THE_STARTER, catalog.DEFAULT.session_variable):
@@ -52,7 +52,7 @@ def own_environment(home: Home, environ: MutableMapping[str, str], thread: str, 
 
 
 def _is_shared_slot_taken(home: Home, environ: Mapping[str, str]) -> bool:
-    """Tell whether the self file of all plain terminals is another agent's, and not that of a join in the shell."""
+    """Return whether the shared self file belongs to another agent, rather than to a join typed in the shell."""
     project = identity.project_of(home, environ, identity.working_folder())
     slot = identity.shared_slot(home, environ, names.declared_host(environ, home.procs), project)
     handle = identity.handle_in_slot(home, slot)
@@ -60,22 +60,24 @@ def _is_shared_slot_taken(home: Home, environ: Mapping[str, str]) -> bool:
 
 
 def before_verb(home: Home, environ: MutableMapping[str, str], verb: str) -> None:
-    """Make the environment of a verb that Codex runs."""
+    """Set up `environ` for a verb that Codex runs."""
     own_environment(home, environ, environ[codex.TABLE.session_variable], joins=verb in {"join", "session-start"})
     if verb in UNSANDBOXED and _has_rules(environ):
         environ[NO_PROGRAMS] = "1"
 
 
 def sandbox_notes(home: Home, environ: Mapping[str, str], verb: str) -> list[str]:
-    """Return what helps, if the sandbox is about to stop a verb that could be let out."""
+    """Return advice for stderr if the Codex sandbox is about to block a verb that could run outside it."""
     if verb not in UNSANDBOXED or os.access(
         home.path if os.path.exists(home.path) else os.path.dirname(home.path), os.W_OK
     ):
         return []
-    step = "run the command alone on its line" if _has_rules(environ) else f"ask the user to run `{codex.SANDBOX_STEP}`"
+    advice = (
+        "run the command alone on its line" if _has_rules(environ) else f"ask the user to run `{codex.SANDBOX_STEP}`"
+    )
     if verb == "poll" and environ.get("SOT_WORKSPACE_ID") and not _has_rules(environ):
-        step = f"run `{poll_command.by_path(environ)}` outside it, alone on its line"
-    return [f"sot-tui: {home.path} is read-only here; if the Codex sandbox is the cause, {step}"]
+        advice = f"run `{poll_command.by_path(environ)}` outside it, alone on its line"
+    return [f"sot-tui: {home.path} is read-only here; if the Codex sandbox is the cause, {advice}"]
 
 
 def _has_rules(environ: Mapping[str, str]) -> bool:

@@ -1,4 +1,4 @@
-"""Hands the task of `spawn --task` to the new agent: as a prompt from the user, or as mail from another agent."""
+"""Delivers the task of `spawn --task` to the new agent: as a prompt from the user, or as mail from an agent."""
 
 from __future__ import annotations
 
@@ -21,26 +21,29 @@ def queue_prompt(daemon: rows.Daemon, row: str, task: str) -> None:
         raise SotError(f"{failure.why}{' (it may be queued all the same)' if failure.unknown else ''}")
 
 
-def send_mail(daemon: rows.Daemon, here: Context, handle: str, task: str, not_user: str, seconds: float) -> None:
-    """Send the task from this session's own handle; raises SotError. `not_user` says why it cannot be a prompt.
+def send_mail(
+    daemon: rows.Daemon, context: Context, handle: str, task: str, non_user_reason: str, timeout: float
+) -> None:
+    """Send the task as mail from this session's handle. Raises SotError.
 
-    A new handle takes mail only once its agent has joined or the daemon has stamped it, so this waits up to `seconds`.
+    `non_user_reason` explains why it cannot be a prompt. A new handle accepts mail only after its agent has joined or
+    the daemon has marked it live, so this waits up to `timeout` seconds.
     """
-    if identity.sender_fault(here):
+    if identity.sender_fault(context):
         raise SotError(
-            f"only the user can give a prompt ({not_user}), and this process has no address to send mail from "
+            f"only the user can give a prompt ({non_user_reason}), and this process has no address to send mail from "
             "(run `sot-tui join`)"
         )
     clock = daemon.home.clock
-    deadline = clock.monotonic() + seconds
+    deadline = clock.monotonic() + timeout
     while _is_only_announced(daemon.home, handle) and clock.monotonic() < deadline:
         clock.sleep(_POLL_SECS)
-    outcome = routes.send(daemon.home, here.name, here.project.repo, handle, task)
+    outcome = routes.send(daemon.home, context.name, context.project.repo, handle, task)
     if isinstance(outcome, routes.Failed):
         raise SotError(outcome.sentence)
 
 
 def _is_only_announced(home: Home, handle: str) -> bool:
-    book = registry.read(home)
-    entry = None if isinstance(book, registry.Unread) else book.entry(handle)
+    snapshot = registry.read(home)
+    entry = None if isinstance(snapshot, registry.Unread) else snapshot.entry(handle)
     return entry is not None and not entry.get("last_seen")

@@ -1,8 +1,8 @@
-"""What a session is told of sot-comm when it starts.
+"""Builds the sot-comm instructions that a session receives when it starts.
 
-A row keeps its handle through a compaction or a clear, with nothing to set up again (CAS-02). A row's session joins
-when it starts; outside a row only one that is a joined agent already is greeted, so that nobody's plain session gets a
-handle it never asked for.
+A row keeps its handle across a compaction or a clear, with no further setup (CAS-02). A session in a row joins when it
+starts. Outside a row, only a session that has already joined is greeted, so that an ordinary session never gets a
+handle that it did not ask for.
 """
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ if TYPE_CHECKING:
     from sot_tui.session.identity import Context
 
 _SAME_SESSION = frozenset({"compact", "clear"})
-"""Sources of a start in which the session's process goes on (Claude Code, SessionStart)."""
+"""The `source` values of Claude Code's SessionStart hook for which the same process continues."""
 
 START_SECS = 27.0
-"""What a start may spend on its joins: its hook is given 30 seconds."""
+"""The time allowed for join attempts at session start. The hook's timeout is 30 seconds."""
 _MOST_JOINS = 5
 
 _TEXT = """\
@@ -39,46 +39,46 @@ You are @{handle} on sot-comm, where other sessions reach you ({repo} on {host})
 """
 
 
-def greet(home: Home, here: Context, environ: Mapping[str, str], cwd: str, source: str) -> str:
-    """Return what the session is told; nothing when it is no agent of sot-comm."""
-    joined = stamping.entry_of(here) is not None
-    if source in _SAME_SESSION and (joined or not here.row):
-        return _text(here, here.name) if joined else ""
-    turns.end(home, here.self_file)  # one that a process before this one was in the middle of is gone with it
-    if here.row:
-        started = _start(home, here, environ, cwd)
-        told = _text(here, started.handle) if started.handle else ""
-        return "\n".join((*started.lines, *(() if started.handle else started.notes))) + "\n" + told
+def greet(home: Home, context: Context, environ: Mapping[str, str], cwd: str, source: str) -> str:
+    """Join if needed, and return the instructions for the session; empty if it does not use sot-comm."""
+    joined = stamping.entry_of(context) is not None
+    if source in _SAME_SESSION and (joined or not context.row):
+        return _text(context, context.name) if joined else ""
+    turns.end(home, context.self_file)  # a turn that a previous process left unfinished ended with that process
+    if context.row:
+        started = _start(home, context, environ, cwd)
+        greeting = _text(context, started.handle) if started.handle else ""
+        return "\n".join((*started.lines, *(() if started.handle else started.notes))) + "\n" + greeting
     if not joined:
         return ""
-    stamping.say(home, here.name, here.row, [Said(Verb.JOIN)], Wait.RULED)
-    return _text(here, here.name)
+    stamping.say(home, context.name, context.row, [Said(Verb.JOIN)], Wait.RULED)
+    return _text(context, context.name)
 
 
-def _start(home: Home, here: Context, environ: Mapping[str, str], cwd: str) -> session_start.Started:
-    """Start, and again while the lock is held and a whole wait for it still fits."""
-    # Beforehand, as the agent may end this hook while it waits.
-    scratch.write(home, scratch.join_owed(here.row), environ.get("SOT_COMM_NAME", ""))
-    last = home.clock.monotonic() + START_SECS - Wait.RULED.seconds
+def _start(home: Home, context: Context, environ: Mapping[str, str], cwd: str) -> session_start.Started:
+    """Start the session, retrying while the registry is locked and there is time for another full wait."""
+    # Written first, because the agent may kill this hook while it waits.
+    scratch.write(home, scratch.join_owed(context.row), environ.get("SOT_COMM_NAME", ""))
+    last_attempt_at = home.clock.monotonic() + START_SECS - Wait.RULED.seconds
     started = session_start.start(home, environ, cwd)
     for _ in range(_MOST_JOINS - 1):
-        if not started.locked_out or home.clock.monotonic() > last:
+        if not started.locked_out or home.clock.monotonic() > last_attempt_at:
             break
         started = session_start.start(home, environ, cwd)
     return started
 
 
 def join_late(home: Home, environ: Mapping[str, str], cwd: str, row: str) -> tuple[str, ...]:
-    """Try the join that a row still owes, briefly, as the hook has its own work to do; return lines for stderr."""
-    here = identity.who_am_i(home, environ, cwd)
-    if here.refusal or here.row != row:
+    """Retry a row's pending join with a short lock wait, since the hook has other work. Returns lines for stderr."""
+    context = identity.who_am_i(home, environ, cwd)
+    if context.refusal or context.row != row:
         return ()
-    if stamping.entry_of(here) is not None:  # a join would wipe the facts of its turn
+    if stamping.entry_of(context) is not None:  # joining again would erase the facts of the current turn
         scratch.remove(home, scratch.join_owed(row))
         return ()
-    wish = joining.Wish(scratch.read(home, scratch.join_owed(row)), wait=Wait.TOUCH)
-    return joining.join(home, environ, cwd, wish).notes
+    request = joining.Wish(scratch.read(home, scratch.join_owed(row)), wait=Wait.TOUCH)
+    return joining.join(home, environ, cwd, request).notes
 
 
-def _text(here: Context, handle: str) -> str:
-    return _TEXT.format(handle=handle, repo=here.project.repo, host=here.host)
+def _text(context: Context, handle: str) -> str:
+    return _TEXT.format(handle=handle, repo=context.project.repo, host=context.host)

@@ -1,8 +1,8 @@
-"""Which project a handle belongs to, asked of everything that holds one or was promised one (decision 0040).
+"""Determines which project owns a handle (decision 0040).
 
-The registry decides where it has an entry. Without one a handle is still that of a row that was made with it, of a self
-file that names it, and of the project whose mail lies in its inbox. A join and a spawn both choose by this, among the
-three derived handles (NAM-06). Nothing here takes a handle.
+A registry entry is authoritative. Without one, a handle is still reserved by a row that was created with it, a self
+file that names it, or the project whose mail is in its inbox. Join and spawn both use this to choose among the three
+derived handles (NAM-06). Nothing here takes a handle.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ UNKNOWN = "an unknown project"
 
 
 class Holders:
-    """Who has which handle, as one project sees it; made before the registry lock is taken."""
+    """Looks up handle ownership on behalf of one project. Create it before taking the registry lock."""
 
     def __init__(self, home: Home, environ: Mapping[str, str], project: Project, own_slot: str = "") -> None:
         self._home, self._environ, self.project = home, environ, project
@@ -36,35 +36,37 @@ class Holders:
         self._named = [(claim.handle, claim.root) for claim in claims if claim.root.startswith("/")]
         self._promised = list(_of_rows(home, environ))
 
-    def other(self, book: Registry, handle: str) -> str:
-        """Return the root of another project that has a handle, "" when none has."""
-        return next((root for root in self._roots(book, handle) if root != self.project.root), "")
+    def other(self, snapshot: Registry, handle: str) -> str:
+        """Return the root of another project that owns `handle`; empty if there is none."""
+        return next((root for root in self._roots(snapshot, handle) if root != self.project.root), "")
 
-    def tiers(self, book: Registry, raw: str) -> list[str]:
-        """Return the derived handles in the order to try; one it had comes first, as its mail lies there."""
-        derived = [names.derived(self.project.folder, raw, tier) for tier in names.TIERS]
+    def tiers(self, snapshot: Registry, raw_host: str) -> list[str]:
+        """Return the derived handles in the order to try. The project's previous one is first, to keep its mail."""
+        derived = [names.derived(self.project.folder, raw_host, tier) for tier in names.TIERS]
 
         def is_new(handle: str) -> bool:
-            return identity_slots.owner_of(self._home, self._environ, book, handle) != self.project.root
+            return identity_slots.owner_of(self._home, self._environ, snapshot, handle) != self.project.root
 
         return sorted(derived, key=is_new)
 
-    def free(self, book: Registry, raw: str, but: Container[str] = ()) -> str:
-        """Return the first derived handle that no other project has, "" when there is none."""
-        return next((tier for tier in self.tiers(book, raw) if tier not in but and not self.other(book, tier)), "")
+    def free(self, snapshot: Registry, raw_host: str, but: Container[str] = ()) -> str:
+        """Return the first derived handle that no other project owns; empty if there is none."""
+        return next(
+            (tier for tier in self.tiers(snapshot, raw_host) if tier not in but and not self.other(snapshot, tier)), ""
+        )
 
-    def _roots(self, book: Registry, handle: str) -> list[str]:
-        if (entry := book.entry(handle)) is not None:
+    def _roots(self, snapshot: Registry, handle: str) -> list[str]:
+        if (entry := snapshot.entry(handle)) is not None:
             return [text_at(entry, "root") or UNKNOWN]
         roots = [root for name, root in self._promised if name == handle]
-        last = identity_slots.owner_of(self._home, self._environ, book, handle)
-        if last != self.project.root:  # else another's self file is from before this project took it
+        last_owner = identity_slots.owner_of(self._home, self._environ, snapshot, handle)
+        if last_owner != self.project.root:  # otherwise, other projects' self files predate this project's join
             roots += [root for name, root in self._named if name == handle]
-        return [*roots, last] if last and has_mail(self._home, handle) else roots
+        return [*roots, last_owner] if last_owner and has_mail(self._home, handle) else roots
 
 
 def has_mail(home: Home, handle: str) -> bool:
-    """Tell whether a handle's inbox may hold anything."""
+    """Return whether a handle's inbox is non-empty, or cannot be checked."""
     try:
         return home.disk.stat(home.inbox(handle)).st_size > 0
     except OSError as error:
@@ -72,18 +74,18 @@ def has_mail(home: Home, handle: str) -> bool:
 
 
 def _of_rows(home: Home, environ: Mapping[str, str]) -> Iterator[tuple[str, str]]:
-    """Yield handle and root from the rows' files: these speak for ended rows too, and while no daemon runs."""
+    """Yield (handle, project root) from the row config files, which cover ended rows and need no daemon."""
     folder = f"{paths.config_folder(environ)}/workspaces-{names.declared_host(environ, home.procs)}"
     for _, data in _files(home, folder, ".toml"):
         with suppress(ValueError):
-            said = config.parse_toml(saved_text.text(data))
-            root = os.path.realpath(text_at(said, "project_root") or "/")
-            yield from ((text_at(said, key), root) for key in ("agent_name", "agent_handle"))
+            row_config = config.parse_toml(saved_text.text(data))
+            root = os.path.realpath(text_at(row_config, "project_root") or "/")
+            yield from ((text_at(row_config, key), root) for key in ("agent_name", "agent_handle"))
 
 
-def _files(home: Home, folder: str, ending: str) -> Iterator[tuple[str, bytes]]:
-    """Yield path and bytes of a folder's files; one that cannot be read gives nobody an identity either."""
+def _files(home: Home, folder: str, suffix: str) -> Iterator[tuple[str, bytes]]:
+    """Yield the path and contents of matching files. Unreadable ones are skipped: they grant no identity either."""
     with suppress(OSError):
-        for path in [f"{folder}/{name}" for name in home.disk.listdir(folder) if name.endswith(ending)]:
+        for path in [f"{folder}/{name}" for name in home.disk.listdir(folder) if name.endswith(suffix)]:
             with suppress(OSError, ValueError):
                 yield path, read_head(home.disk, path, identity_slots.SELF_FILE_LIMIT)

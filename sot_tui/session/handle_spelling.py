@@ -1,7 +1,7 @@
-"""Which handle is meant by one typed with `@` or in another letter case (decision 0043).
+"""Resolves a handle that was typed with `@` or in a different letter case (decision 0043).
 
-Handles keep their case (NAM-03), so `Docs` and `docs` can be two agents. A spelling that has, or once had, an owner of
-its own is never taken for another.
+Handles are case-sensitive (NAM-03), so `Docs` and `docs` can be two agents. A spelling that is or was in use is never
+corrected to another.
 """
 
 from __future__ import annotations
@@ -19,24 +19,24 @@ if TYPE_CHECKING:
     from sot_tui.session.identity import Context
 
 
-def listed(home: Home, book: Registry | Unread, text: str) -> str:
-    """Return a handle as the registry spells it; raises Misuse if it could be several."""
+def listed(home: Home, snapshot: Registry | Unread, text: str) -> str:
+    """Return a handle as it is spelled in the registry. Raises UsageError if several match."""
     name = typed_values.handle(text)
-    if not isinstance(book, Registry) or name in book.agents:
+    if not isinstance(snapshot, Registry) or name in snapshot.agents:
         return name
-    try:  # listed, not opened: some file systems ignore case
+    try:  # compare with the folder listing, because some file systems ignore case
         was_used = os.path.basename(home.inbox(name)) in home.disk.listdir(home.inboxes)
     except OSError as error:
         was_used = not isinstance(error, FileNotFoundError)
-    return name if was_used else typed_values.handle(text, book.agents)
+    return name if was_used else typed_values.handle(text, snapshot.agents)
 
 
-def to_join(home: Home, here: Context, text: str) -> tuple[str, tuple[str, ...]]:
-    """Return the handle to join as, and any warning. Only its exact spelling takes over another project's handle."""
+def to_join(home: Home, context: Context, text: str) -> tuple[str, tuple[str, ...]]:
+    """Return the handle to join as, and any warning. Taking another project's handle requires its exact spelling."""
     name = typed_values.handle(text) or text
-    known = listed(home, here.book, text) if text and not here.row else name
-    if not known or known == name or not isinstance(here.book, Registry):
+    known = listed(home, context.book, text) if text and not context.row else name
+    if not known or known == name or not isinstance(context.book, Registry):
         return name, ()
-    if identity.root_of(here.book, known) == here.project.root:
+    if identity.root_of(context.book, known) == context.project.root:
         return known, ()
     return name, (f"comm-join.sh: WARNING — @{name} differs only in letter case from another project's @{known}",)

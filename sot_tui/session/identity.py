@@ -1,9 +1,8 @@
-"""Who this process is to the others: its project, its self file, the row it names, and the handle it may act as.
+"""Resolves this process's identity: its project, self file, row, and the handle that it may use.
 
-To use a handle, a process needs a self file that names this project and no more than one agent above it (SUB-03); to
-use a row's handle, it must run in that row (ROW-01). What cannot be read proves nothing: an unreadable self file or
-ancestry refuses, and a handle that the registry gives to another row is nobody's here. Nothing in this module sends, or
-takes a handle.
+To use a handle, a process needs a self file that names this project, and at most one agent above it (SUB-03). To use a
+row's handle, it must run in that row (ROW-01). The checks fail closed: an unreadable self file or ancestry means
+refusal, and a handle that the registry assigns to another row is not used. Nothing here sends or takes a handle.
 """
 
 from __future__ import annotations
@@ -28,52 +27,52 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 NO_ROW = "nopane"
-"""The pane of a self file of a process outside any row (LAY-15)."""
+"""Replaces the row id in the self file name of a process outside any row (LAY-15)."""
 
 
 class Project(NamedTuple):
-    """The folder a session works for."""
+    """The project folder that a session works in."""
 
     folder: str
-    """Its real path, as the system has it."""
+    """The real path, as the OS returns it."""
     root: str
-    """The same as text; bytes that are no UTF-8 are replaced, as JSON cannot carry them."""
+    """The same path with invalid UTF-8 bytes replaced, because JSON cannot represent them."""
     repo: str
-    """The name it goes by."""
+    """The project's display name."""
 
 
 class Pin(NamedTuple):
-    """A private identity that the program itself states, outside any row: its own self file and project."""
+    """A self file and project that this program supplies for its own identity outside any row."""
 
     self_file: str
     project: Project
 
 
 class SelfFile(NamedTuple):
-    """A self file: the slot it is, and what stands in it."""
+    """The location and contents of a self file, which stores a session's handle and project."""
 
     path: str
     row: str
-    """The row that the identity names by this slot; empty when it names none."""
+    """The row id in the file's name; empty if there is none."""
     shared: bool
-    """Whether every process outside a row on this box has this slot."""
+    """Whether this is the file shared by all processes outside rows on this machine."""
     pinned: bool
-    """Whether `$SOT_COMM_SELF_FILE` or the program named it."""
+    """Whether `$SOT_COMM_SELF_FILE` or this program chose the path."""
     present: bool = False
     handle: str = ""
     repo: str = ""
     root: str = ""
-    """The project it was claimed for; empty in the older forms."""
+    """The root of the project that claimed the file; empty in the legacy formats."""
     older: str = ""
-    """The slot an older version named by the raw host, when that is where all this stood."""
+    """The legacy path, named after the raw host name, if the contents were read from there."""
     damaged: bool = False
 
     def claim(self) -> str:
-        """Return what the slot was claimed for, as a refusal says it."""
+        """Describe the project that claimed this file, for an error message."""
         return f"root='{self.root}'" if self.root else f"repo='{self.repo}' (legacy slot, no root=)"
 
     def is_of_another(self, project: Project) -> bool:
-        """Tell whether the slot is claimed for a different project; a slot that names none is not."""
+        """Return whether a different project has claimed this file. False if it names no project."""
         if not self.handle:
             return False
         if self.root:
@@ -82,145 +81,150 @@ class SelfFile(NamedTuple):
 
 
 class Binding(Enum):
-    """Which row holds a handle, as the registry says."""
+    """Which row the registry binds a handle to, relative to this process."""
 
     OWNER = "owner"
-    """The row this process runs in."""
+    """The handle is bound to the row that this process runs in."""
     OTHER = "other"
-    """Another row, or any row for a process outside them."""
+    """The handle is bound to a row that this process does not run in."""
     UNBOUND = "unbound"
-    """None: no entry, or an entry with no row."""
+    """The handle has no entry, or its entry names no row."""
     UNREADABLE = "unreadable"
 
 
 class Context(NamedTuple):
-    """What a process knows about itself. With a `refusal` it has no identity and may not read, send or stamp."""
+    """A process's resolved identity. If `refusal` is set, it has none and may not read, send or update its status."""
 
     host: str
-    """The declared host."""
+    """The host name that this machine declares in the registry."""
     handle_host: str
-    """The machine's own name, as derived handles have it."""
+    """The raw host name, as used in derived handles."""
     workspace_id: str
-    """What `$SOT_WORKSPACE_ID` says."""
+    """The value of `$SOT_WORKSPACE_ID`."""
     row: str
-    """The row the process is proved to run in; empty outside any row."""
+    """The row that the process is verified to run in; empty outside any row."""
     project: Project
     self_file: SelfFile
     refusal: str | None = None
     name: str = ""
-    """The handle it may act as; empty when none resolved."""
+    """The handle that the process may use; empty if none was resolved."""
     held_by: str = ""
-    """The row that holds the handle its self file names, when that is not its own."""
+    """The id of another row that holds the handle in the self file, if any."""
     notes: tuple[str, ...] = ()
-    """Lines for stderr: why a handle was discarded, or a self file completed."""
+    """Lines for stderr: why a handle was discarded, or that a legacy self file was upgraded."""
     book: Registry | Unread = Unread(missing=False, why="not read")
-    """The registry as it was read for this answer; a writer reads it afresh under the lock."""
+    """The registry as read during resolution. Writers must read it again under the lock."""
     lost_to: str = ""
-    """The root of another project that has since taken the handle its self file names."""
+    """The root of another project that has since taken the handle in the self file."""
 
 
 def who_am_i(
     home: Home, environ: Mapping[str, str], cwd: str, pin: Pin | None = None, *, rebind: bool = False
 ) -> Context:
-    """Return who this process is, making the comm home when that is missing.
+    """Resolve this process's identity, creating the comm home if it is missing.
 
-    A refused process makes and reads nothing. Raises Unreadable when the comm home cannot be made or the self file not
-    be read, Misuse when a variable makes no sense, Refused when the machine has no name. With `rebind` a process in a
-    row is told its handle also where another row has it, as a join of this row takes it back.
+    A refused process creates and reads nothing. With `rebind`, a process in a row gets its handle even if another row
+    holds it, because its join will take the handle back.
+
+    Raises UnreadableError if the comm home cannot be created or the self file cannot be read, UsageError for an invalid
+    environment variable, and RefusedError if the machine has no name.
     """
     host = names.declared_host(environ, home.procs)
-    raw = names.raw_host(environ, home.procs)
+    raw_host = names.raw_host(environ, home.procs)
     project = pin.project if pin else project_of(home, environ, cwd)
     slot = SelfFile(pin.self_file, "", shared=False, pinned=True) if pin else _slot(home, environ, cwd, host, project)
-    here = Context(host, raw, environ.get("SOT_WORKSPACE_ID", ""), slot.row, project, slot)
-    judged = ancestry.judge(ancestry.walk_from(home, home.procs.pid()), slot.row)
-    if refusal := judged.refusal(slot.row):
-        return here._replace(refusal=refusal)
+    context = Context(host, raw_host, environ.get("SOT_WORKSPACE_ID", ""), slot.row, project, slot)
+    analysis = ancestry.judge(ancestry.walk_from(home, home.procs.pid()), slot.row)
+    if refusal := analysis.refusal(slot.row):
+        return context._replace(refusal=refusal)
     try:
         ensure_home(home)
     except OSError as error:
         raise Unreadable(f"the comm home {home.path} cannot be used: {told_by(error)}") from error
-    return _resolve(home, environ, here._replace(self_file=_read_slot(home, slot, raw, project)), rebind=rebind)
+    return _resolve(home, environ, context._replace(self_file=_read_slot(home, slot, raw_host, project)), rebind=rebind)
 
 
-def row_binding(book: Registry | Unread, handle: str, row: str) -> tuple[Binding, str]:
-    """Return which row holds a handle, seen from a process in `row` (empty: outside any), and that row's id."""
-    if isinstance(book, Unread):
+def row_binding(snapshot: Registry | Unread, handle: str, row: str) -> tuple[Binding, str]:
+    """Return whether a handle is bound to `row` (empty: outside any row) or another row, and the bound row's id."""
+    if isinstance(snapshot, Unread):
         return Binding.UNREADABLE, ""
-    bound = text_at(book.entry(handle) or {}, "workspace_id")
-    if not bound:
+    bound_row = text_at(snapshot.entry(handle) or {}, "workspace_id")
+    if not bound_row:
         return Binding.UNBOUND, ""
-    return (Binding.OWNER if bound == row else Binding.OTHER), bound
+    return (Binding.OWNER if bound_row == row else Binding.OTHER), bound_row
 
 
-def root_of(book: Registry, handle: str) -> str:
-    """Return the project root an entry was joined from; empty when there is no entry or it does not say."""
-    return text_at(book.entry(handle) or {}, "root")
+def root_of(snapshot: Registry, handle: str) -> str:
+    """Return the project root in a handle's registry entry; empty if there is none."""
+    return text_at(snapshot.entry(handle) or {}, "root")
 
 
-def sender_fault(here: Context) -> str | None:
-    """Return why this process may not send, or None; what is sent bears a handle that is verified its own."""
-    if here.refusal:
-        return here.refusal
-    if here.lost_to:
+def sender_fault(context: Context) -> str | None:
+    """Return why this process may not send, or None if it may. Sending requires a verified handle."""
+    if context.refusal:
+        return context.refusal
+    if context.lost_to:
         return (
-            f"@{here.self_file.handle} is held by {here.lost_to}, not by this project ('{here.project.root}'); "
-            "nothing was sent; join again under a handle of this project's own: comm-join.sh"
+            f"@{context.self_file.handle} is held by {context.lost_to}, not by this project "
+            f"('{context.project.root}'); nothing was sent; join again under a handle of this project's own: "
+            "comm-join.sh"
         )
-    if not here.name:
+    if not context.name:
         return (
             "your sot-comm identity did not resolve — refusing to send with no verifiable from-handle (a reply would "
             "silently misroute). Join first: comm-join.sh --name <canonical-handle> (never a bare comm-join.sh if you "
             "previously held one — see the sot-session-start skill's recovery recipe)."
         )
-    if isinstance(here.book, Unread):
-        return f"the registry could not be read, so identity @{here.name} is unverified; nothing was sent"
-    if here.book.entry(here.name) is None:
+    if isinstance(context.book, Unread):
+        return f"the registry could not be read, so identity @{context.name} is unverified; nothing was sent"
+    if context.book.entry(context.name) is None:
         return (
-            f"@{here.name} has no registry row, so no reply would find it; nothing was sent; "
-            f"reclaim it with comm-join.sh --name {here.name}"
+            f"@{context.name} has no registry row, so no reply would find it; nothing was sent; "
+            f"reclaim it with comm-join.sh --name {context.name}"
         )
     return None
 
 
 def write_self_file(home: Home, path: str, handle: str, project: Project) -> None:
-    """Put the three lines of an identity in the place of a self file, whole or not at all."""
-    draft = f"{path}.tmp.{home.procs.pid()}.{home.procs.serial()}"
-    home.disk.replace(draft, path, f"{handle}\nrepo={project.repo}\nroot={project.root}\n".encode())
+    """Atomically write a self file with its three lines: handle, repo and root."""
+    temp_path = f"{path}.tmp.{home.procs.pid()}.{home.procs.serial()}"
+    home.disk.replace(temp_path, path, f"{handle}\nrepo={project.repo}\nroot={project.root}\n".encode())
 
 
 def remove_self_file(home: Home, path: str) -> None:
-    """Remove a self file; one that is gone already is no fault."""
+    """Remove a self file if it exists."""
     try:
         home.disk.unlink(path)
     except FileNotFoundError:
         return
 
 
-# -- the project --------------------------------------------------------------------------------------------------
+# -- The project -------------------------------------------------------------------------------------------------------
 
 
 def project_of(home: Home, environ: Mapping[str, str], cwd: str) -> Project:
-    """Return the project of a working folder: the top of its git work tree, else the folder itself.
+    """Return the project for a working folder: the top of its git work tree, or else the folder itself.
 
-    The work tree is found by looking for `.git` upwards, on one file system, without starting git. Outside one, the
-    folder's name is the one `$PWD` gives it, so a link keeps its own name; root and handle come from the real folder.
+    The work tree is found by searching upwards for `.git` within one file system, without running git. Outside a work
+    tree the name comes from `$PWD`, so a symlink keeps its own name. The root and handle use the real path.
     """
     real = os.path.realpath(cwd)
     top = _work_tree(home, real)
     if top is not None:
         return make_project(top)
-    said = environ.get("PWD", "")
-    return make_project(real, said if said.startswith("/") and _same_folder(home, said, real) else "")
+    pwd = environ.get("PWD", "")
+    return make_project(real, pwd if pwd.startswith("/") and _same_folder(home, pwd, real) else "")
 
 
-def make_project(folder: str, named: str = "") -> Project:
-    """Return the project at a real path, by the name of another path to it when one is given."""
-    return Project(folder, _text(folder), _text(os.path.basename(named.rstrip("/")) or os.path.basename(folder) or "/"))
+def make_project(folder: str, alias_path: str = "") -> Project:
+    """Build a Project for a real path. Its name comes from `alias_path` if that is given."""
+    return Project(
+        folder, _text(folder), _text(os.path.basename(alias_path.rstrip("/")) or os.path.basename(folder) or "/")
+    )
 
 
 def _work_tree(home: Home, folder: str) -> str | None:
-    """Return the nearest folder upwards that holds a git folder, or the file that stands for one."""
+    """Return the nearest folder at or above `folder` that has a `.git` folder or file."""
     try:
         device = home.disk.target_stat(folder).st_dev
         while home.disk.target_stat(folder).st_dev == device:
@@ -230,12 +234,12 @@ def _work_tree(home: Home, folder: str) -> str | None:
                 return None
             folder = os.path.dirname(folder)
     except OSError:
-        return None  # a folder above that may not be looked at is not ours
+        return None  # an inaccessible parent folder cannot be our project
     return None
 
 
 def _is_git(home: Home, path: str) -> bool:
-    """Tell whether a `.git` is what git makes: a folder with a HEAD, or a file that names such a folder."""
+    """Return whether `path` is a valid `.git`: a folder with a HEAD, or a `gitdir:` file."""
     try:
         mode = home.disk.target_stat(path).st_mode
         if stat.S_ISDIR(mode):
@@ -246,9 +250,9 @@ def _is_git(home: Home, path: str) -> bool:
         return False
 
 
-def _same_folder(home: Home, one: str, other: str) -> bool:
+def _same_folder(home: Home, path: str, other_path: str) -> bool:
     try:
-        first, second = home.disk.target_stat(one), home.disk.target_stat(other)
+        first, second = home.disk.target_stat(path), home.disk.target_stat(other_path)
     except OSError:
         return False
     return (first.st_dev, first.st_ino) == (second.st_dev, second.st_ino)
@@ -258,35 +262,42 @@ def _text(path: str) -> str:
     return os.fsencode(path).decode("utf-8", "replace")
 
 
-# -- the self file ------------------------------------------------------------------------------------------------
+# -- The self file -----------------------------------------------------------------------------------------------------
 
 
 def _slot(home: Home, environ: Mapping[str, str], cwd: str, host: str, project: Project) -> SelfFile:
-    """Return which self file this process has, and the row its identity names by it."""
-    said = environ.get("SOT_COMM_SELF_FILE", "")
-    if said:
-        return SelfFile(os.path.join(cwd, said), _row_in_name(os.path.basename(said), host), shared=False, pinned=True)
+    """Choose this process's self file and the row that it implies, without reading its contents."""
+    pinned_path = environ.get("SOT_COMM_SELF_FILE", "")
+    if pinned_path:
+        return SelfFile(
+            os.path.join(cwd, pinned_path), _row_in_name(os.path.basename(pinned_path), host), shared=False, pinned=True
+        )
     row = environ.get("SOT_WORKSPACE_ID", "")
     if row and not names.is_file_safe(row):
         raise Misuse(f"SOT_WORKSPACE_ID={row!r} is no row id")
     if row:
         return SelfFile(f"{home.selves}/{host}__{row}.txt", row, shared=False, pinned=False)
-    own = terminal_slots.existing(home, environ, host, project.root)
-    return SelfFile(own or shared_slot(home, environ, host, project), row="", shared=not own, pinned=bool(own))
+    terminal_file = terminal_slots.existing(home, environ, host, project.root)
+    return SelfFile(
+        terminal_file or shared_slot(home, environ, host, project),
+        row="",
+        shared=not terminal_file,
+        pinned=bool(terminal_file),
+    )
 
 
 def shared_slot(home: Home, environ: Mapping[str, str], host: str, project: Project) -> str:
-    """Return the self file of all plain terminals, or the project's own if a join elsewhere has displaced it."""
+    """Return the self file shared by plain terminals, or the project's own if another project's join displaced it."""
     shared = f"{home.selves}/{host}__{NO_ROW}.txt"
-    kept = terminal_slots.of_project(home, environ, host, project.root)
-    is_displaced = os.path.exists(kept) and claim_in(_read_self_file(home, shared) or b"").root != project.root
-    return kept if is_displaced else shared
+    project_file = terminal_slots.of_project(home, environ, host, project.root)
+    is_displaced = os.path.exists(project_file) and claim_in(_read_self_file(home, shared) or b"").root != project.root
+    return project_file if is_displaced else shared
 
 
 def _row_in_name(file: str, host: str) -> str:
-    """Return the row id in a pinned self file's name, `<host>__<id>.txt`; `nopane` means no row (ROW-02).
+    """Return the row id in a pinned self file's name, `<host>__<id>.txt`. `nopane` means no row (ROW-02).
 
-    A name for another host counts as well: whoever names a row must be shown to run in it.
+    A name with another host counts too: any process that claims a row must be verified to run in it.
     """
     if not file.endswith(".txt"):
         return ""
@@ -295,25 +306,25 @@ def _row_in_name(file: str, host: str) -> str:
     return "" if row == NO_ROW else row
 
 
-def _read_slot(home: Home, slot: SelfFile, raw: str, project: Project) -> SelfFile:
-    """Return the slot with what stands in it.
+def _read_slot(home: Home, slot: SelfFile, raw_host: str, project: Project) -> SelfFile:
+    """Return `slot` with the self file's contents filled in.
 
-    A slot that an older version named by the raw host is read in its place when it names this very project.
+    If the file is missing, a legacy file named after the raw host is used, provided that it names this project.
     """
     data = _read_self_file(home, slot.path)
     if data is not None:
         return _parsed(slot, data)
-    older = f"{home.selves}/{raw}__{slot.row or NO_ROW}.txt"
-    if slot.pinned or older == slot.path or "/" in raw:
+    legacy_path = f"{home.selves}/{raw_host}__{slot.row or NO_ROW}.txt"
+    if slot.pinned or legacy_path == slot.path or "/" in raw_host:
         return slot
-    data = _read_self_file(home, older)
-    if data is None or (read := _parsed(slot, data)).root != project.root:
+    data = _read_self_file(home, legacy_path)
+    if data is None or (parsed := _parsed(slot, data)).root != project.root:
         return slot
-    return read._replace(older=older)
+    return parsed._replace(older=legacy_path)
 
 
 def _read_self_file(home: Home, path: str) -> bytes | None:
-    """Return a self file's bytes, None when there is no such file."""
+    """Return a self file's bytes; None if it does not exist."""
     try:
         return read_head(home.disk, path, SELF_FILE_LIMIT)
     except FileNotFoundError:
@@ -326,7 +337,7 @@ def _read_self_file(home: Home, path: str) -> bytes | None:
 
 
 def handle_in_slot(home: Home, path: str) -> str:
-    """Return the handle that a self file names, empty when there is none; raises Unreadable."""
+    """Return the handle in a self file; empty if there is none. Raises UnreadableError."""
     data = _read_self_file(home, path) or b""
     return "" if is_damaged(data) else claim_in(data).handle
 
@@ -338,108 +349,108 @@ def _parsed(slot: SelfFile, data: bytes) -> SelfFile:
     return slot._replace(present=True, handle=claim.handle, repo=claim.repo, root=claim.root)
 
 
-# -- the handle ---------------------------------------------------------------------------------------------------
+# -- The handle --------------------------------------------------------------------------------------------------------
 
 
-def _resolve(home: Home, environ: Mapping[str, str], here: Context, *, rebind: bool) -> Context:
-    """Return the context with the handle its self file gives it, if that holds against project, registry and row."""
-    slot = here.self_file
+def _resolve(home: Home, environ: Mapping[str, str], context: Context, *, rebind: bool) -> Context:
+    """Add the self file's handle to the context if it is valid for this project, the registry and this row."""
+    slot = context.self_file
     if slot.damaged:
-        return _note(here, f"self-file {slot.path} is damaged — discarding; join again")
+        return _note(context, f"self-file {slot.path} is damaged — discarding; join again")
     if not slot.handle:
-        return here
+        return context
     if not names.is_file_safe(slot.handle):
-        return _note(here, f"self-file {slot.path} names no valid handle — discarding")
-    here = here._replace(book=registry.read(home))
-    why_not = _distrust(slot, here.project, here.book)
-    if why_not:
-        return _note(here, why_not)
-    owner = "" if isinstance(here.book, Unread) else owner_of(home, environ, here.book, slot.handle)
-    is_lost = owner not in {"", here.project.root}
+        return _note(context, f"self-file {slot.path} names no valid handle — discarding")
+    context = context._replace(book=registry.read(home))
+    reason = _distrust(slot, context.project, context.book)
+    if reason:
+        return _note(context, reason)
+    owner = "" if isinstance(context.book, Unread) else owner_of(home, environ, context.book, slot.handle)
+    is_lost = owner not in {"", context.project.root}
     if not slot.root and not is_lost:
-        here = _heal(home, here)
-    binding, row = row_binding(here.book, slot.handle, here.row)
-    if binding is Binding.OTHER and not (rebind and here.row):
-        carried = here.row or "no row id"
+        context = _heal(home, context)
+    binding, row = row_binding(context.book, slot.handle, context.row)
+    if binding is Binding.OTHER and not (rebind and context.row):
+        carried = context.row or "no row id"
         return _note(
-            here._replace(held_by=row),
+            context._replace(held_by=row),
             f"@{slot.handle} belongs to row {row}; this process carries {carried}, so it is not this row's inbox",
         )
     if is_lost and binding is not Binding.OTHER:
-        return _note(here._replace(lost_to=owner), f"@{slot.handle} was taken by {owner} — discarding; join again")
-    return here._replace(name=slot.handle)
+        return _note(context._replace(lost_to=owner), f"@{slot.handle} was taken by {owner} — discarding; join again")
+    return context._replace(name=slot.handle)
 
 
-def _distrust(slot: SelfFile, project: Project, book: Registry | Unread) -> str | None:
-    """Return why a self file's handle is not this project's, or None when it is.
+def _distrust(slot: SelfFile, project: Project, snapshot: Registry | Unread) -> str | None:
+    """Return why a self file's handle does not belong to this project, or None if it does.
 
-    A root decides. The older forms have none, so only the registry's root does; where it holds none, a file of the
-    session's own is believed on its repo, the shared slot is not, and the form of one line never is.
+    The file's `root=` decides. Legacy files have none, so the registry's root decides. If that is missing too, a
+    matching `repo=` is accepted for a session's own file but not for the shared one. The one-line format is rejected.
     """
-    whose = f"self-file identity '{slot.handle}'"
+    subject = f"self-file identity '{slot.handle}'"
     if slot.root:
         if slot.root == project.root:
             return None
         return (
-            f"{whose} has root='{slot.root}' which doesn't match this project ('{project.root}') — stale; "
+            f"{subject} has root='{slot.root}' which doesn't match this project ('{project.root}') — stale; "
             "discarding (forces fresh derivation)"
         )
     if slot.repo not in {"", project.repo}:
         return (
-            f"{whose} was claimed for repo '{slot.repo}' but this is '{project.repo}' — stale (workspace slot reused, "
-            "a genuine cd elsewhere, or a shared no-pane self-file read from a different repo/cwd); discarding"
+            f"{subject} was claimed for repo '{slot.repo}' but this is '{project.repo}' — stale (workspace slot "
+            "reused, a genuine cd elsewhere, or a shared no-pane self-file read from a different repo/cwd); discarding"
         )
-    if isinstance(book, Unread):
+    if isinstance(snapshot, Unread):
         return (
-            f"could not read/parse the sot-comm registry while validating {whose} — refusing to trust or heal a "
+            f"could not read/parse the sot-comm registry while validating {subject} — refusing to trust or heal a "
             "basename match with no verifiable registry evidence; discarding"
         )
-    known = root_of(book, slot.handle)
-    if known == project.root:
+    registry_root = root_of(snapshot, slot.handle)
+    if registry_root == project.root:
         return None
-    if known:
+    if registry_root:
         return (
-            f"{whose} has no root= (legacy) and the registry's own root for it ('{known}') doesn't match this project "
-            f"('{project.root}') — stale; refusing to self-heal a basename match against contrary registry evidence; "
-            "discarding"
+            f"{subject} has no root= (legacy) and the registry's own root for it ('{registry_root}') doesn't match "
+            f"this project ('{project.root}') — stale; refusing to self-heal a basename match against contrary "
+            "registry evidence; discarding"
         )
     if not slot.repo:
         return (
-            f"{whose} is the ancient one-line format (no repo=, no root=) and the registry offers no corroborating "
+            f"{subject} is the ancient one-line format (no repo=, no root=) and the registry offers no corroborating "
             "root for it — stale; refusing to self-heal; discarding"
         )
     if slot.shared:
         return (
-            f"{whose} is in the SHARED nopane slot and this project's repo='{project.repo}' match alone is not enough "
-            "evidence for it (this exact file is shared by every no-pane shell on this host) — stale; refusing to "
-            "self-heal without a corroborating registry root; discarding"
+            f"{subject} is in the SHARED nopane slot and this project's repo='{project.repo}' match alone is not "
+            "enough evidence for it (this exact file is shared by every no-pane shell on this host) — stale; "
+            "refusing to self-heal without a corroborating registry root; discarding"
         )
     return None
 
 
-def _heal(home: Home, here: Context) -> Context:
-    """Complete a self file of an older form, so that the next read has its root."""
-    slot, project = here.self_file, here.project
+def _heal(home: Home, context: Context) -> Context:
+    """Rewrite a legacy self file so that it includes the project root."""
+    slot, project = context.self_file, context.project
     if "\n" in project.root:
-        return here
+        return context
     try:
         write_self_file(home, slot.path, slot.handle, project)
     except OSError as error:
-        return _note(here, f"the legacy self-file for '{slot.handle}' could not be completed: {told_by(error)}")
-    here = here._replace(self_file=slot._replace(repo=project.repo, root=project.root))
+        return _note(context, f"the legacy self-file for '{slot.handle}' could not be completed: {told_by(error)}")
+    context = context._replace(self_file=slot._replace(repo=project.repo, root=project.root))
     return _note(
-        here,
+        context,
         f"self-healed legacy self-file for '{slot.handle}' (pre-#148 format had no root=) — added "
         f"root='{project.root}'; every read after this one is fully validated",
     )
 
 
-def _note(here: Context, line: str) -> Context:
-    return here._replace(notes=(*here.notes, f"comm-context: {line}"))
+def _note(context: Context, line: str) -> Context:
+    return context._replace(notes=(*context.notes, f"comm-context: {line}"))
 
 
 def working_folder() -> str:
-    """Return the folder this process works in; raises Refused when it is gone."""
+    """Return the current working folder. Raises RefusedError if it has been deleted."""
     try:
         return os.getcwd()
     except OSError as error:

@@ -1,8 +1,8 @@
-"""Identity slots: what stands in a self file, and the audit of whether each row's slot names its own project.
+"""Parses self files, records the owner of each handle, and audits that each row's self file names its project.
 
-The audit checks that a slot keyed by a workspace has a matching `repo=`, allowing for a suffix or a path added to tell
-names apart (VRB-06). A slot that names a different project sends its row's mail to the wrong reader. An inbox outlives
-its entry and its slot, so the project that last joined as a handle is noted below the state root.
+The audit checks that a self file keyed by a workspace has a matching `repo=`, allowing for a suffix or path added to
+make the name unique (VRB-06). A self file that names another project sends its row's mail to the wrong reader. An inbox
+outlives its entry and self file, so the project that last joined as a handle is recorded under the state root.
 """
 
 from __future__ import annotations
@@ -23,36 +23,36 @@ if TYPE_CHECKING:
     from sot_tui.comm.registry import Registry
 
 SELF_FILE_LIMIT = 1 << 16
-"""Bytes of a self file that are read; a real one has three lines."""
+"""The most bytes read from a self file. A valid one has only three lines."""
 
 
 class Finding(Enum):
-    """What a slot's comparison says."""
+    """The result of comparing the row slug in a self file's name with the project in its contents."""
 
     AGREES = "agree"
     SUFFIXED = "suffixed"
-    """The key is the project's slug with more behind it, as of a second row on it."""
+    """The slug is the project's slug plus a suffix, as for a second row on the project."""
     BY_PATH = "path-disambiguated"
-    """The key is made of more of the project's path than its last folder."""
+    """The slug includes parent folders of the project's path."""
     DIFFERS = "DIFFERS"
     NO_REPO = "no repo="
     NOT_KEYED = "not workspace-keyed"
 
 
 class Slot(NamedTuple):
-    """One identity slot and what was found."""
+    """The audit result for one self file."""
 
     key: str
-    """The row id its name carries; empty when it carries none."""
+    """The row id in the file name; empty if there is none."""
     key_slug: str
-    """The row's slug, as the id has it."""
+    """The slug part of the row id."""
     handle: str
     repo: str
     finding: Finding
 
 
 class Claim(NamedTuple):
-    """What stands in a self file: line one, and the two lines that older forms lack."""
+    """The contents of a self file. Legacy formats lack `root`, or both `repo` and `root`."""
 
     handle: str
     repo: str
@@ -60,39 +60,41 @@ class Claim(NamedTuple):
 
 
 def claim_in(data: bytes) -> Claim:
-    """Return what a self file's bytes claim; the first line of a kind counts."""
+    """Parse a self file. If a key appears twice, the first line wins."""
     handle, *lines = data.decode("utf-8", "replace").split("\n")
-    said = {key: value for key, sign, value in (line.partition("=") for line in reversed(lines)) if sign}
-    return Claim(handle, said.get("repo", ""), said.get("root", ""))
+    fields = {key: value for key, separator, value in (line.partition("=") for line in reversed(lines)) if separator}
+    return Claim(handle, fields.get("repo", ""), fields.get("root", ""))
 
 
 def is_damaged(data: bytes) -> bool:
-    """Tell whether a self file has no root and yet is of neither older form: a handle alone, or with its `repo=`."""
+    """Return whether a self file lacks a root without being in a legacy format (a handle, optionally with `repo=`)."""
     claim = claim_in(data)
     lines = data.removesuffix(b"\n").count(b"\n") + 1
     return not claim.root.startswith("/") and lines > (2 if claim.repo else 1)
 
 
-def owner_of(home: Home, environ: Mapping[str, str], book: Registry, handle: str) -> str:
-    """Return the root that last joined as a handle, by its entry or else by the note; "" when that is not known."""
-    if (entry := book.entry(handle)) is not None:
+def owner_of(home: Home, environ: Mapping[str, str], snapshot: Registry, handle: str) -> str:
+    """Return the project root that last joined as `handle`, from the registry or our record; empty if unknown."""
+    if (entry := snapshot.entry(handle)) is not None:
         return text_at(entry, "root")
     return noted_owner(home, environ, handle)
 
 
 def noted_owner(home: Home, environ: Mapping[str, str], handle: str) -> str:
-    """Return the root that was noted for a handle in this comm home, or ""."""
+    """Return the project root that `record_owner` stored for a handle in this comm home; empty if there is none."""
     try:
-        where, _, root = home.disk.read_up_to(_owner_file(environ, handle), SELF_FILE_LIMIT).partition(b"\0")
+        recorded_home, _, root = home.disk.read_up_to(_owner_file(environ, handle), SELF_FILE_LIMIT).partition(b"\0")
     except OSError:
         return ""
-    # A comm home that is gone may have moved here.
-    is_of_another = os.path.isdir(where) and os.path.realpath(os.fsdecode(where)) != os.path.realpath(home.path)
-    return "" if is_of_another else root.decode("utf-8", "replace")
+    # If the recorded comm home no longer exists, it may have been moved here.
+    is_other_home = os.path.isdir(recorded_home) and os.path.realpath(os.fsdecode(recorded_home)) != os.path.realpath(
+        home.path
+    )
+    return "" if is_other_home else root.decode("utf-8", "replace")
 
 
 def note_owner(home: Home, environ: Mapping[str, str], handle: str, root: str) -> None:
-    """Note which project has a handle; a state root that cannot be written fails nothing."""
+    """Record which project owns a handle. Write errors are ignored."""
     path = _owner_file(environ, handle)
     with suppress(OSError):
         paths.make_folder(home.disk, os.path.dirname(path))
@@ -106,7 +108,7 @@ def _owner_file(environ: Mapping[str, str], handle: str) -> str:
 
 
 def audit(home: Home) -> list[Slot]:
-    """Return every slot of the comm home with its finding, by file name. Raises OSError when one cannot be read."""
+    """Audit every self file in the comm home, in file name order. Raises OSError if one cannot be read."""
     try:
         files = sorted(home.disk.listdir(home.selves))
     except FileNotFoundError:
@@ -133,5 +135,5 @@ def _compared(slug: str, repo: str, root: str) -> Finding:
     if slug.startswith(f"{project}-"):
         return Finding.SUFFIXED
     folders = root.split("/")
-    longer = (names.slug("/".join(folders[start:])) for start in range(len(folders)))
-    return Finding.BY_PATH if slug in longer else Finding.DIFFERS
+    path_slugs = (names.slug("/".join(folders[start:])) for start in range(len(folders)))
+    return Finding.BY_PATH if slug in path_slugs else Finding.DIFFERS

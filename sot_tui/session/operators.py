@@ -1,7 +1,7 @@
-"""Which handles are a person's, and that no session acts under one.
+"""Identifies operator handles, which belong to users, and prevents sessions from using them.
 
-A dashboard's self file says so, on any machine that shares the comm home. The name alone does not: a repository may be
-called `operator`.
+A handle is an operator's if a dashboard's self file names it, on any machine that shares the comm home. The name alone
+is not enough, because a repository may be called `operator`.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 PREFIX = "operator-"
-"""How the self file of a person begins, and the handle unless the settings name another."""
+"""The prefix of an operator's self file, and of the default operator handle."""
 
 
 def has(home: Home, handle: str) -> bool:
-    """Tell whether a handle is a person's; raises Unreadable."""
+    """Return whether a handle belongs to a user rather than an agent. Raises UnreadableError."""
     try:
         slots = [
             name
@@ -32,10 +32,13 @@ def has(home: Home, handle: str) -> bool:
         return False
     except (OSError, ValueError) as error:
         raise Unreadable(f"whether @{handle} is a person's handle could not be read: {told_by(error)}") from error
-    return any(one.handle.lower() == handle.lower() for one in claims)
+    return any(claim.handle.lower() == handle.lower() for claim in claims)
 
 
 def refusal(home: Home, handle: str, pid: int) -> str:
-    """Return why a process may not act under a handle that is a person's; empty when it is none, or it may."""
-    why = ancestry.not_a_person(home, pid) if handle and has(home, handle) else ""
-    return why and f"@{handle} is a person's handle, and not for this process: {why}; nothing was read, sent or stamped"
+    """Return why process `pid` may not use an operator's handle; empty if it may, or if it is no operator's."""
+    reason = ancestry.not_a_person(home, pid) if handle and has(home, handle) else ""
+    return (
+        reason
+        and f"@{handle} is a person's handle, and not for this process: {reason}; nothing was read, sent or stamped"
+    )

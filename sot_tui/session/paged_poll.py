@@ -1,4 +1,4 @@
-"""Whether a poll is run by an agent, and how far that agent has read into a message that takes several polls."""
+"""Detects whether an agent is running `poll`, and tracks its position in a message that spans several polls."""
 
 from __future__ import annotations
 
@@ -16,42 +16,44 @@ if TYPE_CHECKING:
 
 
 def is_run_by_agent(home: Home, environ: Mapping[str, str]) -> bool:
-    """Tell whether this process's output goes to an agent, by its variables or by who started its shell."""
-    if any(environ.get(name) for one in catalog.SHIPPED.values() for name in (*one.telltales, one.session_variable)):
+    """Return whether an agent reads this process's output, judging by environment variables and ancestors."""
+    if any(
+        environ.get(name) for agent in catalog.SHIPPED.values() for name in (*agent.telltales, agent.session_variable)
+    ):
         return True
     tables = custom_agents.read(home.disk, environ).tables
     for pid in processes.above(home.procs.pid()):
         name = catalog.program_in(processes.words_of(pid))
-        if name.rstrip("0123456789.") not in catalog.INTERPRETERS:  # a shell that only runs a command line
+        if name.rstrip("0123456789.") not in catalog.INTERPRETERS:  # skip shells that only run a command line
             return catalog.running(name, tables) is not None
     return False
 
 
 def next_page(
-    home: Home, environ: Mapping[str, str], handle: str, start: int, entries: Sequence[bytes], room: int
+    home: Home, environ: Mapping[str, str], handle: str, start: int, entries: Sequence[bytes], page_size: int
 ) -> Page:
-    """Return the next page of the entries from line `start`. Another session begins a long message anew."""
-    place, _, offset = scratch.read(home, _file(handle)).rpartition(" ")
-    goes_on = place == _place(environ, start, entries[0]) and offset.isascii() and offset.isdecimal()
+    """Return the next page of `entries`, which begin at inbox line `start`. A new session restarts a long message."""
+    position, _, offset = scratch.read(home, _file(handle)).rpartition(" ")
+    is_continuation = position == _place(environ, start, entries[0]) and offset.isascii() and offset.isdecimal()
     return poll_pages.next_page(
-        entries, int(offset[:12]) if goes_on and int(offset[:12]) < len(entries[0]) else 0, room
+        entries, int(offset[:12]) if is_continuation and int(offset[:12]) < len(entries[0]) else 0, page_size
     )
 
 
 def remember(
     home: Home, environ: Mapping[str, str], handle: str, start: int, entries: Sequence[bytes], page: Page
 ) -> bool:
-    """Store the position inside a message after a page was shown; tell whether that worked.
+    """Save the position within a message after showing a page. Returns whether it was saved.
 
-    Mail that remains counts as not announced, so that an agent which stops reading is told again.
+    Remaining mail is marked as unannounced, so that an agent that stops reading is notified again.
     """
     if page.entries < len(entries) and (session := _session(environ)):
         announced_mail.take_back(home, session)
     if not page.offset:
         scratch.remove(home, _file(handle))
         return True
-    place = _place(environ, start + page.entries, entries[page.entries])
-    return scratch.write(home, _file(handle), f"{place} {page.offset}")
+    position = _place(environ, start + page.entries, entries[page.entries])
+    return scratch.write(home, _file(handle), f"{position} {page.offset}")
 
 
 def _file(handle: str) -> str:
@@ -63,4 +65,6 @@ def _place(environ: Mapping[str, str], line: int, entry: bytes) -> str:
 
 
 def _session(environ: Mapping[str, str]) -> str:
-    return scratch.key(next(filter(None, (environ.get(one.session_variable) for one in catalog.SHIPPED.values())), ""))
+    return scratch.key(
+        next(filter(None, (environ.get(agent.session_variable) for agent in catalog.SHIPPED.values())), "")
+    )

@@ -1,7 +1,7 @@
-"""Who may answer an agent. An answer lets it run a command, so only a process of the person gives one.
+"""Checks that a process acts for the user. Only the user may answer an agent, since that lets it run a command.
 
-This keeps out what agents do in the course of their work. What no check keeps apart within one account stands in
-docs/security.md.
+This blocks what agents do in their normal work. docs/security.md describes what cannot be prevented within one OS
+account.
 """
 
 from __future__ import annotations
@@ -20,34 +20,39 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 MARKS = frozenset(
-    {"SOT_WORKSPACE_ID", *(name for one in catalog.SHIPPED.values() for name in (*one.telltales, one.session_variable))}
+    {
+        "SOT_WORKSPACE_ID",
+        *(name for agent in catalog.SHIPPED.values() for name in (*agent.telltales, agent.session_variable)),
+    }
 ) - {""}
 _ADOPTERS = frozenset({"systemd", "init", "launchd", "tini", "dumb-init", "docker-init", "catatonit"})
 
 
 def why_not(home: Home, environ: Mapping[str, str], pid: int) -> str:
-    """Return why a process may not answer; empty when it may."""
+    """Return why the process `pid` does not count as the user and may not answer an agent; empty if it does."""
     chain = [process.args for process in ancestry.lineage(home, pid).chain]
-    known = custom_agents.read(home.disk, environ)
-    for table in (*catalog.SHIPPED.values(), *known.tables.values(), *(Table(key, key, key) for key in known.faults)):
-        if any(_runs(words, table) for words in chain):
+    custom = custom_agents.read(home.disk, environ)
+    for table in (*catalog.SHIPPED.values(), *custom.tables.values(), *(Table(key, key, key) for key in custom.faults)):
+        if any(_runs(argv, table) for argv in chain):
             return f"it runs below {table.name}, an agent"
-    if marks := processes.variables_of(pid, MARKS):
-        return f"it has {min(marks)} in its environment, as the commands of agents and rows do"
-    # Last, so that a parent which ends meanwhile is not missed by both.
+    if variables := processes.variables_of(pid, MARKS):
+        return f"it has {min(variables)} in its environment, as the commands of agents and rows do"
+    # Checked last, so that a parent that exits in between is caught by one of the two checks.
     return ancestry.not_a_person(home, pid) or ("its parent has left it behind" if _is_left_behind(pid) else "")
 
 
-def _runs(words: Sequence[str], table: Table) -> bool:
+def _runs(argv: Sequence[str], table: Table) -> bool:
     name = catalog.program_in([table.program, *table.start])
-    if name.rstrip("0123456789.") in catalog.INTERPRETERS:  # a person's own shell must not pass for it
-        return bool(table.start) and tuple(words[1 : 1 + len(table.start)]) == table.start
-    by_package = any(f"/{one}/" in word for one in (table.package, *table.older_packages) if one for word in words[:3])
-    return bool(name and words and (name == catalog.program_in(words).lstrip(".") or by_package))
+    if name.rstrip("0123456789.") in catalog.INTERPRETERS:  # the user's own shell must not be mistaken for the agent
+        return bool(table.start) and tuple(argv[1 : 1 + len(table.start)]) == table.start
+    by_package = any(
+        f"/{package}/" in arg for package in (table.package, *table.older_packages) if package for arg in argv[:3]
+    )
+    return bool(name and argv and (name == catalog.program_in(argv).lstrip(".") or by_package))
 
 
 def _is_left_behind(pid: int) -> bool:
-    """Tell whether a process was adopted: a true child is of its parent's session, or leads one that it was given."""
+    """Return whether a process was reparented. A real child shares its parent's session or leads its own."""
     parent = next(processes.above(pid), 0)
     try:
         session = os.getsid(pid)

@@ -1,7 +1,7 @@
-"""A probe: a row that runs a bare shell, in a folder of its own in the comm home, to try something in.
+"""Probe rows: plain shells for trying things out, each in its own folder in the comm home.
 
-A probe row runs in `probe/<handle>/` (LAY-17). The handle is named after the probe and the box; the row has no agent,
-so nothing joins by itself. A probe that is there already is used again, and never made twice.
+A probe row runs in `probe/<handle>/` (LAY-17). Its handle is built from the probe's name and the host. It has no agent,
+so nothing joins automatically. An existing probe row is reused.
 """
 
 from __future__ import annotations
@@ -25,37 +25,37 @@ if TYPE_CHECKING:
     from sot_tui.session.rows import Daemon
 
 ORIGIN = "comm-probe"
-"""The sender that the daemon records for what a probe types."""
+"""The sender that the daemon records for input typed into a probe."""
 
 
 def probe(
-    home: Home, environ: Mapping[str, str], here: Context, name: str, line: str, endpoint: str = ""
+    home: Home, environ: Mapping[str, str], context: Context, name: str, line: str, endpoint: str = ""
 ) -> Done | Failed:
-    """Make or find the probe row of a name, wait until it is ready, and type a line into it when there is one.
+    """Find or create the probe row `name`, wait until it is ready, and type `line` into it if given.
 
-    Raises Misuse when a variable that bounds a wait makes no sense.
+    Raises UsageError if a timeout environment variable is invalid.
     """
-    seconds = seconds_said(environ, spawning.START_WAIT, spawning.START_SECS)
-    refused = spawning.no_identity("comm-probe.sh", here)
+    timeout = seconds_said(environ, spawning.START_WAIT, spawning.START_SECS)
+    refused = spawning.no_identity("comm-probe.sh", context)
     if refused:
         return Failed(refused)
-    handle = f"probe-{name}-{names.host_piece(here.handle_host)}"
+    handle = f"probe-{name}-{names.host_piece(context.handle_host)}"
     if not names.is_file_safe(handle):
         return Failed(f"comm-probe.sh: {names.not_a_handle(handle)}")
-    daemon = rows.daemon_of(home, environ, here, endpoint)
+    daemon = rows.daemon_of(home, environ, context, endpoint)
     if isinstance(daemon, NotDone):
         return _not_probed(daemon)
     row = _row(home, daemon, handle)
-    late = row if isinstance(row, NotDone) else rows.until_ready(daemon, row, seconds)
-    if isinstance(row, NotDone) or late is not None:
-        return _not_probed(late or NotDone(""), daemon.notes)
-    said = f"Probe row {row} (@{handle}) at {folder_of(home, handle)}."
+    not_ready = row if isinstance(row, NotDone) else rows.until_ready(daemon, row, timeout)
+    if isinstance(row, NotDone) or not_ready is not None:
+        return _not_probed(not_ready or NotDone(""), daemon.notes)
+    message = f"Probe row {row} (@{handle}) at {folder_of(home, handle)}."
     if not line:
-        return Done(said, daemon.notes)
+        return Done(message, daemon.notes)
     typed = rows.type_line(daemon, row, line, ORIGIN)
     if isinstance(typed, NotDone):
         return _not_probed(typed, daemon.notes)
-    return Done(f"{said} Typed; Enter: {typed or 'unknown'}.", daemon.notes)
+    return Done(f"{message} Typed; Enter: {typed or 'unknown'}.", daemon.notes)
 
 
 def folder_of(home: Home, handle: str) -> str:
@@ -64,22 +64,22 @@ def folder_of(home: Home, handle: str) -> str:
 
 
 def _row(home: Home, daemon: Daemon, handle: str) -> str | NotDone:
-    """Return the id of the probe's row, which is made when there is none."""
-    present = rows.listed(daemon)
-    if isinstance(present, NotDone):
-        return present._replace(unknown=False)
+    """Return the id of the probe's row, creating the row if needed."""
+    existing_rows = rows.listed(daemon)
+    if isinstance(existing_rows, NotDone):
+        return existing_rows._replace(unknown=False)
     folder = folder_of(home, handle)
     real = os.path.realpath(folder)
-    found = next((row.id for row in present if os.path.realpath(row.root) == real), "")
-    if found:
-        return found
+    row_id = next((row.id for row in existing_rows if os.path.realpath(row.root) == real), "")
+    if row_id:
+        return row_id
     try:
         for path in (f"{home.path}/probe", folder):
             with suppress(FileExistsError):
                 home.disk.mkdir(path)
     except OSError as error:
         return NotDone(f"{folder} could not be made: {error.strerror}")
-    wanted: dict[str, Any] = {
+    request: dict[str, Any] = {
         "label": handle,
         "project_root": folder,
         "autostart_claude": False,
@@ -88,9 +88,9 @@ def _row(home: Home, daemon: Daemon, handle: str) -> str | NotDone:
         "task": "",
         "boot": True,
     }
-    return rows.create(daemon, wanted)
+    return rows.create(daemon, request)
 
 
-def _not_probed(why: NotDone, notes: tuple[str, ...] = ()) -> Failed:
-    known = "what came of it is not known" if why.unknown else "nothing was typed"
-    return Failed(f"FAILED: {why.why}; {known}", notes)
+def _not_probed(failure: NotDone, notes: tuple[str, ...] = ()) -> Failed:
+    consequence = "what came of it is not known" if failure.unknown else "nothing was typed"
+    return Failed(f"FAILED: {failure.why}; {consequence}", notes)

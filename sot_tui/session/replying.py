@@ -1,6 +1,6 @@
-"""Replying to a question, once: under the lock of the marks the reply is filed first and marked after.
+"""Sends the reply to a question exactly once: under a lock, it files the reply and then marks the question.
 
-A process that dies in between leaves the question open. The next one finds the reply in the asker's inbox, and only
+A crash between the two steps leaves the question open. The next attempt finds the reply in the asker's inbox and only
 adds the mark.
 """
 
@@ -25,26 +25,29 @@ if TYPE_CHECKING:
 LOCK_SECS = 20.0
 
 
-def send(home: Home, environ: Mapping[str, str], repo: str, asked: Question, reply: Reply) -> str:
-    """Reply as the handle that was asked, and say so; raises Refused or Unreadable if nothing was sent."""
+def send(home: Home, environ: Mapping[str, str], repo: str, question: Question, reply: Reply) -> str:
+    """Reply from the handle that was asked, and return a confirmation. Raises RefusedError or UnreadableError."""
     if not reply.text.strip() or len(reply.text) > questions.TEXT_CHARS:
         raise Refused(f"an answer has 1 to {questions.TEXT_CHARS:,} characters")
-    final = (questions.ANSWER, reply.kind)
-    too_late = Refused(f"question {asked.id} is already answered; nothing was sent")
-    with _marks(home, asked.to) as marks:
-        if asked.id in questions.marked(home, asked.to, final):
+    final_kinds = (questions.ANSWER, reply.kind)
+    too_late = Refused(f"question {question.id} is already answered; nothing was sent")
+    with _marks(home, question.to) as marks:
+        if question.id in questions.marked(home, question.to, final_kinds):
             raise too_late
-        counts = questions.reply_to(home, asked)
-        if counts is None or counts.kind not in final:
-            counts, sent = reply, routes.send(home, asked.to, repo, asked.asker, reply.body(asked), environ=environ)
+        effective_reply = questions.reply_to(home, question)
+        if effective_reply is None or effective_reply.kind not in final_kinds:
+            effective_reply, sent = (
+                reply,
+                routes.send(home, question.to, repo, question.asker, reply.body(question), environ=environ),
+            )
             if isinstance(sent, routes.Failed):
-                raise Refused(f"{sent.sentence}; question {asked.id} stays open")
-        with suppress(OSError):  # it is delivered, and the next try adds the mark
-            home.disk.write(marks, f"{counts.kind} {asked.id}\n".encode())
+                raise Refused(f"{sent.sentence}; question {question.id} stays open")
+        with suppress(OSError):  # the reply is delivered, and the next attempt adds the mark
+            home.disk.write(marks, f"{effective_reply.kind} {question.id}\n".encode())
             home.disk.flush(marks)
-    if counts is not reply:
+    if effective_reply is not reply:
         raise too_late
-    return f"sent {f'“{reply.text}”' if reply.choice else 'your words'} to @{asked.asker} ({asked.title})"
+    return f"sent {f'“{reply.text}”' if reply.choice else 'your words'} to @{question.asker} ({question.title})"
 
 
 @contextmanager

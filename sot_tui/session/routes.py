@@ -1,10 +1,10 @@
-"""Sending: which route a message takes, and the one result it has.
+"""Sends a message: chooses the delivery route and returns a single result.
 
-If our comm folder lists the receiver (DEL-11) and this box uses the same lock manager as the folder's hub, we append
-under the inbox lock (RT1-18); with another manager, the folder's daemon does it for us (RT1-20). Mail for an unlisted
-handle goes to the hub (RT2-01). Liveness is always checked first (LVC-01). A send ends in `filed -> @h` or
-`FAILED -> @h: <reason>`, with no queue and no fallback route (RES-11). `filed` is never said for a line that is not
-flushed, nor for a handle that no live session holds.
+If our comm folder lists the receiver (DEL-11) and this machine uses the same lock manager as the folder's hub, we
+append under the inbox lock (RT1-18). With another manager, the folder's daemon does it for us (RT1-20). Mail for an
+unlisted handle goes to the hub (RT2-01). Liveness is always checked first (LVC-01). A send ends in `filed -> @h` or
+`FAILED -> @h: <reason>`, with no queue and no fallback route (RES-11). `filed` is reported only after the line is
+flushed, and only for a handle that a live session holds.
 """
 
 from __future__ import annotations
@@ -23,37 +23,35 @@ if TYPE_CHECKING:
 NO_DAEMON = (
     "no sotd daemon found; `sotd topology relay-endpoint` gave no endpoint for this box, or no sotd is installed"
 )
-"""Why a handle that this box does not list gets nothing."""
+"""The error for a handle that is not in the local registry when there is no daemon to forward to."""
 NO_LOCK_HERE = "this box cannot take the inbox lock itself, and no daemon is reachable to file it"
-"""Why a listed handle gets nothing where the lock manager's record is not this box's own."""
+"""The error for a listed handle when this machine uses another lock manager and no daemon is reachable."""
 
 ANSWER_SECS = 3.0
-"""Seconds past the lock wait to listen for an answer, so that a filing at the very end is still heard (RES-07)."""
+"""Extra seconds to wait for the daemon beyond the lock timeout, so that a last-moment filing is seen (RES-07)."""
 
 
 class Filed(NamedTuple):
-    """The message is kept."""
+    """The message was stored in the recipient's inbox."""
 
     sentence: str
-    """`filed -> @h`."""
+    """The result line, `filed -> @h`."""
     note: str = ""
-    """What stderr is told besides: a dead writer's partial was cut, or an endpoint was passed over."""
+    """A note for stderr: a dead writer's partial line was removed, or an endpoint was skipped."""
     by_daemon: bool = False
-    """Whether a daemon filed it; a script's own append is printed indented."""
+    """Whether a daemon filed the message. The result of a direct append is printed indented."""
 
 
 class Failed(NamedTuple):
-    """Nothing was added."""
+    """The message was not delivered."""
 
     sentence: str
-    """`FAILED -> @h: <reason>`, complete."""
+    """The result line, `FAILED -> @h: <reason>`."""
     note: str = ""
-    """As in Filed."""
+    """A note for stderr."""
 
 
 class _Message(NamedTuple):
-    """One message, to be filed by whichever route."""
-
     sender: str
     to: str
     text: str
@@ -70,16 +68,16 @@ def send(
     broadcast: bool = False,
     environ: Mapping[str, str] = os.environ,
 ) -> Filed | Failed:
-    """Send `msg` from the verified handle `sender` to `to`, as a broadcast copy if so; return the one result.
+    """Send `msg` from the verified handle `sender` to the handle `to`. `broadcast` marks it as a broadcast copy.
 
-    Raises Misuse when a variable that bounds the wait, or the liveness, makes no sense.
+    Raises UsageError if an environment variable for the lock timeout or liveness is invalid.
     """
     if not names.is_file_safe(to):
         return _failed(to, names.not_a_handle(to))
-    book = registry.read(home)
-    if isinstance(book, registry.Unread):
+    snapshot = registry.read(home)
+    if isinstance(snapshot, registry.Unread):
         return _failed(to, f"the registry could not be read, so identity @{sender} is unverified; nothing was sent")
-    entry = book.entry(to)
+    entry = snapshot.entry(to)
     host = entry.get("host") if entry is not None else None
     message = _Message(sender, to, msg, broadcast)
     if not isinstance(host, str) or not host:
@@ -98,23 +96,23 @@ def send(
 
 
 def _asked(home: Home, environ: Mapping[str, str], message: _Message, *, listed: bool) -> Filed | Failed:
-    """Make the one request, and say what its one answer was.
+    """Ask a daemon to file the message, with a single request.
 
-    For a handle that this folder lists, the folder's daemon is asked: this box's own, else the hub. For others the hub.
+    A handle in the local registry goes to this machine's daemon, or else to the hub. Other handles go to the hub.
     """
     from sot_tui.wire import client as wire, endpoints  # noqa: PLC0415  (most messages need no daemon)
 
     host = names.declared_host(environ, home.procs)
-    found = (endpoints.of_this_box_else_the_hub if listed else endpoints.of_the_hub)(home, environ, host)
-    note = "\n".join(found.notes)
-    if not found.endpoint:
+    lookup = (endpoints.of_this_box_else_the_hub if listed else endpoints.of_the_hub)(home, environ, host)
+    note = "\n".join(lookup.notes)
+    if not lookup.endpoint:
         return _failed(message.to, NO_LOCK_HERE if listed else NO_DAEMON, note)
-    asker = wire.caller(environ, host, message.sender, home.path)
+    caller = wire.caller(environ, host, message.sender, home.path)
     request = {"from": message.sender, "to": message.to, "text": message.text, "broadcast": message.broadcast}
-    seconds = inbox_lock.wait_bound(inbox_lock.WRITE_WAIT, environ) + ANSWER_SECS
-    answer = wire.ask(home.clock, found.endpoint, asker, "comm.file", request, seconds)
-    if why := wire.why_not_ok(answer):
-        return _failed(message.to, why, note)
+    timeout = inbox_lock.wait_bound(inbox_lock.WRITE_WAIT, environ) + ANSWER_SECS
+    answer = wire.ask(home.clock, lookup.endpoint, caller, "comm.file", request, timeout)
+    if reason := wire.why_not_ok(answer):
+        return _failed(message.to, reason, note)
     return Filed(f"filed -> @{message.to}", note, by_daemon=True)
 
 

@@ -1,9 +1,8 @@
-"""Which handle is a row's: asked of the daemon before a session outside takes one, told to it when a row's has joined.
+"""Asks the daemon whether a row holds a handle, and reports a row's handle to the daemon after a join.
 
-Only processes in a row may read or take that row's handle (HLD-01). The daemon rules whatever the registry says; where
-it gives no ruling, the registry's binding does. Its answer comes before the registry lock, so the write is held to what
-was cleared: an entry that came to another row in between, or lies on another computer, is held. No answer is ever taken
-for a yes.
+Only processes in a row may read or take that row's handle (HLD-01). The daemon's ruling overrides the registry; without
+one, the registry's binding applies. The daemon is asked before the registry lock is taken, so an entry that has since
+moved to another row, or is on another machine, still counts as held. No answer never means yes.
 """
 
 from __future__ import annotations
@@ -23,21 +22,21 @@ if TYPE_CHECKING:
     from sot_tui.session.identity import Context
 
 _NO_ID = "unknown"
-"""What stands for a row that the daemon holds a handle for and does not name."""
+"""The placeholder row id for when the daemon reports a handle as held without naming the row."""
 
 
 class Ruling(NamedTuple):
-    """What the daemon said of a handle."""
+    """The daemon's answer to whether a row holds a handle."""
 
     held: bool
     row: str
-    """The row that holds it, as the daemon named it."""
+    """The id of the row that holds the handle, according to the daemon."""
     seen: tuple[object, ...] | None
-    """What the registry said of its row just before the daemon was asked; None when it could not be read."""
+    """The handle's registry binding just before the daemon was asked; None if it could not be read."""
 
 
 class Clearance(NamedTuple):
-    """What the daemon ruled; a handle that is not among them has no ruling."""
+    """The daemon's rulings by handle. Handles that it did not rule on are absent."""
 
     rulings: Mapping[str, Ruling]
     notes: tuple[str, ...] = ()
@@ -45,67 +44,67 @@ class Clearance(NamedTuple):
 
 
 NOT_ASKED = Clearance({})
-"""Nobody was asked."""
+"""The empty result, for when the daemon was not asked."""
 
 
-def asked(home: Home, environ: Mapping[str, str], here: Context, handles: Iterable[str]) -> Clearance:
-    """Ask this box's daemon about each handle; after one question without an answer no other is asked."""
-    found = endpoints.of_this_box(home, environ)
-    if not found.endpoint:
-        return Clearance({}, found.notes)
-    asker = wire.caller(environ, here.host, here.name, home.path)
-    book = registry.read(home)
+def asked(home: Home, environ: Mapping[str, str], context: Context, handles: Iterable[str]) -> Clearance:
+    """Ask the local daemon whether a row holds each handle. Stops at the first request that gets no answer."""
+    lookup = endpoints.of_this_box(home, environ)
+    if not lookup.endpoint:
+        return Clearance({}, lookup.notes)
+    caller = wire.caller(environ, context.host, context.name, home.path)
+    snapshot = registry.read(home)
     rulings: dict[str, Ruling] = {}
     for handle in dict.fromkeys(handles):
         request = {"workspace_id": "", "handle": handle}
-        answer = wire.ask(home.clock, found.endpoint, asker, "agent.join", request, wire.window(environ))
+        answer = wire.ask(home.clock, lookup.endpoint, caller, "agent.join", request, wire.window(environ))
         if isinstance(answer, wire.NoAnswer):
             break
         if answer.code == "held_by_row":
-            named = (text_at(answer.payload, key) for key in ("held_by_row", "row", "workspace_id"))
-            rulings[handle] = Ruling(held=True, row=next(filter(None, named), ""), seen=None)
+            row_ids = (text_at(answer.payload, key) for key in ("held_by_row", "row", "workspace_id"))
+            rulings[handle] = Ruling(held=True, row=next(filter(None, row_ids), ""), seen=None)
         elif answer.payload.get("ok") is True and not answer.error:
-            rulings[handle] = Ruling(held=False, row="", seen=_binding_of(book, handle))
-    return Clearance(rulings, found.notes)
+            rulings[handle] = Ruling(held=False, row="", seen=_binding_of(snapshot, handle))
+    return Clearance(rulings, lookup.notes)
 
 
-def holder(book: Registry, handle: str, here: Context, cleared: Clearance) -> str:
-    """Return the row that keeps this process from a handle, "" when none does, in the registry as it stands now."""
-    ruling = cleared.rulings.get(handle)
-    binding, row = identity.row_binding(book, handle, here.row)
+def holder(snapshot: Registry, handle: str, context: Context, clearance: Clearance) -> str:
+    """Return the id of the row that holds `handle` against this process, given the current registry; empty if none."""
+    ruling = clearance.rulings.get(handle)
+    binding, row = identity.row_binding(snapshot, handle, context.row)
     if ruling is not None and ruling.held:
         return ruling.row or row or _NO_ID
     if binding is not Binding.OTHER:
         return ""
     if (
         ruling is None
-        or ruling.seen != _binding_of(book, handle)
-        or not registry.is_of_host(book.entry(handle) or {}, here.host)
+        or ruling.seen != _binding_of(snapshot, handle)
+        or not registry.is_of_host(snapshot.entry(handle) or {}, context.host)
     ):
         return row
     return ""
 
 
-def declared(home: Home, environ: Mapping[str, str], here: Context, handle: str) -> str:
-    """Tell the daemon the handle of the row this process runs in; return a WARNING when it does not know it now."""
-    warning = f"comm-join.sh: WARNING — this shell's identity names row '{here.row}' but "
-    until = f"the daemon won't learn '@{handle}' until the next comm-session-start."
-    found = endpoints.of_this_box(home, environ)
-    if not found.endpoint:
-        return "\n".join((*found.notes, f"{warning}no daemon endpoint could be resolved; {until}"))
-    asker = wire.caller(environ, here.host, handle, home.path)
-    request = {"workspace_id": here.row, "handle": handle}
-    answer = wire.ask(home.clock, found.endpoint, asker, "agent.join", request, wire.window(environ))
+def declared(home: Home, environ: Mapping[str, str], context: Context, handle: str) -> str:
+    """Tell the daemon this row's handle. Returns a warning if that fails, otherwise an empty string."""
+    warning = f"comm-join.sh: WARNING — this shell's identity names row '{context.row}' but "
+    consequence = f"the daemon won't learn '@{handle}' until the next comm-session-start."
+    lookup = endpoints.of_this_box(home, environ)
+    if not lookup.endpoint:
+        return "\n".join((*lookup.notes, f"{warning}no daemon endpoint could be resolved; {consequence}"))
+    caller = wire.caller(environ, context.host, handle, home.path)
+    request = {"workspace_id": context.row, "handle": handle}
+    answer = wire.ask(home.clock, lookup.endpoint, caller, "agent.join", request, wire.window(environ))
     if isinstance(answer, wire.NoAnswer):
-        return f"{warning}{answer.why}; {until}"
+        return f"{warning}{answer.why}; {consequence}"
     if answer.error or answer.payload.get("ok") is not True:
-        return f"{warning}the daemon did not take it: {answer.error or wire.shown(answer.payload)}; {until}"
+        return f"{warning}the daemon did not take it: {answer.error or wire.shown(answer.payload)}; {consequence}"
     return ""
 
 
-def _binding_of(book: Registry | Unread, handle: str) -> tuple[object, ...] | None:
-    """Return what tells one binding of a handle from a later one: the row, its box, and when it joined."""
-    if isinstance(book, registry.Unread):
+def _binding_of(snapshot: Registry | Unread, handle: str) -> tuple[object, ...] | None:
+    """Return the fields that distinguish a handle's binding from a later one: row, host and join time."""
+    if isinstance(snapshot, registry.Unread):
         return None
-    entry = book.entry(handle) or {}
+    entry = snapshot.entry(handle) or {}
     return tuple(entry.get(key) for key in ("workspace_id", "host", "joined"))

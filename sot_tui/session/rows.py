@@ -1,8 +1,7 @@
-"""Rows, as the daemon that runs them lists, makes and ends them (docs/wire.md).
+"""A client for the daemon's requests that list, create and destroy rows (docs/wire.md).
 
-Each function is one request and its one answer. A refusal is told in the daemon's own words. Where no answer came to a
-request that changes something, nothing is known to have happened, and nothing is said to have. Who may ask is decided
-by the caller.
+Each function sends one request. Refusals are reported in the daemon's words. If a request that changes something gets
+no answer, its outcome is reported as unknown. Authorization is up to the caller.
 """
 
 from __future__ import annotations
@@ -20,89 +19,85 @@ if TYPE_CHECKING:
     from sot_tui.wire.client import Caller
 
 READY = "ready"
-"""The one phase in which a row may be typed into."""
+"""The only phase in which a row accepts input."""
 OVER = frozenset({"ending", "ended_no_respawn", "terminal", "foreign"})
-"""The phases from which no row becomes ready by waiting."""
+"""The phases from which a row will never become ready."""
 ENDED = frozenset({"ended_no_respawn", "terminal"})
 """The phases in which a row's folder is free for a new agent."""
 INPUT_SECS = 20.0
-"""Seconds in which the answer to a typed line is read: the daemon may take 18."""
+"""The timeout for a request that types a line. The daemon may take 18 seconds."""
 DESTROY_SECS = 35.0
-"""The same for the end of a row: an agent may take 20 to end, and the registry lock 10."""
+"""The timeout for destroying a row. The agent may take 20 seconds to exit, and the registry lock 10."""
 NO_DAEMON = "no sotd daemon found (`sotd run` is one, and so is an open dashboard)"
 SIDE_SHELL = ".shell"
-"""How the id of a shell beside an agent ends; every other id ends in a number."""
+"""The id suffix of a side shell, which runs next to an agent. All other row ids end in a number."""
 NO_HANDLE = "a shell beside an agent has no handle; for a second agent in this project, run: sot-tui worktree-new NAME"
 POLL_SECS = 1.0
-"""Between two looks at a row that starts."""
+"""The interval between checks on a starting row."""
 
 
 class Daemon(NamedTuple):
-    """A daemon that can be asked."""
+    """The address, caller identity and timeout for requests to a daemon."""
 
     home: Home
     endpoint: str
     asker: Caller
     seconds: float
-    """How long its answers are waited for."""
     notes: tuple[str, ...] = ()
     """Lines for stderr."""
 
 
 class Row(NamedTuple):
-    """One row of the list."""
-
     id: str
     slug: str
     label: str
     root: str
     phase: str
     handle: str
-    """The handle it declared, else the one it was made with; empty when it has none."""
+    """The handle that the row declared, or else the one it was created with; empty if it has none."""
     agent: str = ""
-    """What runs in it, as its daemon names it."""
+    """The daemon's name for the agent in the row."""
 
 
 class NotDone(NamedTuple):
-    """It was not done, or is not known to be."""
+    """A daemon request that failed, or whose outcome is unknown."""
 
     why: str
     unknown: bool = False
-    """Whether the request may have been carried out all the same."""
+    """Whether the request may have been carried out anyway."""
 
 
-def daemon_of(home: Home, environ: Mapping[str, str], here: Context, explicit: str = "") -> Daemon | NotDone:
-    """Return this box's daemon, or the one at an explicit endpoint."""
-    found = endpoints.of_this_box(home, environ, explicit)
-    if not found.endpoint:
-        return NotDone("; ".join((*found.notes, NO_DAEMON)))
-    asker = wire.caller(environ, here.host, here.name, home.path)
-    return Daemon(home, found.endpoint, asker, wire.window(environ), found.notes)
+def daemon_of(home: Home, environ: Mapping[str, str], context: Context, explicit: str = "") -> Daemon | NotDone:
+    """Locate this machine's daemon, or the one at an explicit endpoint."""
+    lookup = endpoints.of_this_box(home, environ, explicit)
+    if not lookup.endpoint:
+        return NotDone("; ".join((*lookup.notes, NO_DAEMON)))
+    asker = wire.caller(environ, context.host, context.name, home.path)
+    return Daemon(home, lookup.endpoint, asker, wire.window(environ), lookup.notes)
 
 
 def host_of(daemon: Daemon) -> str | NotDone:
-    """Return the declared host of the daemon's box."""
-    said = _asked(daemon, "version.query", {})
-    if isinstance(said, NotDone):
-        return said
-    about = said.get("daemon")
-    host = about.get("host") if isinstance(about, dict) else None
+    """Return the host name that the daemon declares."""
+    response = _asked(daemon, "version.query", {})
+    if isinstance(response, NotDone):
+        return response
+    daemon_info = response.get("daemon")
+    host = daemon_info.get("host") if isinstance(daemon_info, dict) else None
     return host if isinstance(host, str) and host else NotDone("the daemon does not say which box it runs on")
 
 
 def takes_arguments(daemon: Daemon) -> bool:
-    """Tell whether the daemon passes extra arguments to an agent. An older one would silently ignore them."""
-    said = _asked(daemon, "version.query", {})
-    about = None if isinstance(said, NotDone) else said.get("daemon")
-    return isinstance(about, dict) and about.get("row_arguments") is True
+    """Return whether the daemon passes extra arguments to an agent. An older one would silently ignore them."""
+    response = _asked(daemon, "version.query", {})
+    daemon_info = None if isinstance(response, NotDone) else response.get("daemon")
+    return isinstance(daemon_info, dict) and daemon_info.get("row_arguments") is True
 
 
 def listed(daemon: Daemon) -> list[Row] | NotDone:
-    """Return every row the daemon has."""
-    said = _asked(daemon, "workspace.list", {})
-    if isinstance(said, NotDone):
-        return said
-    rows = said.get("workspaces")
+    response = _asked(daemon, "workspace.list", {})
+    if isinstance(response, NotDone):
+        return response
+    rows = response.get("workspaces")
     if not isinstance(rows, list) or not all(isinstance(row, dict) and text_at(row, "workspace_id") for row in rows):
         return NotDone("the daemon's list of rows could not be read")
     return [
@@ -119,70 +114,70 @@ def listed(daemon: Daemon) -> list[Row] | NotDone:
     ]
 
 
-def create(daemon: Daemon, wanted: Mapping[str, Any]) -> str | NotDone:
-    """Make a row and return its id."""
-    seconds = max(daemon.seconds, DESTROY_SECS) if wanted.get("replace_ended") else daemon.seconds
-    return _changed(daemon._replace(seconds=seconds), "workspace.create", wanted)
+def create(daemon: Daemon, request: Mapping[str, Any]) -> str | NotDone:
+    """Create a row and return its id."""
+    timeout = max(daemon.seconds, DESTROY_SECS) if request.get("replace_ended") else daemon.seconds
+    return _changed(daemon._replace(seconds=timeout), "workspace.create", request)
 
 
 def destroy(daemon: Daemon, row: str) -> str | NotDone:
-    """End a row's run and remove the row; return its id."""
-    patient = daemon._replace(seconds=max(daemon.seconds, DESTROY_SECS))
-    return _changed(patient, "workspace.destroy", {"workspace_id": row})
+    """Stop a row's agent, remove the row, and return its id."""
+    with_long_timeout = daemon._replace(seconds=max(daemon.seconds, DESTROY_SECS))
+    return _changed(with_long_timeout, "workspace.destroy", {"workspace_id": row})
 
 
-def until_ready(daemon: Daemon, row: str, seconds: float) -> NotDone | None:
-    """Wait until a row is ready; return why it is not, None when it is."""
+def until_ready(daemon: Daemon, row: str, timeout: float) -> NotDone | None:
+    """Wait until a row is ready. Returns None on success, or the failure."""
     clock = daemon.home.clock
-    deadline = clock.monotonic() + seconds
+    deadline = clock.monotonic() + timeout
     while True:
         rows = listed(daemon)
         if isinstance(rows, NotDone):
             return rows
-        phase = next((one.phase for one in rows if one.id == row), None)
+        phase = next((candidate.phase for candidate in rows if candidate.id == row), None)
         if phase == READY:
             return None
         if phase is None:
             return NotDone("the daemon does not list it any more")
         if phase in OVER:
             return NotDone(f"it will not become ready (phase: {phase})")
-        left = deadline - clock.monotonic()
-        if left <= 0:
-            return NotDone(f"it was not ready within {seconds:g}s (phase: {phase or 'not said'})")
-        clock.sleep(min(POLL_SECS, left))
+        remaining = deadline - clock.monotonic()
+        if remaining <= 0:
+            return NotDone(f"it was not ready within {timeout:g}s (phase: {phase or 'not said'})")
+        clock.sleep(min(POLL_SECS, remaining))
 
 
 def type_line(daemon: Daemon, row: str, line: str, origin: str) -> str | NotDone:
-    """Type a line into a row and press Enter; return whether Enter was sent, as the daemon says it."""
-    import base64  # noqa: PLC0415  (only what types needs it)
+    """Type a line into a row and press Enter. Returns the daemon's report of whether Enter was sent."""
+    import base64  # noqa: PLC0415  (only needed here)
 
     data = base64.b64encode(line.encode("utf-8", "replace")).decode()
     request = {"workspace_id": row, "data_b64": data, "enter": True, "origin": origin}
-    said = _asked(daemon._replace(seconds=max(daemon.seconds, INPUT_SECS)), "pty.input", request)
-    if isinstance(said, NotDone):
-        return said
-    return text_at(said, "enter") if said.get("ok") is True else NotDone(wire.neither(said), unknown=True)
+    response = _asked(daemon._replace(seconds=max(daemon.seconds, INPUT_SECS)), "pty.input", request)
+    if isinstance(response, NotDone):
+        return response
+    return text_at(response, "enter") if response.get("ok") is True else NotDone(wire.neither(response), unknown=True)
 
 
 def send_prompt(daemon: Daemon, row: str, text: str, prompt_id: str) -> NotDone | None:
-    """Queue the user's first task for a row's agent; return why it is not queued, None when it is."""
+    """Queue the user's first task for a row's agent. Returns None on success, or the failure."""
     fields = {"to": f"row:{row}", "text": text, "id": prompt_id, "first_task": True}
     request = {"command": "send_prompt", "fields": fields}
-    said = _asked(daemon._replace(seconds=max(daemon.seconds, INPUT_SECS)), "tui.do", request)
-    if isinstance(said, NotDone):
-        return said
-    outcome = said.get("outcome")
+    response = _asked(daemon._replace(seconds=max(daemon.seconds, INPUT_SECS)), "tui.do", request)
+    if isinstance(response, NotDone):
+        return response
+    outcome = response.get("outcome")
     if not isinstance(outcome, dict):
-        return NotDone(wire.neither(said), unknown=True)
+        return NotDone(wire.neither(response), unknown=True)
     return None if outcome.get("good") is True else NotDone(text_at(outcome, "sentence"))
 
 
 def _changed(daemon: Daemon, op: str, request: Mapping[str, Any]) -> str | NotDone:
-    """Make a request whose success is told by the row's id alone."""
-    said = _asked(daemon, op, request)
-    if isinstance(said, NotDone):
-        return said
-    return text_at(said, "workspace_id") or NotDone(wire.neither(said), unknown=True)
+    """Send a request that returns a row id on success."""
+    response = _asked(daemon, op, request)
+    if isinstance(response, NotDone):
+        return response
+    return text_at(response, "workspace_id") or NotDone(wire.neither(response), unknown=True)
 
 
 def _asked(daemon: Daemon, op: str, request: Mapping[str, Any]) -> dict[str, Any] | NotDone:

@@ -1,8 +1,8 @@
-"""What one hook of a session leaves for its next: small files in `state/` (LAY-16).
+"""Small files in `state/` that carry state from one hook of a session to the next (LAY-16).
 
-Per-session scratch, bounded, and swept by nobody. Nothing depends on it but how often a session is told the same thing:
-a file that is missing or cannot be read counts as never written, and one that cannot be written is told to the caller,
-who then must not ask for the same thing without end. No mail and no fact lies here.
+The files are bounded in size and never swept. They hold no mail or facts, and only affect how often a session gets the
+same notice. A missing or unreadable file counts as never written. A failed write is reported to the caller, which must
+then avoid repeating its notice forever.
 """
 
 from __future__ import annotations
@@ -19,37 +19,37 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 SESSION_ID = "CLAUDE_CODE_SESSION_ID"
-"""The variable by which Claude Code tells its hooks and commands which session they belong to."""
+"""The environment variable in which Claude Code passes the session id to hooks and commands."""
 
 _KEY_LIMIT = 100
-"""Characters of an id in a file's name; agents' ids have 36."""
+"""The most characters of an id that are used in a file name. Agents' ids have 36."""
 _READ_LIMIT = 1 << 18
-"""Bytes of a scratch file that are read; a real one has one line, or one for each held turn end."""
+"""The most bytes read from a scratch file. A normal one has one line, or one per blocked turn end."""
 _LETTERS = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-")
 
 
 def key(text: str) -> str:
-    """Return an agent's id as a part of a file's name: every odd sign is an underscore."""
+    """Make an id safe for use in a file name, replacing unusual characters with underscores."""
     return "".join(char if char in _LETTERS else "_" for char in text[:_KEY_LIMIT])
 
 
-def session_key(environ: Mapping[str, str], said: str = "") -> str:
-    """Return the key of the session: what the agent's variable says, else what its input `said`; may be empty."""
-    return key(environ.get(SESSION_ID, "") or said)
+def session_key(environ: Mapping[str, str], fallback_id: str = "") -> str:
+    """Return the file-safe session id from the environment, or else from `fallback_id`. May be empty."""
+    return key(environ.get(SESSION_ID, "") or fallback_id)
 
 
 def asking(tool_use_id: str) -> str:
-    """Return the name of the mark of a question that is open, by the id of the tool call that asked it."""
+    """Return the name of the marker file for an open question, given the id of the tool call that asked it."""
     return f"askq-{key(tool_use_id)}.marker"
 
 
 def join_owed(row: str) -> str:
-    """Return the name of the mark of a row whose join has yet to succeed; it holds the handle that was asked for."""
+    """Return the name of the marker file for a row whose join has not succeeded yet. It holds the requested handle."""
     return f"join-{key(row)}.marker"
 
 
 def read(home: Home, name: str) -> str:
-    """Return what a scratch file holds, nothing when there is none or it cannot be read."""
+    """Return a scratch file's contents; empty if it is missing or unreadable."""
     try:
         return read_head(home.disk, f"{home.scratch}/{name}", _READ_LIMIT).decode("utf-8", "replace")
     except OSError:
@@ -57,12 +57,11 @@ def read(home: Home, name: str) -> str:
 
 
 def exists(home: Home, name: str) -> bool:
-    """Tell whether there is a scratch file of this name."""
     return age_s(home, name) is not None
 
 
 def age_s(home: Home, name: str) -> float | None:
-    """Return the seconds since a scratch file was written, None when that is not known."""
+    """Return the seconds since a scratch file was last written; None if unknown."""
     try:
         return home.clock.now() - home.disk.stat(f"{home.scratch}/{name}").st_mtime
     except OSError:
@@ -70,50 +69,48 @@ def age_s(home: Home, name: str) -> float | None:
 
 
 def write(home: Home, name: str, text: str = "") -> bool:
-    """Write a scratch file anew and tell whether it stands; a torn one counts for its readers as none."""
+    """Overwrite a scratch file and return whether that succeeded. Readers treat a partial write as missing."""
     return _put(home, f"{home.scratch}/{name}", os.O_TRUNC, text)
 
 
 def append(home: Home, name: str, line: str) -> bool:
-    """Add a line to a scratch file and tell whether it stands."""
+    """Append a line to a scratch file and return whether that succeeded."""
     return _put(home, f"{home.scratch}/{name}", os.O_APPEND, line + "\n")
 
 
 def remove(home: Home, name: str) -> None:
-    """Remove a scratch file, if there is one."""
-    with suppress(OSError):  # it is gone, or stays as litter
+    with suppress(OSError):  # it is already gone, or stays as a harmless leftover
         home.disk.unlink(f"{home.scratch}/{name}")
 
 
 class Draft(NamedTuple):
-    """A scratch file that is written and not yet in its place."""
+    """A scratch file that has been written under a temporary name and not yet renamed into place."""
 
     path: str
     place: str
 
 
 def draft(home: Home, name: str, text: str) -> Draft | None:
-    """Write a file that `settle` can put in its place at once; None when there is no room for it."""
-    place = f"{home.scratch}/{name}"
-    made = Draft(f"{home.scratch}/.{name}.{home.procs.pid()}.{home.procs.serial()}", place)
-    if _put(home, made.path, os.O_TRUNC, text):
-        return made
-    drop(home, made)
+    """Write a temp file that `commit_staged_file` can rename into place; None if the write fails."""
+    target = f"{home.scratch}/{name}"
+    staged = Draft(f"{home.scratch}/.{name}.{home.procs.pid()}.{home.procs.serial()}", target)
+    if _put(home, staged.path, os.O_TRUNC, text):
+        return staged
+    drop(home, staged)
     return None
 
 
-def settle(home: Home, made: Draft) -> None:
-    """Put a draft in its place."""
+def settle(home: Home, staged: Draft) -> None:
+    """Rename a staged file into place, or discard it if that fails."""
     try:
-        home.disk.rename(made.path, made.place)
+        home.disk.rename(staged.path, staged.place)
     except OSError:
-        drop(home, made)
+        drop(home, staged)
 
 
-def drop(home: Home, made: Draft) -> None:
-    """Remove a draft."""
-    with suppress(OSError):  # as above
-        home.disk.unlink(made.path)
+def drop(home: Home, staged: Draft) -> None:
+    with suppress(OSError):  # a leftover file is harmless
+        home.disk.unlink(staged.path)
 
 
 def _put(home: Home, path: str, flag: int, text: str) -> bool:
@@ -122,7 +119,7 @@ def _put(home: Home, path: str, flag: int, text: str) -> bool:
         try:
             descriptor = disk.open(path, os.O_WRONLY | os.O_CREAT | flag)
         except FileNotFoundError:
-            with suppress(FileExistsError):  # another hook was first
+            with suppress(FileExistsError):  # another hook created it first
                 disk.mkdir(home.scratch)
             descriptor = disk.open(path, os.O_WRONLY | os.O_CREAT | flag)
         try:

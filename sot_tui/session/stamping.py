@@ -1,8 +1,7 @@
-"""Writing to the own registry entry under the lock: facts, and the marks that hooks leave there.
+"""Updates a session's own registry entry under the lock, with status facts and the marks that hooks store.
 
-All stamps go through one writer (WRI-01), which only merges (WRK-05); a process stamps only the entry that is its own.
-Whether it still is gets decided under the lock, from the registry as it stands there: an entry that is gone, or that
-another row has taken meanwhile, is not written.
+All updates go through one writer (WRI-01), which only merges (WRK-05). A process may update only its own entry.
+Ownership is checked again under the lock, so an entry that was removed or taken by another row is not written.
 """
 
 from __future__ import annotations
@@ -25,40 +24,43 @@ if TYPE_CHECKING:
     from sot_tui.session.identity import Context
 
     Edit = Callable[[dict[str, Any], Stamp], dict[str, Any] | None]
-    """Returns an entry as it is to stand, given what stands there and the time; None leaves it alone."""
+    """Takes the current entry and time, and returns the new entry, or None to leave it unchanged."""
 
 
 class Stamped(NamedTuple):
-    """The entry stands as it was to be."""
+    """The registry entry is up to date."""
 
 
 class Discarded(NamedTuple):
-    """There is no entry of this process's own; nothing was written."""
+    """Nothing was written, because the entry is missing or belongs to another row."""
 
     why: str
 
 
 class Said(NamedTuple):
-    """One status verb with its text, and for a prompt who started the turn."""
+    """A status verb with its text and, for a prompt, who started the turn."""
 
     verb: Verb
     text: str | None = None
     origin: str = ""
 
 
-def entry_of(here: Context) -> dict[str, Any] | None:
-    """Return the registry entry that this session may act as, None when it is no joined agent."""
-    return here.book.entry(here.name) if here.name and isinstance(here.book, Registry) else None
+def entry_of(context: Context) -> dict[str, Any] | None:
+    """Return this session's registry entry; None if it has not joined."""
+    return context.book.entry(context.name) if context.name and isinstance(context.book, Registry) else None
 
 
-def say(home: Home, handle: str, row: str | None, said: Sequence[Said], wait: Wait) -> Stamped | Discarded | NotWritten:
-    """Apply status verbs to the entry of `handle`, all of them in one write.
+def say(
+    home: Home, handle: str, row: str | None, updates: Sequence[Said], wait: Wait
+) -> Stamped | Discarded | NotWritten:
+    """Apply status updates to the registry entry of `handle` in a single write.
 
-    `row` is the row this process is proved to run in, empty outside any; None is a daemon's word about a row.
+    `row` is the row that this process is verified to run in, or empty outside any. The daemon passes None, which skips
+    the ownership check.
     """
 
     def edit(entry: dict[str, Any], now: Stamp) -> dict[str, Any]:
-        for verb, text, origin in said:
+        for verb, text, origin in updates:
             entry = facts.apply(entry, verb, text, origin, now)
         return entry
 
@@ -66,24 +68,24 @@ def say(home: Home, handle: str, row: str | None, said: Sequence[Said], wait: Wa
 
 
 def write(home: Home, handle: str, row: str | None, edit: Edit, wait: Wait) -> Stamped | Discarded | NotWritten:
-    """Edit the entry of `handle` under the lock; `row` is as for `say`."""
+    """Edit the registry entry of `handle` under the lock. `row` is the same as in `apply_status_updates`."""
     discarded = ""
 
-    def change(book: Registry) -> bool:
+    def change(snapshot: Registry) -> bool:
         nonlocal discarded
-        entry = book.entry(handle)
+        entry = snapshot.entry(handle)
         if entry is None:
             discarded = f"no registry row for @{handle}; stamp discarded"
             return False
         if row is not None:
-            binding, other = identity.row_binding(book, handle, row)
+            binding, other_row = identity.row_binding(snapshot, handle, row)
             if binding is Binding.OTHER:
-                discarded = f"@{handle} belongs to row {other}; stamp discarded"
+                discarded = f"@{handle} belongs to row {other_row}; stamp discarded"
                 return False
-        after = edit(entry, stamp(home.clock.now()))
-        if after is None:
+        updated = edit(entry, stamp(home.clock.now()))
+        if updated is None:
             return False
-        book.agents[handle] = after
+        snapshot.agents[handle] = updated
         return True
 
     written = registry.replace(home, change, wait)

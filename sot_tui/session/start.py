@@ -1,8 +1,8 @@
-"""A session starts: it joins, or is told why it may not, in one line that says which.
+"""Joins sot-comm when a session starts, and reports the result in one line.
 
-A row that lost its handle prints `@<h> moved to row <id>` and joins again (HLD-18); outside a row, a held handle is
-skipped without a MISMATCH (HLD-12). A slot that names another project is never joined over without a pinned name. The
-line `BOOTSTRAP-ARM` closes every start, whatever came of it, and nothing has to be armed: the daemon wakes the row.
+A row that lost its handle prints `@<h> moved to row <id>` and joins again (HLD-18). Outside a row, a held handle is
+skipped without a MISMATCH (HLD-12). A self file that names another project is overwritten only if a name is pinned.
+Every start ends with a `BOOTSTRAP-ARM` line. Despite that name nothing needs arming: the daemon wakes the row.
 """
 
 from __future__ import annotations
@@ -20,20 +20,18 @@ if TYPE_CHECKING:
 
 
 class Started(NamedTuple):
-    """What came of a start."""
-
     handle: str
-    """The handle that was joined; empty when none was."""
+    """The handle that the session joined as; empty if the join failed."""
     lines: tuple[str, ...]
-    """Lines for stdout, which the session reads; the last one is the BOOTSTRAP-ARM line."""
+    """Lines for stdout, which the agent reads. The last is the BOOTSTRAP-ARM line."""
     notes: tuple[str, ...]
     """Lines for stderr."""
     locked_out: bool = False
-    """Whether only the registry lock was in the way."""
+    """Whether the join failed only because the registry was locked."""
 
 
 def start(home: Home, environ: Mapping[str, str], cwd: str, expertise: Sequence[str] = ()) -> Started:
-    """Join as a session that starts; nothing that is wrong keeps it from starting."""
+    """Join at session start. Errors are returned in the result, so that they never stop the session from starting."""
     try:
         return _start(home, environ, cwd, expertise)
     except SotError as error:
@@ -41,30 +39,30 @@ def start(home: Home, environ: Mapping[str, str], cwd: str, expertise: Sequence[
 
 
 def _start(home: Home, environ: Mapping[str, str], cwd: str, expertise: Sequence[str]) -> Started:
-    here = identity.who_am_i(home, environ, cwd)
+    context = identity.who_am_i(home, environ, cwd)
     pinned = environ.get("SOT_COMM_NAME", "")
-    if here.refusal:
-        return _failed((*here.notes, f"comm-session-start: {here.refusal}"))
-    if not pinned and _is_taken(here):
-        return _failed((*here.notes, _refusal(here)))
-    moved = here.held_by if here.row else ""
-    said = [f"@{here.self_file.handle} moved to row {moved}; joining again"] if moved else []
+    if context.refusal:
+        return _failed((*context.notes, f"comm-session-start: {context.refusal}"))
+    if not pinned and _is_taken(context):
+        return _failed((*context.notes, _refusal(context)))
+    other_row = context.held_by if context.row else ""
+    moved_notice = [f"@{context.self_file.handle} moved to row {other_row}; joining again"] if other_row else []
     outcome = joining.join(home, environ, cwd, Wish(pinned, expertise))
     if isinstance(outcome, joining.NotJoined):
-        return _failed(here.notes, (*said, *outcome.notes))._replace(locked_out=outcome.locked_out)
-    lines = (*said, *outcome.notes, *outcome.lines())
-    return Started(outcome.handle, (*lines, _arm(outcome.handle, stranded=outcome.stranded)), here.notes)
+        return _failed(context.notes, (*moved_notice, *outcome.notes))._replace(locked_out=outcome.locked_out)
+    lines = (*moved_notice, *outcome.notes, *outcome.lines())
+    return Started(outcome.handle, (*lines, _arm(outcome.handle, stranded=outcome.stranded)), context.notes)
 
 
-def _is_taken(here: Context) -> bool:
-    """Tell whether the slot names an identity that is not this project's; one that a row holds has its own rules."""
-    return bool(here.self_file.handle) and not here.name and not here.held_by and not here.lost_to
+def _is_taken(context: Context) -> bool:
+    """Return whether the self file names another project's identity. Handles held by a row are treated separately."""
+    return bool(context.self_file.handle) and not context.name and not context.held_by and not context.lost_to
 
 
-def _refusal(here: Context) -> str:
+def _refusal(context: Context) -> str:
     return (
-        f"REFUSED: {here.self_file.path} already names a different, validated identity (see the diagnostic line above) "
-        "and no SOT_COMM_NAME pin was given — refusing to join over it. The session's launcher pins a distinct "
+        f"REFUSED: {context.self_file.path} already names a different, validated identity (see the diagnostic line "
+        "above) and no SOT_COMM_NAME pin was given — refusing to join over it. The session's launcher pins a distinct "
         "SOT_COMM_NAME and, outside a row, a private SOT_COMM_SELF_FILE of its own; nothing started inside a session "
         "joins. See this skill's Identity line and references/reclaim-handle.md."
     )

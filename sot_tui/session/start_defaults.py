@@ -27,28 +27,28 @@ _WRITING = allocate_lock()
 
 
 class StartDefaults(NamedTuple):
-    """What is remembered for one project."""
+    """The agent last started in a project, and the extra arguments last used for each agent."""
 
     agent: str
     arguments: dict[str, tuple[str, ...]]
-    """By agent."""
+    """Keyed by agent."""
 
 
 def read(home: Home, environ: Mapping[str, str], root: str) -> StartDefaults:
-    """Return what is remembered for the project at `root`; raises SotError if that cannot be known."""
+    """Return the start defaults of the project at `root`. Raises SotError if the file cannot be read."""
     return _parsed(_projects(home, environ).get(_main_checkout(home, root)))
 
 
-def remember(home: Home, environ: Mapping[str, str], root: str, agent: str, words: Sequence[str] | None) -> None:
+def remember(home: Home, environ: Mapping[str, str], root: str, agent: str, argv: Sequence[str] | None) -> None:
     """Store the agent that the user has started, and its arguments unless they are None; raises SotError."""
     if agent == catalog.SHELL.key:
         return
     with _WRITING:
         projects, key = _projects(home, environ), _main_checkout(home, root)
         by_agent = _parsed(projects.pop(key, None)).arguments
-        if words is not None:
-            by_agent[agent] = arguments.repeatable(catalog.table_of(agent), words)
-        projects[key] = {"agent": agent, "arguments": {name: list(kept) for name, kept in by_agent.items()}}
+        if argv is not None:
+            by_agent[agent] = arguments.repeatable(catalog.table_of(agent), argv)
+        projects[key] = {"agent": agent, "arguments": {name: list(args) for name, args in by_agent.items()}}
         JsonFile(home.disk, _path(environ)).save({"projects": dict(list(projects.items())[-MAX_PROJECTS:])})
 
 
@@ -68,15 +68,15 @@ def _parsed(entry: object) -> StartDefaults:
     fields = entry if isinstance(entry, dict) else {}
     stored = fields.get("arguments")
     by_agent = {
-        agent: tuple(words)
-        for agent, words in (stored.items() if isinstance(stored, dict) else ())
-        if isinstance(words, list) and all(isinstance(word, str) for word in words)
+        agent: tuple(args)
+        for agent, args in (stored.items() if isinstance(stored, dict) else ())
+        if isinstance(args, list) and all(isinstance(arg, str) for arg in args)
     }
     return StartDefaults(jsonline.text_at(fields, "agent"), by_agent)
 
 
 def _main_checkout(home: Home, root: str) -> str:
-    """Return the main checkout of a worktree, and any other project as it is. This runs no git."""
+    """Return the main checkout if `root` is a worktree, otherwise `root` itself. Does not run git."""
     with suppress(OSError):
         link = os.fsdecode(home.disk.read_up_to(f"{root}/.git", 8192)).strip().removeprefix("gitdir: ")
         repository, is_worktree, _ = link.rpartition("/worktrees/")

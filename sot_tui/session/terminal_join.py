@@ -1,6 +1,6 @@
-"""After `sot-tui setup`, each interactive Claude Code session in a plain terminal joins under an address of its own.
+"""Automatically joins interactive Claude Code sessions in plain terminals, once `sot-tui setup` has run.
 
-A session that has an identity already keeps it, and `claude -p` gets none.
+Each gets its own handle. A session that already has an identity keeps it, and `claude -p` gets none.
 """
 
 from __future__ import annotations
@@ -24,28 +24,28 @@ def join(home: Home, environ: Mapping[str, str], cwd: str) -> tuple[str, ...]:
     """Join if the session has no address; return lines for stderr. Raises SotError and OSError."""
     if environ.get("CLAUDE_CODE_SESSION_ATTENDED") != "1":
         return ()
-    here = identity.who_am_i(home, environ, cwd)
-    slot = terminal_slots.path(home, environ, here.host)
-    if here.refusal or not here.self_file.shared or not slot or _has_address(home, environ, here):
+    context = identity.who_am_i(home, environ, cwd)
+    slot = terminal_slots.path(home, environ, context.host)
+    if context.refusal or not context.self_file.shared or not slot or _has_address(home, environ, context):
         return ()
-    # Terminals that are restored together must not choose the same name.
-    with terminal_slots.locked(home, environ, here.host):
-        name = own_identity.free_name(home, environ, here)
-        wish = joining.Wish(name, joining.expertise_in(environ.get("SOT_COMM_EXPERTISE", "")))
-        return joining.join(home, {**environ, "SOT_COMM_SELF_FILE": slot}, cwd, wish).notes if name else ()
+    # The lock keeps terminals that are restored at the same time from choosing the same name.
+    with terminal_slots.locked(home, environ, context.host):
+        name = own_identity.free_name(home, environ, context)
+        request = joining.Wish(name, joining.expertise_in(environ.get("SOT_COMM_EXPERTISE", "")))
+        return joining.join(home, {**environ, "SOT_COMM_SELF_FILE": slot}, cwd, request).notes if name else ()
 
 
 def leave(home: Home, environ: Mapping[str, str], cwd: str) -> None:
-    """Give back the address that `join` took. Unread mail stays for the next session in that project."""
+    """Release the handle that `auto_join` took. Unread mail is kept for the project's next session."""
     if terminal_slots.existing(home, environ, names.declared_host(environ, home.procs)):
-        here = identity.who_am_i(home, environ, cwd)
-        is_own_slot = here.self_file.path == terminal_slots.path(home, environ, here.host)
-        if is_own_slot and not here.refusal and not handle_links.is_anothers(home, environ, here.name):
-            joining.leave(home, here)
+        context = identity.who_am_i(home, environ, cwd)
+        is_own_slot = context.self_file.path == terminal_slots.path(home, environ, context.host)
+        if is_own_slot and not context.refusal and not handle_links.is_anothers(home, environ, context.name):
+            joining.leave(home, context)
 
 
 def extend_path(home: Home, environ: Mapping[str, str]) -> None:
-    """Put `sot-tui` and the script names at the end of the PATH of the session's commands. Raises OSError."""
+    """Append the folders of `sot-tui` and the comm scripts to the session's PATH if needed. Raises OSError."""
     wanted = {"comm-send.sh": f"{home.path}/bin", program.NAME: os.path.dirname(program.lasting_path(environ))}
     folders = [folder for name, folder in wanted.items() if not program.on_path(name, environ)]
     if folders and environ.get("CLAUDE_ENV_FILE"):
@@ -56,7 +56,7 @@ def extend_path(home: Home, environ: Mapping[str, str]) -> None:
             home.disk.close(file)
 
 
-def _has_address(home: Home, environ: Mapping[str, str], here: Context) -> bool:
-    """Tell whether the user joined in this project's shell, and no other running agent uses that address."""
-    is_joined = isinstance(here.book, registry.Registry) and here.book.entry(here.name) is not None
-    return is_joined and not handle_links.is_anothers(home, environ, here.name)
+def _has_address(home: Home, environ: Mapping[str, str], context: Context) -> bool:
+    """Return whether the user joined from this project's shell, and no other running agent uses that handle."""
+    is_joined = isinstance(context.book, registry.Registry) and context.book.entry(context.name) is not None
+    return is_joined and not handle_links.is_anothers(home, environ, context.name)

@@ -1,6 +1,6 @@
-"""Where sessions outside our terminals keep an identity that the protocol's one shared self file cannot hold.
+"""Private self files for sessions in plain terminals, for when the protocol's one shared file is not enough.
 
-A file named after a process ends with that process. A project's file stays, as the shared one does (decision 0058).
+A file named after a process expires with that process. A project's file persists, like the shared one (decision 0058).
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 _AGENT_PID = "CLAUDE_PID"
-"""Claude Code sets it for its hooks and its commands, and it outlasts `/clear`."""
+"""Claude Code sets this for its hooks and commands. Its value survives `/clear`."""
 
 
 def folder(environ: Mapping[str, str], host: str) -> str:
-    """Return the folder of this machine's files; a state root can be shared."""
+    """Return this machine's folder of private self files. Several machines may share a state root."""
     return f"{paths.own_state(environ)}/terminals/{names.reduced(host, 64)}"
 
 
@@ -38,7 +38,7 @@ def threads_folder(environ: Mapping[str, str]) -> str:
 
 
 def path(home: Home, environ: Mapping[str, str], host: str) -> str:
-    """Return where the agent above this process would have its file; empty if there is no such agent."""
+    """Return the self file path for the agent that runs this process; empty if there is no such agent."""
     pid, variable = handle_links.agent_above(home.procs.pid())
     claude = environ.get(_AGENT_PID, "") if variable == catalog.DEFAULT.session_variable else ""
     name = _process_name(home, claude) or _process_name(home, str(pid))
@@ -46,52 +46,52 @@ def path(home: Home, environ: Mapping[str, str], host: str) -> str:
 
 
 def is_under_agent(home: Home, environ: Mapping[str, str]) -> bool:
-    """Tell whether an agent runs this process, even if it cannot have a file because its start time is unknown."""
+    """Return whether an agent runs this process, even one whose unknown start time means it has no self file."""
     return _AGENT_PID in environ or bool(handle_links.agent_above(home.procs.pid())[0])
 
 
 def of_terminal(home: Home, environ: Mapping[str, str], host: str, root: str) -> str:
-    """Return where this process's terminal would have its file for a project; empty if the terminal is unknown."""
+    """Return the self file path for this terminal and a project; empty if the terminal is unknown."""
     name = _process_name(home, str(os.getsid(0)))
     return name and f"{folder(environ, host)}/{name}-{_project_key(home, root)}.txt"
 
 
 def of_project(home: Home, environ: Mapping[str, str], host: str, root: str) -> str:
-    """Return where a project's identity is kept while another project has the shared self file."""
+    """Return the path that stores a project's identity while another project has the shared self file."""
     return f"{folder(environ, host)}/project-{_project_key(home, root)}.txt"
 
 
 def existing(home: Home, environ: Mapping[str, str], host: str, root: str = "") -> str:
-    """Return the file of the agent above this process, else of its terminal for that project, if there is one."""
+    """Return the existing self file of the parent agent, or else of this terminal and project; empty if neither."""
     files = _file_names(home, environ, host)
     if not any(name[0].isdecimal() and name.endswith(".txt") for name in files):
         return ""
-    if os.path.basename(own := path(home, environ, host)) in files:
-        return own
-    found = _above(home, files, f"-{_project_key(home, root)}.txt") if root else ""
-    return found and f"{folder(environ, host)}/{found}"
+    if os.path.basename(agent_file := path(home, environ, host)) in files:
+        return agent_file
+    terminal_file = _above(home, files, f"-{_project_key(home, root)}.txt") if root else ""
+    return terminal_file and f"{folder(environ, host)}/{terminal_file}"
 
 
 def mark_terminal(home: Home, environ: Mapping[str, str], host: str, handle: str) -> None:
-    """Note that this process's terminal has joined as a handle; raises OSError."""
+    """Record that this process's terminal has joined as `handle`. Raises OSError."""
     if name := _process_name(home, str(os.getsid(0))):
-        ending = _mark_ending(home, handle)
+        suffix = _mark_ending(home, handle)
         for earlier in _file_names(home, environ, host):
-            if earlier.endswith(ending):
+            if earlier.endswith(suffix):
                 home.disk.unlink(f"{folder(environ, host)}/{earlier}")
-        home.disk.close(home.disk.open(f"{folder(environ, host)}/{name}{ending}", os.O_WRONLY | os.O_CREAT))
+        home.disk.close(home.disk.open(f"{folder(environ, host)}/{name}{suffix}", os.O_WRONLY | os.O_CREAT))
 
 
 def is_other_terminals(home: Home, environ: Mapping[str, str], host: str, handle: str) -> bool:
-    """Tell whether a handle was joined in a terminal that is still open, and is not this process's."""
-    ending = _mark_ending(home, handle)
-    marks = [name for name in _file_names(home, environ, host) if name.endswith(ending) and not _has_ended(home, name)]
-    return bool(marks) and not _above(home, marks, ending)
+    """Return whether another terminal that is still open has joined as `handle`."""
+    suffix = _mark_ending(home, handle)
+    marks = [name for name in _file_names(home, environ, host) if name.endswith(suffix) and not _has_ended(home, name)]
+    return bool(marks) and not _above(home, marks, suffix)
 
 
 @contextmanager
 def locked(home: Home, environ: Mapping[str, str], host: str) -> Iterator[None]:
-    """Keep other sessions from joining, and remove the files of ended processes first; raises OSError."""
+    """Hold the lock that serializes joins, first removing the files of exited processes. Raises OSError."""
     paths.make_folder(home.disk, folder(environ, host))
     lock = home.disk.open(f"{folder(environ, host)}/lock", os.O_RDWR | os.O_CREAT)
     try:
@@ -105,18 +105,18 @@ def locked(home: Home, environ: Mapping[str, str], host: str) -> Iterator[None]:
         home.disk.close(lock)
 
 
-def _above(home: Home, files: list[str], ending: str) -> str:
-    """Return the file with an ending that is named after this process's terminal or one of its ancestors."""
+def _above(home: Home, files: list[str], suffix: str) -> str:
+    """Return the file with `suffix` that is named after this process's terminal or one of its ancestors."""
     pids = [os.getsid(0)]
     for pid in processes.above(home.procs.pid()):
         if codex.SHARED in processes.words_of(pid):
-            return ""  # that server also runs the sessions of other terminals
+            return ""  # the shared server also runs other terminals' sessions
         pids.append(pid)
-    return next((name for pid in pids if (name := _process_name(home, str(pid)) + ending) in files), "")
+    return next((name for pid in pids if (name := _process_name(home, str(pid)) + suffix) in files), "")
 
 
 def _file_names(home: Home, environ: Mapping[str, str], host: str) -> list[str]:
-    """Raises Unreadable: a session whose own file cannot be found must not act under another's."""
+    """List the private self files. Raises UnreadableError, so that a session never uses another's identity."""
     try:
         return list(home.disk.listdir(folder(environ, host))) if os.path.isdir(folder(environ, host)) else []
     except OSError as error:
@@ -147,9 +147,12 @@ def _mark_ending(home: Home, handle: str) -> str:
 
 
 def _checksum(home: Home, text: str) -> str:
-    """Several comm homes can share a state root. Every hook comes here, and `hashlib` is slow to import."""
+    """Hash `text` with the comm home's path, since several homes can share a state root.
+
+    Uses CRC-32 because every hook runs this, and `hashlib` is slow to import.
+    """
     return f"{zlib.crc32(os.fsencode(f'{home.path} {text}')):08x}"
 
 
-def _is_pid(word: str) -> bool:
-    return word.isascii() and word.isdecimal() and 0 < len(word) < 10 and int(word) > 0
+def _is_pid(text: str) -> bool:
+    return text.isascii() and text.isdecimal() and 0 < len(text) < 10 and int(text) > 0

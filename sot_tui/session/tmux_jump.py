@@ -1,7 +1,7 @@
-"""Brings the tmux pane of a session into view.
+"""Switches to the tmux pane in which a session runs.
 
-Pane ids and sockets come from other processes' environments, where they may be stale, inherited or made up. So they are
-validated, and the pane must really hold the session.
+Pane ids and sockets come from other processes' environments, so they may be stale, inherited or forged. They are
+validated, and the pane must really contain the session.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class TmuxError(Exception):
 
 
 def has_pane(session: Session) -> bool:
-    """Tell whether a session names a well-formed pane and socket."""
+    """Return whether a session has a well-formed tmux pane id and socket path."""
     socket = session.tmux_socket
     return bool(re.fullmatch(r"%[0-9]{1,9}", session.pane)) and socket.startswith("/") and socket.isprintable()
 
@@ -36,9 +36,9 @@ def attach_command(session: Session) -> list[str]:
 
 
 def is_same_server(session: Session, environ: Mapping[str, str]) -> bool:
-    """Tell whether a process with this environment runs in the session's tmux server."""
-    own = socket_in(environ.get("TMUX", ""))
-    return bool(own) and os.path.realpath(own) == os.path.realpath(session.tmux_socket)
+    """Return whether a process with this environment runs in the session's tmux server."""
+    socket = socket_in(environ.get("TMUX", ""))
+    return bool(socket) and os.path.realpath(socket) == os.path.realpath(session.tmux_socket)
 
 
 def select(session: Session) -> None:
@@ -68,13 +68,13 @@ def _verify(session: Session) -> None:
         raise TmuxError("it is not in that tmux pane any more")
 
 
-def _tmux(session: Session, *words: str) -> str:
+def _tmux(session: Session, *args: str) -> str:
     try:
-        done = runner.run(["tmux", "-S", session.tmux_socket, *words], TIMEOUT_SECS)
+        result = runner.run(["tmux", "-S", session.tmux_socket, *args], TIMEOUT_SECS)
     except TimeoutError as error:
         raise TmuxError("tmux does not answer") from error
     except OSError as error:
         raise TmuxError(f"tmux could not be started: {error.strerror}") from error
-    if done.code:
-        raise TmuxError(f"tmux says: {done.stderr.decode(errors='replace').strip()[:200]}")
-    return done.stdout.decode(errors="replace")
+    if result.code:
+        raise TmuxError(f"tmux says: {result.stderr.decode(errors='replace').strip()[:200]}")
+    return result.stdout.decode(errors="replace")

@@ -1,9 +1,9 @@
-"""Which turn runs in a session: `state/turn-<self slot>`, kept from its prompt to its stop (LAY-16).
+"""Records a session's current turn in `state/turn-<self slot>`, from its prompt until it stops (LAY-16).
 
-A registry entry tells that a turn runs only from the prompt that found it there. A session whose first prompt made it
-join was no agent yet when the prompt came; its join finds here that the turn runs, and who started it. The end of the
-turn finds here when it began. The file names the agent's session, because a slot outside any row is shared: without a
-session's id nothing is kept, and another session's file says nothing.
+The registry shows a running turn only if the entry existed when the prompt arrived. A session that joins during a turn
+learns from this file that the turn is running and who started it. The turn-end hook reads the start time here. The file
+includes the agent's session id, because the self file outside rows is shared: nothing is recorded without an id, and
+another session's record is ignored.
 """
 
 from __future__ import annotations
@@ -20,31 +20,28 @@ if TYPE_CHECKING:
 
 
 class Turn(NamedTuple):
-    """A turn that runs."""
-
     origin: str
-    """Who started it: `user` or `machine`."""
+    """Who started the turn: `user` or `machine`."""
     since: str
-    """When its prompt came, as a stamp."""
+    """The timestamp of the turn's prompt."""
 
 
 def begin(home: Home, slot: SelfFile, session: str, origin: str) -> None:
-    """Note that a turn of `session` starts; without a session's key nothing is noted."""
+    """Record the start of a turn. Does nothing if `session` is empty."""
     if session:
         scratch.write(home, _name(slot), f"{origin} {stamp(home.clock.now())} {session}\n")
 
 
 def end(home: Home, slot: SelfFile) -> None:
-    """Note that no turn runs."""
     scratch.remove(home, _name(slot))
 
 
 def running(home: Home, slot: SelfFile, session: str) -> Turn | None:
-    """Return the turn of `session` that runs, None when there is none or nothing is known of one."""
+    """Return the turn that `session` is running; None if none is recorded."""
     if not session:
         return None
-    origin, since, whose, *_ = [*scratch.read(home, _name(slot)).split(), "", "", ""]
-    return Turn(origin, since) if whose == session and is_stamp_shape(since) else None
+    origin, since, recorded_session, *_ = [*scratch.read(home, _name(slot)).split(), "", "", ""]
+    return Turn(origin, since) if recorded_session == session and is_stamp_shape(since) else None
 
 
 def _name(slot: SelfFile) -> str:
