@@ -1,1 +1,1 @@
-"""What runs because an agent's hook fired, and how the hooks get into the agent's settings."""
+"""The handlers for agents' hooks, and the code that installs those hooks in each agent's settings."""

@@ -1,7 +1,7 @@
-"""The settings that keep an agent from running hooks that are installed, and what to do about each.
+"""Finds settings that stop an agent from running its installed hooks, and suggests a fix for each.
 
-They can be the person's, the current project's or an administrator's; an agent's table lists them. None is ever
-changed here. A file that cannot be read is the agent's to complain about.
+They may be user, project or administrator settings, as listed in the agent's table. Nothing is changed here. Unreadable
+files are skipped, since the agent reports those itself.
 """
 
 from __future__ import annotations
@@ -25,48 +25,51 @@ _VARIABLE = "SOT_COMM_HOOKS"
 
 
 class Off(NamedTuple):
-    """One reason why hooks do not run, and the next step."""
+    """A reason why hooks do not run, and how to fix it."""
 
     why: str
     step: str
 
 
 def off(home: Home, environ: Mapping[str, str], table: Table) -> list[Off]:
-    """Return everything that switches an agent's hooks off for a session started here."""
-    from glob import glob  # noqa: PLC0415  (only a check needs it)
+    """Return every setting that disables an agent's hooks for a session started in the current folder."""
+    from glob import glob  # noqa: PLC0415  (only this check needs it)
 
-    own = [f"{table.folder_in(environ)}/{name}" for name in table.settings]
-    own += [f"{folder}/{name}" for folder in _project_folders() for name in table.project_settings]
+    user_files = [f"{table.folder_in(environ)}/{name}" for name in table.settings]
+    user_files += [f"{folder}/{name}" for folder in _project_folders() for name in table.project_settings]
     managed = [path for pattern in table.managed_settings for path in sorted(glob(pattern))]
-    found = [
-        Off(f"{key} in {path} switches hooks off", f"{who}remove {key} from {shell_word(path)}")
-        for paths, more, who in ((own, (), ""), (managed, table.managed_hooks_off, "ask your administrator to "))
+    blockers = [
+        Off(f"{key} in {path} switches hooks off", f"{fix_prefix}remove {key} from {shell_word(path)}")
+        for paths, extra_keys, fix_prefix in (
+            (user_files, (), ""),
+            (managed, table.managed_hooks_off, "ask your administrator to "),
+        )
         for path in dict.fromkeys(paths)
-        for key in _set_in(home, path, (*table.hooks_off, *more))
+        for key in _set_in(home, path, (*table.hooks_off, *extra_keys))
     ]
     if typed_values.truth(environ.get(_VARIABLE, "")) is False:
-        found.append(Off(f"{_VARIABLE}=off switches hooks off", f"unset {_VARIABLE}"))
-    return found
+        blockers.append(Off(f"{_VARIABLE}=off switches hooks off", f"unset {_VARIABLE}"))
+    return blockers
 
 
 def _project_folders() -> list[str]:
     """Return the working folder and the root of its repository."""
     try:
-        here = os.getcwd()
+        cwd = os.getcwd()
     except OSError:
         return []
-    return [here, settings.project_root(here)]
+    return [cwd, settings.project_root(cwd)]
 
 
 def _set_in(home: Home, path: str, switches: tuple[tuple[str, object], ...]) -> list[str]:
-    """Return the dotted keys that a file sets to their given value."""
-    said: object = None
+    """Return the dotted keys in `switches` that the settings file sets to the listed value."""
+    contents: object = None
     with suppress(SotError):
-        said = config.read_toml(path, home.disk)[0] if path.endswith(".toml") else settings.in_effect(home, path)
-    return [key for key, value in switches if _value_at(said, key) == value]
+        contents = config.read_toml(path, home.disk)[0] if path.endswith(".toml") else settings.in_effect(home, path)
+    return [key for key, value in switches if _value_at(contents, key) == value]
 
 
-def _value_at(said: object, key: str) -> object:
+def _value_at(contents: object, key: str) -> object:
     for part in key.split("."):
-        said = said.get(part) if isinstance(said, dict) else None
-    return said
+        contents = contents.get(part) if isinstance(contents, dict) else None
+    return contents

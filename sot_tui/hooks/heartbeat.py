@@ -1,7 +1,7 @@
-"""How often a session's heartbeat looks at the registry: not again within ten seconds of its last look.
+"""Limits a session's heartbeat hook to one registry check every ten seconds.
 
-A hook runs after every tool of every session, so this is asked before anything else is loaded or read. The tick file
-`state/hb-<key>.tick` carries no text, only its time.
+The hook runs after every tool call of every session, so this is tested before anything else is imported or read. The
+file `state/hb-<key>.tick` is empty; only its modification time matters.
 """
 
 from __future__ import annotations
@@ -13,23 +13,23 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 TICK_S = 10.0
-"""Seconds in which a heartbeat does not look again (golden `hook-heartbeat`)."""
+"""The minimum interval between registry checks (golden test `hook-heartbeat`)."""
 
 
 def is_due(home: Home, session: str) -> bool:
-    """Tell whether the heartbeat of `session` has to look; one without a key always does."""
+    """Return whether this heartbeat should check the registry. Always True without a session key."""
     age = scratch.age_s(home, _tick(session)) if session else None
     return age is None or not 0 <= age < TICK_S
 
 
 def looked(home: Home, session: str) -> None:
-    """Note that the heartbeat of `session` looks now."""
+    """Record that the session's heartbeat has just checked the registry."""
     if session:
         scratch.write(home, _tick(session))
 
 
 def look_next_time(home: Home, session: str) -> None:
-    """Have the next heartbeat of `session` look, however soon it comes: it has a dialog to close."""
+    """Make the session's next heartbeat check the registry however soon it comes, because it must close a dialog."""
     if session:
         scratch.remove(home, _tick(session))
 

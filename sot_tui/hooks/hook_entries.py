@@ -1,11 +1,12 @@
-"""How the hook entries of an agent's table are merged into its settings: pure, values in and values out.
+"""Pure functions that add our hook entries to an agent's settings, and remove them.
 
-A table gives each agent's hook for each event (WRK-10, WRK-14). An entry is ours when its command is the program
-`sot-tui` with exactly the words of a hook; every other entry, and everything else in the settings, is left as it is, in
-its place and order. What has another shape than the agent gives it is refused and never repaired. A later version adds
-its entries to the table; one that the table names no more is removed by the next install. The notifier's are added only
-for who wants pushes, and where another program tells the same to the same daemon, ours stay away: one need, one push.
-At a turn's end one entry does both, as a turn that is held for new mail is not over.
+Each agent's table lists its hook for each event (WRK-10, WRK-14). An entry is ours if its command is `sot-tui` with
+exactly the arguments of a hook. Everything else in the settings keeps its value, position and order. Malformed settings
+are refused, never repaired. Installing also removes our entries that the table no longer lists.
+
+Notification entries are added only if the user wants pushes, and are left out where another program already pushes the
+same event to the same daemon: one push per need. At the end of a turn a single entry does both jobs, because a turn
+that is held for new mail has not ended.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
 
 
 _THEN_NOTIFY = " --notify"
-"""What an entry ends in that stands in the place of the same one without, and pushes what that lets pass."""
+"""The suffix of a hook command that replaces the plain one and also sends a push if the turn really ends."""
 
 _ELSE_SILENT = " || exit 0; exec "
 _WAKES = {"asyncRewake": True, "rewakeMessage": "A notice from sot-comm:", "rewakeSummary": "New mail"}
@@ -34,61 +35,61 @@ _WAKES = {"asyncRewake": True, "rewakeMessage": "A notice from sot-comm:", "rewa
 _ONE_WORD = re.compile(r"""(?:[^\s'";&|]|'[^']*'|"[^"]*")+""")
 _ANOTHER = "another"
 _PUSHES = re.compile(r"""(?:^|[\s/;&|])(?:steward|sot-tui)['"]?\s+notify(?:\s|$)""")
-"""A command that tells a person the same by the notifier's name elsewhere, or by ours in a person's own words."""
+"""Matches a command that sends the same push: `steward notify`, or a `sot-tui notify` that the user wrote."""
 
 
 def wanted(settings: Settings, agent: str, *, notify: bool) -> tuple[Entry, ...]:
-    """Return the entries that are to stand: the notifier's when they are asked for, or when one stands already.
+    """Return the entries to install, with the notification entries if `notify` is set or one is already there.
 
-    Where another entry pushes at an event, ours is not wanted there too. Raises Refused for settings of another shape.
+    Ours is omitted for an event at which another entry already pushes. Raises RefusedError for malformed settings.
     """
-    told = _notified(settings)
-    if not (notify or NAME in told.values()):
+    push_owners = _notified(settings)
+    if not (notify or NAME in push_owners.values()):
         return HOOKED[agent].hooks
-    more = tuple(entry for entry in HOOKED[agent].push_hooks if told.get(entry.event) != _ANOTHER)
-    replaced = {entry.words.removesuffix(_THEN_NOTIFY) for entry in more if entry.verb == HOOK}
-    return tuple(entry for entry in HOOKED[agent].hooks if entry.words not in replaced) + more
+    push_entries = tuple(entry for entry in HOOKED[agent].push_hooks if push_owners.get(entry.event) != _ANOTHER)
+    replaced = {entry.words.removesuffix(_THEN_NOTIFY) for entry in push_entries if entry.verb == HOOK}
+    return tuple(entry for entry in HOOKED[agent].hooks if entry.words not in replaced) + push_entries
 
 
 def required(settings: Settings, agent: str, *, notify: bool) -> tuple[Entry, ...]:
-    """Return the wanted entries, except optional ones that an existing install lacks."""
+    """Return the desired entries, except optional ones that an existing install lacks."""
     present = {entry.words for entry, _, _ in equivalents(settings, agent)}
     excused = set(HOOKED[agent].optional_hooks) - present if present else set()
     return tuple(entry for entry in wanted(settings, agent, notify=notify) if entry.words not in excused)
 
 
 def is_complete(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
-    """Tell whether an install would change nothing, apart from adding optional entries."""
+    """Return whether an install would change nothing, apart from adding optional entries."""
     return _with_entries(settings, required(settings, agent, notify=notify), agent, program) == settings
 
 
 def installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> Settings:
-    """Return settings in which each entry that is wanted stands once, run by `program`, a shell word.
+    """Return a copy of `settings` with each desired entry exactly once. `program` is the shell-quoted executable.
 
-    Entries that stand there already keep their place. Raises Refused for settings of another shape.
+    Existing entries keep their position. Raises RefusedError for malformed settings.
     """
     return _with_entries(settings, wanted(settings, agent, notify=notify), agent, program)
 
 
 def _with_entries(settings: Settings, entries: Iterable[Entry], agent: str, program: str) -> Settings:
-    left = {entry: _handler(entry, agent, program) for entry in entries}
+    remaining = {entry: _handler(entry, agent, program) for entry in entries}
 
     def keep(event: str, matcher: str, handler: Settings) -> Settings | None:
-        for entry, ours in left.items():
-            if (entry.event, entry.matcher, ours) == (event, matcher, handler):
-                del left[entry]  # a second one like it is one too many
+        for entry, expected in remaining.items():
+            if (entry.event, entry.matcher, expected) == (event, matcher, handler):
+                del remaining[entry]  # any further copy is a duplicate and is dropped
                 return handler
         return None
 
     events = _filtered(settings, keep)
-    return {**settings, "hooks": _added(events, left)}
+    return {**settings, "hooks": _added(events, remaining)}
 
 
 def uninstalled(settings: Settings, *, only_notify: bool = False) -> Settings:
-    """Return settings without any entry of ours, nor a group, an event or a table that held nothing else.
+    """Return a copy of `settings` without our entries, and without any group, event or table that they leave empty.
 
-    With `only_notify` those alone go that push, and what does more than that goes on without. Raises Refused for
-    settings of another shape.
+    With `only_notify`, only the notification entries are removed, and combined entries lose their `--notify`. Raises
+    RefusedError for malformed settings.
     """
 
     def keep(_: str, __: str, handler: Settings) -> Settings | None:
@@ -97,34 +98,38 @@ def uninstalled(settings: Settings, *, only_notify: bool = False) -> Settings:
         return _silent(handler)
 
     events = _filtered(settings, keep)
-    after = {**settings, "hooks": events}
+    result = {**settings, "hooks": events}
     if not events and settings.get("hooks"):
-        del after["hooks"]
-    return after if "hooks" in settings else settings
+        del result["hooks"]
+    return result if "hooks" in settings else settings
 
 
 def missing(settings: Settings, agent: str, program: str, *, notify: bool = False) -> list[Entry]:
-    """Return the entries that are wanted and do not stand in the settings as an install would put them there."""
-    left = {entry: _handler(entry, agent, program) for entry in required(settings, agent, notify=notify)}
+    """Return the required entries that are absent from the settings or differ from what an install would write."""
+    remaining = {entry: _handler(entry, agent, program) for entry in required(settings, agent, notify=notify)}
 
-    def look(event: str, matcher: str, handler: Settings) -> Settings:
+    def visit(event: str, matcher: str, handler: Settings) -> Settings:
         for entry in [
-            entry for entry, ours in left.items() if (entry.event, entry.matcher, ours) == (event, matcher, handler)
+            entry
+            for entry, expected in remaining.items()
+            if (entry.event, entry.matcher, expected) == (event, matcher, handler)
         ]:
-            del left[entry]
+            del remaining[entry]
         return handler
 
-    _filtered(settings, look)
-    return list(left)
+    _filtered(settings, visit)
+    return list(remaining)
 
 
 def is_older_install(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
-    """Tell whether the settings hold a whole install of stored format 1, which still does all that it did."""
+    """Return whether the settings hold a complete install of stored format 1, which still works as before."""
     older = dict(HOOKED[agent].newer_hooks)
-    had = [one._replace(words=older.get(one.words, one.words)) for one in wanted(settings, agent, notify=notify)]
-    there: set[tuple[str, str]] = set()
-    _filtered(settings, lambda event, _, handler: there.add((event, handler["command"])))
-    return there >= {(one.event, f"{program} {one.verb} {one.words}") for one in had if one.words}
+    old_entries = [
+        entry._replace(words=older.get(entry.words, entry.words)) for entry in wanted(settings, agent, notify=notify)
+    ]
+    present: set[tuple[str, str]] = set()
+    _filtered(settings, lambda event, _, handler: present.add((event, handler["command"])))
+    return present >= {(entry.event, f"{program} {entry.verb} {entry.words}") for entry in old_entries if entry.words}
 
 
 def as_settings(entries: Iterable[Entry], agent: str, program: str) -> Settings:
@@ -133,30 +138,30 @@ def as_settings(entries: Iterable[Entry], agent: str, program: str) -> Settings:
 
 
 def equivalents(settings: Settings, agent: str) -> list[tuple[Entry, str, str]]:
-    """Return the table's entries that the settings hold in any version, each with its program word and its command.
+    """Find our hook entries of any version in the settings. Returns (entry, quoted program, command) for each.
 
-    Raises Refused for settings of another shape.
+    Raises RefusedError for malformed settings.
     """
     older = dict(HOOKED[agent].newer_hooks)
-    found: list[tuple[Entry, str, str]] = []
+    matches: list[tuple[Entry, str, str]] = []
 
-    def look(event: str, _: str, handler: Settings) -> Settings:
-        program, _, words = handler["command"].rpartition(_ELSE_SILENT)[2].rpartition(f" {HOOK} ")
-        found.extend(
+    def visit(event: str, _: str, handler: Settings) -> Settings:
+        program, _, arguments = handler["command"].rpartition(_ELSE_SILENT)[2].rpartition(f" {HOOK} ")
+        matches.extend(
             (entry, program, handler["command"])
             for entry in HOOKED[agent].hooks
             if program
             and entry.event == event
-            and words.removesuffix(_THEN_NOTIFY) in {entry.words, older.get(entry.words)}
+            and arguments.removesuffix(_THEN_NOTIFY) in {entry.words, older.get(entry.words)}
         )
         return handler
 
-    _filtered(settings, look)
-    return found
+    _filtered(settings, visit)
+    return matches
 
 
 def command_of(entry: Entry, program: str) -> str:
-    """Return an entry's command, which is silent where the program is absent (decision 0038)."""
+    """Return an entry's shell command, which exits silently if the program is missing (decision 0038)."""
     return f"test -x {program}{_ELSE_SILENT}{program} {entry.verb} {entry.words}"
 
 
@@ -168,24 +173,24 @@ def _added(events: dict[str, list[Any]], handlers: dict[Entry, Settings]) -> dic
 
 
 def pushes_at(settings: Settings, event: str) -> bool:
-    """Tell whether an entry, ours or another's, pushes at an event. Raises Refused as `wanted` does."""
+    """Return whether any entry, ours or not, sends a push at `event`. Raises RefusedError for malformed settings."""
     return event in _notified(settings)
 
 
 def _notified(settings: Settings) -> dict[str, str]:
-    """Return the events at which a person is told by a push, and by whose entry: another's before ours."""
-    found: dict[str, str] = {}
+    """Map each event that sends a push to the owner of its entry. Another program's entry takes precedence."""
+    owners: dict[str, str] = {}
 
-    def look(event: str, _: str, handler: Any) -> Any:
+    def visit(event: str, _: str, handler: Any) -> Any:
         command = handler.get("command") if isinstance(handler, dict) else None
         if _verb_of(handler) == NOTIFY or (_verb_of(handler) and str(command).endswith(_THEN_NOTIFY)):
-            found.setdefault(event, NAME)
+            owners.setdefault(event, NAME)
         elif isinstance(command, str) and _PUSHES.search(command) and "--dry-run" not in command:
-            found[event] = _ANOTHER
+            owners[event] = _ANOTHER
         return handler
 
-    _filtered(settings, look, is_ours=lambda _: True)
-    return found
+    _filtered(settings, visit, is_ours=lambda _: True)
+    return owners
 
 
 def _handler(entry: Entry, agent: str, program: str) -> Settings:
@@ -195,7 +200,7 @@ def _handler(entry: Entry, agent: str, program: str) -> Settings:
 
 
 def _silent(handler: Settings) -> Settings:
-    """Return a handler of ours as it is without the push."""
+    """Return one of our handlers with its `--notify` option removed."""
     command = str(handler["command"])
     if not command.endswith(_THEN_NOTIFY):
         return handler
@@ -204,9 +209,10 @@ def _silent(handler: Settings) -> Settings:
 
 
 def _filtered(settings: Settings, keep: Any, is_ours: Any = None) -> dict[str, list[Any]]:
-    """Return the table of events with our handlers as `keep` returns them, or without; what is left empty by that goes.
+    """Return the settings' hooks by event, with each of our handlers replaced by `keep(event, matcher, handler)`.
 
-    Which handlers are ours may be said otherwise, to look at all of them.
+    Handlers for which `keep` returns None are dropped, as is anything that this leaves empty. Pass `is_ours` to visit
+    other handlers too.
     """
     table = settings.get("hooks", {})
     if not isinstance(table, dict):
@@ -215,53 +221,55 @@ def _filtered(settings: Settings, keep: Any, is_ours: Any = None) -> dict[str, l
     for event, groups in table.items():
         if not isinstance(groups, list):
             raise Refused(f'its "hooks" have no list under "{event}"')
-        kept = [after for group in groups if (after := _group(event, group, keep, is_ours or _verb_of)) is not None]
-        if kept or not groups:
-            events[event] = kept
+        new_groups = [
+            new_group for group in groups if (new_group := _group(event, group, keep, is_ours or _verb_of)) is not None
+        ]
+        if new_groups or not groups:
+            events[event] = new_groups
     return events
 
 
 def _group(event: str, group: Any, keep: Any, is_ours: Any) -> Any:
-    """Return a group of handlers without those that are not kept, None when nothing else was in it."""
+    """Apply `keep` to our handlers in one matcher group. Returns None if that leaves the group empty."""
     if not isinstance(group, dict) or not isinstance(handlers := group.get("hooks", []), list):
         raise Refused(f'its "hooks" have a group under "{event}" that is none')
     matcher = group.get("matcher", "")
-    after = [keep(event, matcher, one) if is_ours(one) else one for one in handlers]
-    kept = [new for new, one in zip(after, handlers, strict=True) if new is not None or one is None]
-    if kept == handlers:
+    mapped = [keep(event, matcher, handler) if is_ours(handler) else handler for handler in handlers]
+    remaining = [new for new, handler in zip(mapped, handlers, strict=True) if new is not None or handler is None]
+    if remaining == handlers:
         return group
-    return {**group, "hooks": kept} if kept else None
+    return {**group, "hooks": remaining} if remaining else None
 
 
 def _verb_of(handler: Any) -> str:
-    """Return the verb with which a handler runs this program as an agent is to, wherever it lies; empty if none."""
+    """Return `hook` or `notify` if the handler is one of ours, whatever the executable's path; otherwise empty."""
     command = handler.get("command") if isinstance(handler, dict) and handler.get("type") == "command" else None
     if not isinstance(command, str):
         return ""
     guard, _, guarded = command.partition(_ELSE_SILENT)
     if guard.startswith("test -x ") and guarded.startswith(guard.removeprefix("test -x ") + " "):
         command = guarded
-    for verb, is_said in ((HOOK, _is_hook), (NOTIFY, _is_notify)):
-        program, found, words = command.rpartition(f" {verb} ")
+    for verb, accepts in ((HOOK, _is_hook), (NOTIFY, _is_notify)):
+        program, separator, arguments = command.rpartition(f" {verb} ")
         if (
-            found
+            separator
             and _ONE_WORD.fullmatch(program)
             and program.strip("'\"").rpartition("/")[2] == NAME
-            and is_said(words)
+            and accepts(arguments)
         ):
             return verb
     return ""
 
 
-def _is_hook(words: str) -> bool:
-    """Tell whether the words behind `hook` are an event's, of this version or another, and nothing more."""
-    words = words.removesuffix(_THEN_NOTIFY)
-    event, option, agent = (*words.split(" "), "", "")[:3]
-    plain = event.replace("-", "").isalpha() and event.isascii()
-    return plain and words == f"{event} {option} {agent}".rstrip() and option in {"", "--agent"}
+def _is_hook(arguments: str) -> bool:
+    """Return whether the arguments after `hook` are just an event name and our options, from any version."""
+    arguments = arguments.removesuffix(_THEN_NOTIFY)
+    event, option, agent = (*arguments.split(" "), "", "")[:3]
+    is_event_name = event.replace("-", "").isalpha() and event.isascii()
+    return is_event_name and arguments == f"{event} {option} {agent}".rstrip() and option in {"", "--agent"}
 
 
-def _is_notify(words: str) -> bool:
-    """Tell whether the words behind `notify` name a harness and nothing more; a rehearsal is a person's own."""
-    option, _, harness = words.partition(" ")
+def _is_notify(arguments: str) -> bool:
+    """Return whether the arguments after `notify` are just `--harness NAME`. A dry run is the user's own entry."""
+    option, _, harness = arguments.partition(" ")
     return option == "--harness" and harness.isascii() and harness.replace("-", "").isalpha()

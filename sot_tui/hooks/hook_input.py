@@ -1,9 +1,8 @@
-"""What an agent tells a hook: one JSON object on stdin, read strictly and within bounds.
+"""Reads a hook's input, one JSON object on stdin, strictly and with size and time limits.
 
-An agent that never closes the pipe, sends ten megabytes or something else than JSON must not hold its own turn up: the
-read ends at a limit and at a deadline, and what is not one strict object is refused with a reason, so that the hook
-does nothing. Halves of surrogate pairs, which stand in agents' JSON where they cut a text in the middle of a sign, are
-the one thing taken leniently.
+An agent that never closes the pipe, sends too much or sends invalid JSON must not stall its own turn. Anything but one
+strict object is rejected with a reason, and the hook then does nothing. Only lone surrogates are tolerated, because
+agents produce them when they truncate a string in the middle of a character.
 """
 
 from __future__ import annotations
@@ -20,81 +19,84 @@ if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
 
 INPUT_LIMIT = 16 << 20
-"""Bytes of a hook's input; what a tool gave back is part of it, and agents cut that far below."""
+"""The maximum input size. The input includes tool output, which agents truncate to far less."""
 INPUT_DEADLINE_S = 3.0
-"""Seconds an agent has to send it; it is ready before the hook starts."""
+"""How long to wait for the input. Agents have it ready before the hook starts."""
 
 _PART = 1 << 16
 _ESCAPES = rb"\\\\|\\u[dD][89abAB][0-9a-fA-F]{2}\\u[dD][c-fC-F][0-9a-fA-F]{2}|(\\u[dD][89a-fA-F][0-9a-fA-F]{2})"
-"""An escaped backslash, a pair, or a half of one."""
+"""Matches an escaped backslash, a surrogate pair, or (in group 1) a lone surrogate."""
 
 
 class Unfit(NamedTuple):
-    """The input is none that a hook acts on."""
+    """Hook input that could not be read or parsed, so the hook does nothing."""
 
     why: str
 
 
 class Input(NamedTuple):
-    """One event as the agent tells it; a field of another kind than asked for counts as missing."""
+    """The event that an agent passes to a hook. A field of the wrong type counts as missing."""
 
     fields: dict[str, Any]
 
     def text(self, name: str) -> str:
-        """Return a field that is a text, else nothing."""
+        """Return a string field; empty if it is missing."""
         return text_at(self.fields, name)
 
     @property
     def session(self) -> str:
-        """Return the id of the session, in either spelling."""
+        """The session id, from `session_id` or `sessionId`."""
         return self.text("session_id") or self.text("sessionId")
 
     def tool_mark(self, environ: Mapping[str, str]) -> str:
-        """Return what a request for a tool and the end of that tool have in common; the request has no id."""
+        """Return a hash that links a tool's permission request, which has no id, to its completion event."""
         from binascii import crc32  # noqa: PLC0415  (only these two events need it)
 
-        given = self.below("tool_input").fields
-        same = (self.text("agent_id"), self.text("tool_name"), given.get("questions") or sorted(given.items()))
-        process = environ.get("CLAUDE_PID")  # one conversation may be open twice
-        return f"{crc32(ascii((process, same)).encode()):08x}"
+        tool_input = self.below("tool_input").fields
+        identity = (
+            self.text("agent_id"),
+            self.text("tool_name"),
+            tool_input.get("questions") or sorted(tool_input.items()),
+        )
+        process = environ.get("CLAUDE_PID")  # the same conversation may be open in two processes
+        return f"{crc32(ascii((process, identity)).encode()):08x}"
 
     def has_text(self, name: str) -> bool:
-        """Tell whether a field is there and a text, be it an empty one."""
+        """Return whether a field is a string, even an empty one."""
         return isinstance(self.fields.get(name), str)
 
     def is_true(self, name: str) -> bool:
-        """Tell whether a field is true."""
         return self.fields.get(name) is True
 
     def below(self, name: str) -> Input:
-        """Return a field that is an object, else an empty one."""
+        """Return a nested object field; an empty object if it is missing."""
         value = self.fields.get(name)
         return Input(value if isinstance(value, dict) else {})
 
     def objects(self, name: str) -> list[Input]:
-        """Return the objects in a field that is a list."""
+        """Return the objects in a list field, skipping other items."""
         value = self.fields.get(name)
         return [Input(item) for item in value if isinstance(item, dict)] if isinstance(value, list) else []
 
 
 def receive(descriptor: int, clock: Clock) -> bytes | Unfit:
-    """Return what comes from a descriptor until its end, or until the deadline."""
-    import select  # noqa: PLC0415  (a pipe that is never closed must not hold the hook)
+    """Read from a descriptor until EOF or the deadline."""
+    import select  # noqa: PLC0415  (a pipe that is never closed must not block the hook)
 
     deadline = clock.monotonic() + INPUT_DEADLINE_S
     parts: list[bytes] = []
     size = 0
     try:
         while True:
-            left = deadline - clock.monotonic()
-            if left <= 0 or not select.select([descriptor], [], [], left)[0]:
+            remaining = deadline - clock.monotonic()
+            if remaining <= 0 or not select.select([descriptor], [], [], remaining)[0]:
                 break
             part = os.read(descriptor, _PART)
             if not part:
                 break
             size += len(part)
             if size <= INPUT_LIMIT:
-                parts.append(part)  # the rest is read and forgotten, so that the agent can send it to its end
+                parts.append(part)  # excess input is discarded, so that the agent can finish writing
     except (OSError, ValueError) as error:
         return Unfit(f"it could not be read: {error}")
     if size > INPUT_LIMIT:
@@ -103,11 +105,10 @@ def receive(descriptor: int, clock: Clock) -> bytes | Unfit:
 
 
 def read(data: bytes) -> Input | Unfit:
-    """Return the event in `data`."""
     if b"\\ud" in data or b"\\uD" in data:
-        import re  # noqa: PLC0415  (compiled only for an input that has such an escape)
+        import re  # noqa: PLC0415  (only needed if the input has a surrogate escape)
 
-        data = re.sub(_ESCAPES, lambda found: rb"\ufffd" if found[1] else found[0], data)
+        data = re.sub(_ESCAPES, lambda match: rb"\ufffd" if match[1] else match[0], data)
     try:
         return Input(decode_object(data, unique_keys=True))
     except NotStrict as error:

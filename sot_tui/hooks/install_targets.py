@@ -1,6 +1,6 @@
-"""Where hooks and skills go: one target for each agent, and one more for each further account of it.
+"""Lists where hooks and skills are installed: one target per agent, plus one per additional account.
 
-An account's folder replaces the agent's own as a whole, so it needs its own copy of both.
+An account's folder completely replaces the agent's default folder, so it needs its own copy of both.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class Target(NamedTuple):
-    """An agent, and the environment in which it uses one of its folders."""
+    """An agent and one of its accounts, with the environment that selects that account's folder."""
 
     table: Table
     environ: Mapping[str, str]
@@ -30,24 +30,31 @@ class Target(NamedTuple):
 
     @property
     def name(self) -> str:
-        """Return what a report calls it."""
+        """The display name, for reports."""
         return f"{self.table.key} (account {self.account})" if self.account else self.table.key
 
     @property
     def folder(self) -> str:
-        """Return its folder."""
         return self.table.folder_in(self.environ)
 
     @property
     def path(self) -> str:
-        """Return the file that holds its hooks."""
+        """The settings file that holds the hooks."""
         return settings.place(self.environ, self.table.key)
 
     def files(self, *, sandbox: bool = False, with_plugin: bool = False) -> dict[str, str]:
-        """Return name and path of what goes beside the hooks; rules and plugin only if asked for, now or earlier."""
+        """Return the files to install besides the hooks, as a mapping from name to path.
+
+        The sandbox rules and the plugin are included only if they are requested or already installed.
+        """
         rules = self.table.sandbox_rules
-        agreed = sandbox or os.path.isfile(f"{self.folder}/{rules}")
-        names = (*skills.SKILLS, self.table.extension, rules if agreed else "", *self._plugin_files(asked=with_plugin))
+        with_rules = sandbox or os.path.isfile(f"{self.folder}/{rules}")
+        names = (
+            *skills.SKILLS,
+            self.table.extension,
+            rules if with_rules else "",
+            *self._plugin_files(asked=with_plugin),
+        )
         return {name: skills.place(self.environ, self.table.key, name) for name in names if name}
 
     def _plugin_files(self, *, asked: bool) -> tuple[str, ...]:
@@ -56,49 +63,61 @@ class Target(NamedTuple):
 
 
 def of(table: Table, environ: Mapping[str, str]) -> list[Target]:
-    """Return an agent's own target and those of its accounts; if the environment selects an account, only that one."""
-    own, accounts = Target(table, environ), catalog.accounts(table, environ)
-    if os.path.normpath(own.folder) in accounts.values():
-        return [own]
-    return [own, *(Target(table, {**environ, table.folder_variable: path}, name) for name, path in accounts.items())]
+    """Return an agent's default target and one per account. If the environment selects an account, only that one."""
+    default, accounts = Target(table, environ), catalog.accounts(table, environ)
+    if os.path.normpath(default.folder) in accounts.values():
+        return [default]
+    return [
+        default,
+        *(Target(table, {**environ, table.folder_variable: path}, name) for name, path in accounts.items()),
+    ]
 
 
 def equip(home: Home, table: Table, environ: Mapping[str, str], account: str) -> None:
-    """Give an account that is newer than `hooks install` what the main account has. `doctor` reports a failure."""
+    """Copy the main account's install to an account added since `hooks install`. `doctor` reports any failure."""
     main, *others = of(table, environ)
-    for target in (one for one in others if one.account == account):
+    for target in (candidate for candidate in others if candidate.account == account):
         with suppress(SotError, OSError):
             _equip(home, main, target)
 
 
 def _equip(home: Home, main: Target, target: Target) -> None:
-    model, own = (settings.read(home, one.path).settings for one in (main, target))
-    # An uninstall leaves a backup, and must not be undone.
+    main_settings, target_settings = (settings.read(home, each.path).settings for each in (main, target))
+    # A backup means that the user may have uninstalled, which must not be undone.
     was_changed = any(name.endswith("Z.bak") for name in home.disk.listdir(target.folder))
-    if was_changed or hook_entries.uninstalled(own) != own or hook_entries.uninstalled(model) == model:
+    if (
+        was_changed
+        or hook_entries.uninstalled(target_settings) != target_settings
+        or hook_entries.uninstalled(main_settings) == main_settings
+    ):
         return
-    install(home, target, notify=hook_entries.uninstalled(model, only_notify=True) != model)
+    install(home, target, notify=hook_entries.uninstalled(main_settings, only_notify=True) != main_settings)
 
 
 def present(environ: Mapping[str, str]) -> list[Target]:
-    """Return the targets of all agents that have a folder here."""
-    return [one for table in catalog.HOOKED.values() for one in of(table, environ) if os.path.isdir(one.folder)]
+    """Return the targets of all agents whose config folder exists."""
+    return [
+        candidate
+        for table in catalog.HOOKED.values()
+        for candidate in of(table, environ)
+        if os.path.isdir(candidate.folder)
+    ]
 
 
 def lacks_hooks(home: Home, target: Target, *, notify: bool) -> bool:
-    """Tell whether a hook is missing, or cannot be seen to be there."""
+    """Return whether any hook is missing, or the settings cannot be read."""
     try:
-        there = settings.read(home, target.path).settings
-        return bool(hook_entries.missing(there, target.table.key, settings.program(target.environ), notify=notify))
+        current = settings.read(home, target.path).settings
+        return bool(hook_entries.missing(current, target.table.key, settings.program(target.environ), notify=notify))
     except SotError:
         return True
 
 
 def install(home: Home, target: Target, *, notify: bool) -> None:
-    """Add skills and hooks; raises SotError. Beside settings that cannot be read nothing is written."""
+    """Install the skills and hooks. Raises SotError, and writes nothing if the settings cannot be read."""
     refuse_cache(target.environ)
     settings.read(home, target.path)
     agent, program = target.table.key, settings.program(target.environ)
     for name, path in target.files().items():
         skills.install(home, path, name)
-    settings.change(home, target.path, lambda was: hook_entries.installed(was, agent, program, notify=notify))
+    settings.change(home, target.path, lambda current: hook_entries.installed(current, agent, program, notify=notify))

@@ -1,4 +1,4 @@
-"""Finds the hooks of ours that an agent's settings hold, so that those from its start command do not run as well."""
+"""Finds our hooks in an agent's settings files, so that hooks passed on its command line do not run twice."""
 
 from __future__ import annotations
 
@@ -21,33 +21,33 @@ SOURCES = ("user", "project", "local")
 
 
 def plugin_name(table: Table) -> str:
-    """Return the name of the plugin that carries an agent's hooks where no option does."""
+    """Return the name of the plugin that supplies an agent's hooks when no command-line option can."""
     return f"sot-hooks-{table.key}"
 
 
 def find(
     home: Home, table: Table, environ: Mapping[str, str], folder: str, sources: tuple[str, ...] = SOURCES
 ) -> dict[Entry, str]:
-    """Return the installed command for each of the table's hooks that has one, in any version, and can run."""
+    """Map each of our hooks that is installed, in any version and with a runnable program, to its command."""
     files = [("user", f"{table.folder_in(environ)}/{table.hooks_file}")]
     files += zip(SOURCES[1:], (f"{folder}/{name}" for name in table.project_settings), strict=False)
     files += [("local", f"{settings.project_root(folder)}/{name}") for name in table.project_settings[1:]]
-    found: dict[Entry, str] = {}
+    commands: dict[Entry, str] = {}
     for path in dict.fromkeys(path for source, path in files if source in sources):
         with suppress(SotError):  # the agent cannot use that file either
-            there = hook_entries.equivalents(settings.in_effect(home, path), table.key)
-            found |= {entry: command for entry, word, command in there if _can_run(word, environ)}
-    return found
+            entries = hook_entries.equivalents(settings.in_effect(home, path), table.key)
+            commands |= {entry: command for entry, executable, command in entries if _can_run(executable, environ)}
+    return commands
 
 
 def are_plugin_only(home: Home, table: Table, environ: Mapping[str, str]) -> bool:
-    """Tell whether an administrator lets hooks run only from plugins."""
+    """Return whether an administrator allows hooks to run only from plugins."""
     _, value = plugin.managed_setting(home, table, environ, start_options.of(table).plugin_hooks_only)
     return value is True or (isinstance(value, list) and "hooks" in value)
 
 
-def supersede(home: Home, table: Table, environ: Mapping[str, str], words: str) -> bool:
-    """Tell whether the running hook `sot-tui hook WORDS` has been installed under another command since the start.
+def supersede(home: Home, table: Table, environ: Mapping[str, str], hook_args: str) -> bool:
+    """Return whether the running `sot-tui hook` has been installed under another command since the agent started.
 
     Claude Code loads new hooks at once. It merges identical commands, but not with those of a plugin.
     """
@@ -56,8 +56,8 @@ def supersede(home: Home, table: Table, environ: Mapping[str, str], words: str) 
     with suppress(SotError):
         commands = [
             command
-            for entry, word, command in hook_entries.equivalents(settings.in_effect(home, path), table.key)
-            if entry.words == words and _can_run(word, environ)
+            for entry, executable, command in hook_entries.equivalents(settings.in_effect(home, path), table.key)
+            if entry.words == hook_args and _can_run(executable, environ)
         ]
         is_other = bool(commands) and (from_plugin or all(command.endswith(" --notify") for command in commands))
         return is_other and _loads_user_hooks(home, table, environ)
@@ -70,15 +70,19 @@ def _loads_user_hooks(home: Home, table: Table, environ: Mapping[str, str]) -> b
 
     option = start_options.of(table).sources
     agent = handle_links.agent_above(home.procs.pid())[0]
-    is_limited = not agent or any(word.partition("=")[0] == option for word in processes.words_of(agent))
+    is_limited = not agent or any(arg.partition("=")[0] == option for arg in processes.words_of(agent))
     return bool(option) and not is_limited and not are_plugin_only(home, table, environ)
 
 
-def _can_run(word: str, environ: Mapping[str, str]) -> bool:
-    """Tell whether a shell word names a program; one with an expansion in it is assumed to."""
-    import shlex  # noqa: PLC0415  (only with installed hooks)
+def _can_run(executable: str, environ: Mapping[str, str]) -> bool:
+    """Return whether a shell word names an executable. A word with `$` or `~` is assumed to."""
+    import shlex  # noqa: PLC0415  (only needed if hooks are installed)
 
     try:
-        return "$" in word or word.startswith("~") or bool(program.on_path(shlex.split(word)[0], environ))
+        return (
+            "$" in executable
+            or executable.startswith("~")
+            or bool(program.on_path(shlex.split(executable)[0], environ))
+        )
     except ValueError:
         return False

@@ -1,4 +1,4 @@
-"""Explains why a settings file is not strict JSON, with the line and the remedy. Pure."""
+"""Explains why a settings file is not strict JSON, with the line number and a fix. Does no I/O."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _LEXEME = r'(?P<string>"(?:[^"\\]|\\.)*+")(?P<colon>\s*:)?|(?P<number>-?(?:\d[\d
 
 
 def explain(data: bytes) -> str | None:
-    """Return the first problem, or None if it is not one that people usually make."""
+    """Describe the first problem in the file; None if it is not one of the common mistakes."""
     if (encoding := saved_text.encoding(data)) != "UTF-8":
         return f"it is saved as {encoding}; save it as UTF-8"
     try:
@@ -40,7 +40,7 @@ def _syntax_problem(error: json.JSONDecodeError) -> str:
 
 
 def _lossy_value(text: str) -> str | None:
-    """Find what parses but would be lost or changed by writing it again. The parser reports no positions for these."""
+    """Find a value that parses but would be lost or changed by a rewrite. The parser gives no position for these."""
     open_objects: list[dict[str, int]] = []
     key, line, position = '""', 1, 0
     for token in re.finditer(_LEXEME, text):

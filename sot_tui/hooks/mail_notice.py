@@ -1,4 +1,4 @@
-"""Whether a hook tells its session of mail now: after a tool, at a turn's start, or because the bell rang."""
+"""Decides whether a hook notifies its session of mail: after a tool call, at a prompt, or on a mail signal."""
 
 from __future__ import annotations
 
@@ -19,19 +19,22 @@ if TYPE_CHECKING:
 
 
 def watch(home: Home, state: Mapping[str, str], event: Input) -> dict[str, object]:
-    """Hang the session's bell, and return what has it watched. An Esc, and what was told, outlast a `/clear`."""
-    bell = bell_files.of(home, state, event.session)
-    before = bell.hang(handle_links.agent_above(home.procs.pid())[0])
-    if before and event.text("source") == "clear":
-        announced_mail.hand_on(home, before, event.session)
-        if bell_files.of(home, state, before).has(bell_files.TURN):
-            bell.mark(bell_files.TURN)
+    """Create the session's mail signal file, and return the hook output that makes the agent watch it.
+
+    The mark of a turn interrupted with Esc, and the record of announced mail, both survive a `/clear`.
+    """
+    signal_file = bell_files.of(home, state, event.session)
+    previous_session = signal_file.hang(handle_links.agent_above(home.procs.pid())[0])
+    if previous_session and event.text("source") == "clear":
+        announced_mail.hand_on(home, previous_session, event.session)
+        if bell_files.of(home, state, previous_session).has(bell_files.TURN):
+            signal_file.mark(bell_files.TURN)
     name = event.text("hook_event_name") or "SessionStart"
-    return {"hookSpecificOutput": {"hookEventName": name, "watchPaths": [bell.path]}}
+    return {"hookSpecificOutput": {"hookEventName": name, "watchPaths": [signal_file.path]}}
 
 
 def is_due(home: Home, handle: str, event: Input) -> bool:
-    """Claim the mail that the session was not told of; neither a sub-agent nor an agent inside another is told."""
+    """Claim any unannounced mail, and return whether to send a notice. Subagents and nested agents get none."""
     if not event.session or event.text("agent_id") or event.text("agentId") or event.is_true("is_interrupt"):
         return False
     count = announced_mail.untold(home, handle, event.session)
@@ -41,17 +44,17 @@ def is_due(home: Home, handle: str, event: Input) -> bool:
 
 
 def as_context(event: Input) -> dict[str, object]:
-    """Return the notice as the model gets it beside a prompt or a result; Copilot CLI names no event."""
+    """Return hook output that adds the mail notice to the model's context. Copilot CLI sends no event name."""
     name = event.text("hook_event_name")
     context: dict[str, object] = {"additionalContext": announced_mail.NOTICE}
     return {"hookSpecificOutput": {"hookEventName": name, **context}} if name else context
 
 
 def _is_nested(pid: int) -> bool:
-    """Tell whether agents of two kinds stand above; the mail's own walk knows only those of the protocol."""
+    """Return whether two different agents are among the ancestors. The identity check knows only the protocol's."""
     kinds = set()
-    for other in processes.above(pid):
-        name = catalog.program_in(processes.words_of(other))
+    for ancestor in processes.above(pid):
+        name = catalog.program_in(processes.words_of(ancestor))
         if name == "sot-capsule":
             break
         if catalog.running(name):

@@ -1,7 +1,7 @@
-"""The hook that puts a permission or a question before the engine, and waits while the dialog is open.
+"""The hook that forwards a permission request or question to the engine, and waits while the dialog is open.
 
-It never says a word of its own: without an engine, a dialog or an answer it ends in silence, and the agent goes on as
-if there were no hook. An agent does not end it after a yes at the terminal, so it watches the dialog itself.
+It never decides anything itself. Without an engine, a dialog or an answer it exits silently, and the agent continues as
+if there were no hook. Agents do not stop the hook when the user answers in the terminal, so it watches the dialog.
 """
 
 from __future__ import annotations
@@ -28,58 +28,58 @@ if TYPE_CHECKING:
 
 LOOK_SECS = 0.2
 SHOW_SECS = 3.0
-"""Seconds in which the dialog has to come up; a session without a terminal shows none, and waits for the hook."""
+"""How long to wait for the dialog to appear. A session without a terminal shows none, and waits for the hook."""
 SUBAGENT_SECS = 0.5
-"""The same for a sub-agent: the dialog of one in the background comes only when the hook has ended."""
+"""How long to wait for a subagent's dialog. A background subagent shows it only after the hook has exited."""
 RETURN_SECS = 10.0
-"""Seconds for which a hook that hides the dialog waits for a lost engine."""
+"""How long to wait for the engine to come back while the hook is keeping the dialog hidden."""
 
 
 class Dialog:
-    """The dialog of one request, as its hook can know it."""
+    """Tracks, from inside the hook, whether the agent's dialog for one request is open."""
 
-    def __init__(self, home: Home, environ: Mapping[str, str], table: Table, bell: Bell, event: Input) -> None:
-        self._home, self.table, self.event, self._bell = home, table, event, bell
+    def __init__(self, home: Home, environ: Mapping[str, str], table: Table, signal_file: Bell, event: Input) -> None:
+        self._home, self.table, self.event, self._bell = home, table, event, signal_file
         self._files, self._folder = Files(home.disk), table.folder_in(environ)
         self.began = self._opened = home.clock.now()
         self._agent = handle_links.agent_above(home.procs.pid())[0]
         self.is_hidden = table.hook_hides_dialog or event.text("hook_event_name") == "Elicitation"
         self.is_served = codex.SERVER in processes.words_of(self._agent)
-        """Its agent's server is the better door."""
+        """Whether the agent runs as a server, which is a better answer channel than this hook."""
         self._start = home.procs.start_of(self._agent) if self._agent else None
-        # While another dialog of the session waits, only the end of this one's tool tells that it was answered.
+        # If the session has several dialogs waiting, only this tool call's completion shows that this one was answered.
         mark = event.tool_mark(environ)
         if event.text("tool_name"):
-            bell.mark(mark)
-        self.mark = mark if bell.has(mark) else ""
+            signal_file.mark(mark)
+        self.mark = mark if signal_file.has(mark) else ""
 
     def comes_up(self) -> bool:
-        """Wait until it is shown or known to be hidden, and tell whether there is one at all."""
+        """Wait until the dialog is shown or known to be hidden. Returns False if there is no dialog."""
         is_main = not self.event.text("agent_id")
         deadline = self._home.clock.monotonic() + (SHOW_SECS if is_main else SUBAGENT_SECS)
         while not self.is_hidden:
-            said = claude_files.report_of(self._files, self._folder, self._agent)
+            report = claude_files.report_of(self._files, self._folder, self._agent)
             is_late = self._home.clock.monotonic() > deadline
-            if said.asks:
-                self._opened = max(self.began, said.since)
+            if report.asks:
+                self._opened = max(self.began, report.since)
                 break
-            if is_main and (said.since > self.began or is_late):
+            if is_main and (report.since > self.began or is_late):
                 return False
             self.is_hidden = is_late
             self._home.clock.sleep(LOOK_SECS / 10)
         return True
 
     def is_open(self) -> bool:
-        """Tell whether an answer is still wanted."""
+        """Return whether the dialog still needs an answer."""
         if self._start is None or self._home.procs.start_of(self._agent) != self._start:
             return False
         if self.is_hidden:
             return True
-        given = self.event.below("tool_input")
-        if given.text("planFilePath") and not self._says(given.text("planFilePath"), given.text("plan")):
-            return False  # a yes would approve the file, and not the plan that was shown
-        said = claude_files.report_of(self._files, self._folder, self._agent)
-        return bool(said.state) and said.since <= self._opened and (not self.mark or self._bell.has(self.mark))
+        tool_input = self.event.below("tool_input")
+        if tool_input.text("planFilePath") and not self._says(tool_input.text("planFilePath"), tool_input.text("plan")):
+            return False  # the plan file has changed, so a yes would approve a plan that was not shown
+        report = claude_files.report_of(self._files, self._folder, self._agent)
+        return bool(report.state) and report.since <= self._opened and (not self.mark or self._bell.has(self.mark))
 
     def _says(self, path: str, text: str) -> bool:
         try:
@@ -91,18 +91,23 @@ class Dialog:
             return False
 
 
-def ask(home: Home, state: Mapping[str, str], dialog: Dialog, say: Callable[[bytes], None]) -> None:
-    """Wait for the person's answer, and `say` it to the agent."""
+def ask(home: Home, state: Mapping[str, str], dialog: Dialog, write_answer: Callable[[bytes], None]) -> None:
+    """Send the request to the engine, wait for the user's answer, and pass it to `write_answer`."""
     connection = None if dialog.is_served else hook_to_engine.connect(home, state)
     if connection is None or not dialog.comes_up():
         return
-    said = {"agent": dialog.table.key, "since": dialog.began, "hidden": dialog.is_hidden, "event": dialog.event.fields}
-    request = json.dumps({**said, "mark": dialog.mark}).encode()
+    fields = {
+        "agent": dialog.table.key,
+        "since": dialog.began,
+        "hidden": dialog.is_hidden,
+        "event": dialog.event.fields,
+    }
+    request = json.dumps({**fields, "mark": dialog.mark}).encode()
     while connection is not None and len(request) < hook_to_engine.LINE_BYTES:
         with suppress(OSError):
             connection.sendall(request + b"\n")
             if answer := _answer(connection, dialog):
-                say(answer)
+                write_answer(answer)
                 with suppress(OSError):
                     connection.sendall(hook_to_engine.TAKEN)
             return
@@ -111,7 +116,7 @@ def ask(home: Home, state: Mapping[str, str], dialog: Dialog, say: Callable[[byt
 
 
 def _answer(connection: socket, dialog: Dialog) -> bytes:
-    """Return what is to be printed, if anything; raises OSError when the engine is lost."""
+    """Wait for the engine's answer; empty if the dialog closes first. Raises OSError if the connection is lost."""
     line = b""
     while dialog.is_open():
         if line.endswith(b"\n"):

@@ -1,4 +1,4 @@
-"""The `sot-tui` plugin for Claude Code, which delivers the user's prompts, and what can keep it from loading."""
+"""The `sot-tui` plugin for Claude Code, which delivers the user's prompts, and checks that it can be loaded."""
 
 from __future__ import annotations
 
@@ -23,32 +23,32 @@ if TYPE_CHECKING:
 MANIFEST = ".claude-plugin/plugin.json"
 HOOKS = "hooks/hooks.json"
 FILES = ("hooks/bridge.ts", HOOKS, MANIFEST)
-"""In the order of writing: the manifest makes the folder a plugin."""
+"""In the order they are written. The manifest is last, because it makes the folder a plugin."""
 INSTALL_FOLDER = f"skills/{program.NAME}"
-"""Where every session of an account loads it from, below the account's folder."""
+"""The folder, relative to an account's, from which all of that account's sessions load the plugin."""
 INSTALLED_FILES = tuple(f"{INSTALL_FOLDER}/{name}" for name in FILES)
 
 _VERSION = r"(\d{1,6})\.(\d{1,6})\.(\d{1,6})"
 
 
 def is_for(table: Table) -> bool:
-    """Tell whether an agent takes this plugin."""
+    """Return whether an agent supports this plugin."""
     return bool(start_options.of(table).modules_since)
 
 
 def is_installed(agent_folder: str) -> bool:
-    """Tell whether `setup` put the plugin into an account's folder, in any version."""
+    """Return whether `setup` installed any version of the plugin in an account's folder."""
     return any(skills.has_seal(f"{agent_folder}/{name}") for name in INSTALLED_FILES)
 
 
 def is_name_taken(agent_folder: str) -> bool:
-    """Tell whether the user has a skill or plugin of their own where ours would go."""
+    """Return whether the user has their own skill or plugin where ours would be installed."""
     folder = f"{agent_folder}/{INSTALL_FOLDER}"
     return not is_installed(agent_folder) and any(os.path.lexists(f"{folder}/{name}") for name in (*FILES, "SKILL.md"))
 
 
 def is_current(home: Home, agent_folder: str) -> bool:
-    """Tell whether the installed plugin is complete and of this version."""
+    """Return whether the installed plugin is complete and up to date."""
     with suppress(SotError):
         return all(
             skills.standing(home, f"{agent_folder}/{name}", name) is skills.Skill.OURS for name in INSTALLED_FILES
@@ -57,22 +57,22 @@ def is_current(home: Home, agent_folder: str) -> bool:
 
 
 def agent_version(home: Home, table: Table, environ: Mapping[str, str]) -> Version:
-    """Return the agent's version as its npm package or its path gives it, without running it; empty if unknown."""
+    """Return the agent's version from its npm package or install path, without running it; empty if unknown."""
     search = [environ.get("PATH", os.defpath), *(expanded(folder, environ) for folder in table.search)]
-    found = program.on_path(expanded(table.program, environ), {"PATH": os.pathsep.join(search)})
-    path = os.path.realpath(found) if found else ""
-    above, package, _ = path.partition(f"/node_modules/{table.package}/")
+    executable = program.on_path(expanded(table.program, environ), {"PATH": os.pathsep.join(search)})
+    path = os.path.realpath(executable) if executable else ""
+    prefix, package, _ = path.partition(f"/node_modules/{table.package}/")
     match = re.search(rf"/(?:{re.escape(table.key)}/versions|Caskroom/[^/]+)/{_VERSION}", path)
     if package:
         with suppress(SotError):
             match = re.match(
-                _VERSION, str(settings.read(home, f"{above}{package}package.json").settings.get("version"))
+                _VERSION, str(settings.read(home, f"{prefix}{package}package.json").settings.get("version"))
             )
     return tuple(map(int, match.groups())) if match else ()
 
 
 def managed_setting(home: Home, table: Table, environ: Mapping[str, str], key: str) -> tuple[str, object]:
-    """Return the administrator's file that switches `key` on, and the value; an empty path if none does."""
+    """Return the path of the administrator's file that enables `key`, and the value. The path is empty if none does."""
     from glob import glob  # noqa: PLC0415  (no hook needs it)
 
     cached = start_options.of(table).cached_policy
@@ -85,7 +85,7 @@ def managed_setting(home: Home, table: Table, environ: Mapping[str, str], key: s
 
 
 def why_no_plugins(home: Home, table: Table, environ: Mapping[str, str]) -> str:
-    """Return why the agent would refuse to start with any plugin on its command line, or nothing."""
+    """Return why the agent would refuse to start with a plugin on its command line; empty if it would not."""
     options = start_options.of(table)
     path, _ = managed_setting(home, table, environ, options.plugins_forbidden)
     if path:
@@ -94,12 +94,12 @@ def why_no_plugins(home: Home, table: Table, environ: Mapping[str, str]) -> str:
 
 
 def why_no_module(home: Home, table: Table, environ: Mapping[str, str]) -> str:
-    """Return why the agent cannot run this plugin wherever it is put, or nothing."""
+    """Return why the agent cannot run this plugin, however it is installed; empty if it can."""
     return _too_old(home, table, environ, start_options.of(table).modules_since, "plugin modules")
 
 
-def _too_old(home: Home, table: Table, environ: Mapping[str, str], since: Version, feature: str) -> str:
+def _too_old(home: Home, table: Table, environ: Mapping[str, str], min_version: Version, feature: str) -> str:
     version = agent_version(home, table, environ)
-    if not version or version >= since:
+    if not version or version >= min_version:
         return ""
-    return f"{table.name} {'.'.join(map(str, version))} has no {feature} (needs {'.'.join(map(str, since))})"
+    return f"{table.name} {'.'.join(map(str, version))} has no {feature} (needs {'.'.join(map(str, min_version))})"

@@ -1,6 +1,6 @@
 """Lets an agent read its own mail without a permission prompt.
 
-The command is replaced by this program's full path, so a file of the same name on the agent's PATH gains nothing.
+The command is rewritten to this program's full path, so a file with the same name on the agent's PATH is never run.
 Claude Code still applies the user's deny and ask rules.
 """
 
@@ -16,17 +16,21 @@ if TYPE_CHECKING:
 
 
 def decision(event: Input, environ: Mapping[str, str]) -> dict[str, object] | None:
-    """Return the hook's answer if the tool call is the poll alone, else None."""
+    """Return hook output that allows the tool call if it only runs `poll`; otherwise None."""
     is_copilot_form = event.has_text("toolName")
-    given = event.below("toolArgs" if is_copilot_form else "tool_input")
+    tool_input = event.below("toolArgs" if is_copilot_form else "tool_input")
     tool = event.text("toolName") or event.text("tool_name")
     if tool.lower() != "bash" or event.text("agent_id") or event.text("agentId"):
         return None
-    if given.is_true("dangerouslyDisableSandbox") or not poll_command.is_poll(given.text("command"), environ):
+    if tool_input.is_true("dangerouslyDisableSandbox") or not poll_command.is_poll(tool_input.text("command"), environ):
         return None
-    changed = {**given.fields, "command": poll_command.by_path(environ)}
+    updated_input = {**tool_input.fields, "command": poll_command.by_path(environ)}
     if is_copilot_form:
-        return {"permissionDecision": "allow", "modifiedArgs": changed}
+        return {"permissionDecision": "allow", "modifiedArgs": updated_input}
     return {
-        "hookSpecificOutput": {"hookEventName": "PreToolUse", "permissionDecision": "allow", "updatedInput": changed}
+        "hookSpecificOutput": {
+            "hookEventName": "PreToolUse",
+            "permissionDecision": "allow",
+            "updatedInput": updated_input,
+        }
     }

@@ -1,4 +1,4 @@
-"""Gives an agent that is started here its hooks, skills and plugin, without touching the user's settings.
+"""Supplies hooks, skills and the plugin to an agent that sot-tui starts, without changing the user's settings.
 
 In the public functions `environ` is the agent's environment. `table.start` should include the user's extra arguments,
 because some of them (`--settings`, `--deny-tool`) change what we may pass.
@@ -31,44 +31,44 @@ if TYPE_CHECKING:
 
 _SKILLS_PLUGIN, _POLL_PLUGIN = "sot-skills", "sot-poll"
 _SKILL = "sot-comm"
-"""The only skill that it needs: it has joined before its first turn."""
+"""The only skill that an agent in a row needs, because it has joined before its first turn."""
 
 
 def arguments(home: Home, table: Table, environ: Mapping[str, str], folder: str, session: str = "") -> tuple[str, ...]:
-    """Return the options for an agent that starts in `folder`. It only reads.
+    """Return the command-line options for an agent that starts in `folder`. Writes no files.
 
-    This replaces the call of `status_line.arguments`: Claude Code takes one `--settings`, which carries both.
-    `session` is the conversation's id, if known.
+    The result includes `status_line.status_line_arguments`, because Claude Code accepts only one `--settings`.
+    `session` is the conversation id, if known.
     """
-    options, words = start_options.of(table), []
+    options, argv = start_options.of(table), []
     if options.plugin and not plugin.why_no_plugins(home, table, environ):
         for name in _plugins(home, table, environ, folder):
-            words += [options.plugin, f"{start_options.folder(environ)}/{name}"]
+            argv += [options.plugin, f"{start_options.folder(environ)}/{name}"]
     if options.settings and not _is_given(table, options.settings):
-        line = status_line.arguments(home, table, environ, folder, session)
+        status_args = status_line.arguments(home, table, environ, folder, session)
         hooks = () if _hooks_need_plugin(home, table, environ) else _hooks_to_pass(home, table, environ, folder)
-        words += [
+        argv += [
             options.settings,
-            json.dumps({**(json.loads(line[1]) if line else {}), **_hooks(table, environ, hooks)}),
+            json.dumps({**(json.loads(status_args[1]) if status_args else {}), **_hooks(table, environ, hooks)}),
         ]
     if options.skill and not _is_given(table, *options.no_skills):
-        words += [options.skill, start_options.skills_folder(environ)]
+        argv += [options.skill, start_options.skills_folder(environ)]
     if options.policy:
-        words += [f"{options.policy}={path}" for path in _policies(home, table, environ, folder)]
-    return tuple(words)
+        argv += [f"{options.policy}={path}" for path in _policies(home, table, environ, folder)]
+    return tuple(argv)
 
 
 def variables(home: Home, table: Table, environ: Mapping[str, str]) -> dict[str, str]:  # noqa: ARG001
-    """Return the variables to add to the agent's environment; never one that the user has set."""
+    """Return the variables to add to the agent's environment. Never overrides one that the user has set."""
     name = start_options.of(table).config_variable
     return {name: f"{start_options.folder(environ)}/{table.key}.json"} if name and name not in environ else {}
 
 
 def prepare(home: Home, table: Table, environ: Mapping[str, str]) -> None:
-    """Write the files that `arguments` and `variables` name, under the state root. Raises OSError."""
+    """Write the files that the launch arguments and variables refer to, under the state root. Raises OSError."""
     for name, data in _files(table, environ).items():
         path = f"{start_options.folder(environ)}/{name}"
-        # An agent reloads a plugin whose files change.
+        # Skip unchanged files, because an agent reloads a plugin whose files change.
         if not home.disk.exists(path) or home.disk.read(path) != data:
             paths.make_folder(home.disk, os.path.dirname(path))
             home.disk.replace(f"{path}.{home.procs.pid()}.{home.procs.serial()}.tmp", path, data)
@@ -109,14 +109,13 @@ def _hooks(table: Table, environ: Mapping[str, str], entries: Iterable[Entry]) -
 
 
 def _plugins(home: Home, table: Table, environ: Mapping[str, str], folder: str) -> list[str]:
-    """Return the names of the plugins to pass."""
-    options, own_folder = start_options.of(table), table.folder_in(environ)
-    loads_own = "user" in _sources(table)
+    options, agent_folder = start_options.of(table), table.folder_in(environ)
+    loads_user_settings = "user" in _sources(table)
     wanted = {
         program.NAME: plugin.is_for(table)
         and not plugin.why_no_module(home, table, environ)
-        and not (loads_own and plugin.is_current(home, own_folder)),
-        _SKILLS_PLUGIN: not (loads_own and os.path.exists(f"{own_folder}/skills/{_SKILL}/SKILL.md")),
+        and not (loads_user_settings and plugin.is_current(home, agent_folder)),
+        _SKILLS_PLUGIN: not (loads_user_settings and os.path.exists(f"{agent_folder}/skills/{_SKILL}/SKILL.md")),
         installed_hooks.plugin_name(table): _hooks_need_plugin(home, table, environ)
         and not (
             _files_count(home, table, environ) and installed_hooks.find(home, table, environ, folder, _sources(table))
@@ -132,37 +131,45 @@ def _hooks_need_plugin(home: Home, table: Table, environ: Mapping[str, str]) -> 
 
 
 def _files_count(home: Home, table: Table, environ: Mapping[str, str]) -> bool:
-    """Tell whether the agent runs hooks from settings at all."""
+    """Return whether the agent is allowed to run hooks from settings files."""
     return not installed_hooks.are_plugin_only(home, table, environ)
 
 
 def _hooks_to_pass(home: Home, table: Table, environ: Mapping[str, str], folder: str) -> list[Entry]:
-    """Return the hooks whose job no installed hook does under another command."""
-    installed, own = installed_hooks.find(home, table, environ, folder, _sources(table)), settings.program(environ)
+    """Return the hooks to pass on the command line, omitting those already installed under a different command."""
+    installed, executable = (
+        installed_hooks.find(home, table, environ, folder, _sources(table)),
+        settings.program(environ),
+    )
     return [
         entry
         for entry in start_options.known_hooks(table, plugin.agent_version(home, table, environ))
-        if installed.get(entry) in {None, hook_entries.command_of(entry, own)}
+        if installed.get(entry) in {None, hook_entries.command_of(entry, executable)}
     ]
 
 
 def _sources(table: Table) -> tuple[str, ...]:
-    """Return which settings files the agent is told to load."""
+    """Return which settings sources (user, project, local) the agent's command line tells it to load."""
     option = start_options.of(table).sources
-    words = [part for word in table.start for part in word.split("=", 1)]
-    values = [value for word, value in pairwise(words) if option and word == option]
+    argv = [part for arg in table.start for part in arg.split("=", 1)]
+    values = [value for arg, value in pairwise(argv) if option and arg == option]
     return tuple(map(str.strip, values[-1].split(","))) if values else installed_hooks.SOURCES
 
 
 def _is_given(table: Table, *options: str) -> bool:
-    return any(word.partition("=")[0] in options for word in table.start)
+    return any(arg.partition("=")[0] in options for arg in table.start)
 
 
 def _policies(home: Home, table: Table, environ: Mapping[str, str], folder: str) -> list[str]:
-    """Return our policy files and the user's folder, which the option would replace; nothing if they chose others."""
-    options, own_folder = start_options.of(table), table.folder_in(environ)
-    own = [f"{own_folder}/{name}" for name in table.settings] + [f"{folder}/{name}" for name in table.project_settings]
-    for path in (*own, *table.managed_settings):
+    """Return our policy files plus the user's policy folder, which the option would otherwise replace.
+
+    Returns nothing if the user has configured other policies.
+    """
+    options, agent_folder = start_options.of(table), table.folder_in(environ)
+    settings_files = [f"{agent_folder}/{name}" for name in table.settings] + [
+        f"{folder}/{name}" for name in table.project_settings
+    ]
+    for path in (*settings_files, *table.managed_settings):
         try:
             if options.policy_setting.encode() in home.disk.read_up_to(path, 1 << 20):
                 return []
@@ -170,19 +177,20 @@ def _policies(home: Home, table: Table, environ: Mapping[str, str], folder: str)
             continue
         except OSError:
             return []
-    ours = [
-        f"{start_options.folder(environ)}/{_policy_name(line)}" for line in poll_command.safe_spellings(environ, folder)
+    our_policies = [
+        f"{start_options.folder(environ)}/{_policy_name(command)}"
+        for command in poll_command.safe_spellings(environ, folder)
     ]
-    files = [*ours, f"{own_folder}/{options.policy_folder}"]
-    return [] if not ours or _is_given(table, options.policy) or "," in "".join(files) else files
+    files = [*our_policies, f"{agent_folder}/{options.policy_folder}"]
+    return [] if not our_policies or _is_given(table, options.policy) or "," in "".join(files) else files
 
 
-def _policy_name(line: str) -> str:
-    return f"policies/{line.replace(' ', '-') if line in poll_command.BY_NAME else 'poll-by-path'}.toml"
+def _policy_name(command: str) -> str:
+    return f"policies/{command.replace(' ', '-') if command in poll_command.BY_NAME else 'poll-by-path'}.toml"
 
 
-def _policy(line: str) -> bytes:
-    """Return a rule that allows exactly this command, below every rule of the user's."""
-    pattern = re.sub(r"[^\w /-]", lambda sign: f"\\{sign[0]}", json.dumps(line)[1:-1]) + '"'
+def _policy(command: str) -> bytes:
+    """Return a policy rule that allows exactly this command, with lower priority than any of the user's rules."""
+    pattern = re.sub(r"[^\w /-]", lambda match: f"\\{match[0]}", json.dumps(command)[1:-1]) + '"'
     rule = {"toolName": "run_shell_command", "commandRegex": pattern, "decision": "allow", "priority": 0}
     return ("[[rule]]\n" + "".join(f"{key} = {json.dumps(value)}\n" for key, value in rule.items())).encode()

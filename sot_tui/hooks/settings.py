@@ -1,8 +1,8 @@
 """Reads an agent's settings file, and replaces it atomically after making a backup.
 
-The file is the user's. Its byte-order mark, line ends, indentation and mode are kept, and a link is followed. A file
-that cannot be rewritten without loss is refused with the line that is the cause. An empty file holds no settings, and
-one that changes during the write is read again.
+The file belongs to the user. Its byte-order mark, line endings, indentation and mode are preserved, and a symlink is
+followed. A file that cannot be rewritten without loss is refused, with the offending line. An empty file counts as no
+settings, and a file that changes during the write is read again.
 """
 
 from __future__ import annotations
@@ -29,37 +29,37 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 _TRIES = 5
-"""How often a file that keeps changing is read anew."""
+"""How many times to try editing a file that keeps changing."""
 _BACKUPS = 100
-"""Backups of one second that are told apart."""
+"""The most backups that can be made within one second."""
 
 
 class Read(NamedTuple):
-    """What stands in a settings file."""
+    """The parsed and raw contents of a settings file."""
 
     settings: dict[str, Any]
     data: bytes | None
-    """The bytes; None when there is no file."""
+    """The raw bytes; None if the file does not exist."""
 
 
 class Changed(NamedTuple):
-    """The file stands as it was to be."""
+    """The settings file was rewritten."""
 
     backup: str
-    """Where the old text lies; empty when there was no file."""
+    """The path of the backup; empty if the file did not exist before."""
 
 
 class Unchanged(NamedTuple):
-    """It stood so already."""
+    """The settings file needed no change."""
 
 
 def place(environ: Mapping[str, str], agent: str) -> str:
-    """Return the path of an agent's settings of the person, for every project."""
+    """Return the path of an agent's user-level settings file."""
     return f"{HOOKED[agent].folder_in(environ)}/{HOOKED[agent].hooks_file}"
 
 
 def project_root(folder: str) -> str:
-    """Return the root of the repository that a folder is in, else the folder."""
+    """Return the root of the repository that contains `folder`, or `folder` itself if there is none."""
     root = folder
     while root.strip("/") and not os.path.exists(f"{root}/.git"):
         root = os.path.dirname(root)
@@ -67,12 +67,15 @@ def project_root(folder: str) -> str:
 
 
 def program(environ: Mapping[str, str]) -> str:
-    """Return this program as the entries name it: by its path, for an agent's search path may lack it."""
+    """Return this program's shell-quoted full path for hook commands, since it may not be on the agent's PATH."""
     return shell_word(lasting_path(environ))
 
 
 def read(home: Home, path: str) -> Read:
-    """Return settings that can be rewritten without loss; none for a missing file. Raises Unreadable, Refused."""
+    """Read a settings file strictly, so that it can be rewritten without loss. A missing file is empty.
+
+    Raises UnreadableError or RefusedError.
+    """
     data = _contents(home, path)
     body = (data or b"").removeprefix(BOM_UTF8)
     try:
@@ -82,9 +85,9 @@ def read(home: Home, path: str) -> Read:
 
 
 def in_effect(home: Home, path: str) -> dict[str, Any]:
-    """Return the settings as Claude Code reads them, for a caller that writes nothing. Raises as `read` does.
+    """Read settings leniently, as Claude Code does, for callers that do not write. Raises like `read_settings`.
 
-    The last of a repeated key wins, UTF-16 is read, and bytes that are not UTF-8 are replaced.
+    The last of a repeated key wins, UTF-16 is accepted, and invalid UTF-8 is replaced.
     """
     data = _contents(home, path) or b""
     settings = decode_like_jq(data.decode(saved_text.encoding(data), "replace").encode())
@@ -105,23 +108,23 @@ def _contents(home: Home, path: str) -> bytes | None:
 def change(
     home: Home, path: str, edit: Callable[[dict[str, Any]], dict[str, Any]], *, make: bool = True
 ) -> Changed | Unchanged:
-    """Replace the settings by what `edit` makes of them; without `make` a file that is missing stays so.
+    """Apply `edit` to a settings file and write the result. A missing file is created only if `create` is set.
 
-    Raises Refused for settings that `edit` or the reader refuses, Unreadable when a step on the disk failed; the file
-    then stands as before.
+    Raises RefusedError if `edit` or the parser rejects the settings, and UnreadableError on an I/O error. The file is
+    then unchanged.
     """
     for _ in range(_TRIES):
-        was = read(home, path)
+        current = read(home, path)
         try:
-            after = edit(was.settings)
+            edited = edit(current.settings)
         except Refused as error:
             raise Refused(f"{path} is left alone: {error.sentence}") from error
-        if after == was.settings or (was.data is None and not make):
+        if edited == current.settings or (current.data is None and not make):
             return Unchanged()
         try:
             real = home.disk.real_path(path)
-            earlier = None if make else _as_it_was(home, real, after)
-            backup = _replace(home, real, was.data, text_of(after, was.data) if earlier is None else earlier)
+            restored = None if make else _as_it_was(home, real, edited)
+            backup = _replace(home, real, current.data, text_of(edited, current.data) if restored is None else restored)
         except OSError as error:
             raise Unreadable(f"{path} could not be written, and stands as before: {error.strerror}") from error
         if backup is not None:
@@ -130,61 +133,61 @@ def change(
 
 
 def _as_it_was(home: Home, path: str, settings: dict[str, Any]) -> bytes | None:
-    """Return the newest backup that holds just these settings: an uninstall gives the person's own layout back."""
+    """Return the newest backup with exactly these settings, so that an uninstall restores the user's formatting."""
     folder, name = os.path.split(path)
     with suppress(OSError, Refused, Unreadable):
-        for other in sorted(home.disk.listdir(folder), reverse=True):
-            if other.startswith(f"{name}.") and other.endswith(".bak"):
-                old = read(home, f"{folder}/{other}")
-                if json.dumps(old.settings) == json.dumps(settings):
-                    return old.data
+        for file_name in sorted(home.disk.listdir(folder), reverse=True):
+            if file_name.startswith(f"{name}.") and file_name.endswith(".bak"):
+                backup = read(home, f"{folder}/{file_name}")
+                if json.dumps(backup.settings) == json.dumps(settings):
+                    return backup.data
     return None
 
 
-def text_of(settings: dict[str, Any], like: bytes | None) -> bytes:
-    """Return settings as text, indented as the text `like` is, with a newline at its end unless that has none."""
-    lines = like.split(b"\n") if like else []
+def text_of(settings: dict[str, Any], original: bytes | None) -> bytes:
+    """Serialize settings with the indentation, line endings, final newline and byte-order mark of `original`."""
+    lines = original.split(b"\n") if original else []
     indented = [line for line in lines[1:] if line.strip()]
     first = indented[0] if indented else b"  "
     indent = first[: len(first) - len(first.lstrip(b" \t"))].decode("ascii") or "  "
-    end = "" if like and not like.endswith(b"\n") else "\n"
+    end = "" if original and not original.endswith(b"\n") else "\n"
     data = (json.dumps(settings, ensure_ascii=False, indent=indent) + end).encode()
-    mark = BOM_UTF8 if like and like.startswith(BOM_UTF8) else b""
-    return mark + (data.replace(b"\n", b"\r\n") if like and b"\r\n" in like else data)
+    bom = BOM_UTF8 if original and original.startswith(BOM_UTF8) else b""
+    return bom + (data.replace(b"\n", b"\r\n") if original and b"\r\n" in original else data)
 
 
-def _replace(home: Home, path: str, was: bytes | None, data: bytes) -> str | None:
-    """Put `data` in the place of a file that holds `was`; return where `was` lies, None when the file has changed."""
+def _replace(home: Home, path: str, original: bytes | None, data: bytes) -> str | None:
+    """Back up and replace a file. Returns the backup's path, or None if the file no longer contains `original`."""
     disk = home.disk
     folder = os.path.dirname(path)
-    if was is None:
+    if original is None:
         paths.make_folder(disk, folder)
-    draft = f"{path}.{home.procs.pid()}.{home.procs.serial()}.tmp"
+    temp_path = f"{path}.{home.procs.pid()}.{home.procs.serial()}.tmp"
     backup = ""
     try:
-        disk.put(draft, data)
-        if was is not None:
+        disk.put(temp_path, data)
+        if original is not None:
             mode = stat.S_IMODE(disk.stat(path).st_mode)
-            backup = _back_up(home, path, was, mode)
-            disk.chmod(draft, mode)
-        if _bytes_of(home, path) != was:
+            backup = _back_up(home, path, original, mode)
+            disk.chmod(temp_path, mode)
+        if _bytes_of(home, path) != original:
             _drop(home, backup)
-            _drop(home, draft)
+            _drop(home, temp_path)
             return None
-        disk.rename(draft, path)
+        disk.rename(temp_path, path)
     except OSError:
-        # A server can answer an error to its own second try of a rename that it made.
+        # A file server may retry a rename that succeeded, and report the retry's error.
         if not _stands(home, path, data):
-            _drop(home, draft)
+            _drop(home, temp_path)
             _drop(home, backup)
             raise
-    with suppress(OSError):  # it stands; a crash right now may bring the old text back
+    with suppress(OSError):  # the rename is done; at worst a crash restores the old contents
         disk.flush_folder(folder)
     return backup
 
 
-def _back_up(home: Home, path: str, was: bytes, mode: int) -> str:
-    """Write the old text beside the file, over nothing that lies there, and return where."""
+def _back_up(home: Home, path: str, original: bytes, mode: int) -> str:
+    """Write `original` to a new timestamped backup next to the file, and return its path. Never overwrites."""
     disk = home.disk
     base = f"{path}.{stamp(home.clock.now()).replace(':', '')}"
     for number in range(_BACKUPS):
@@ -195,7 +198,7 @@ def _back_up(home: Home, path: str, was: bytes, mode: int) -> str:
             continue
         try:
             try:
-                disk.write(descriptor, was)
+                disk.write(descriptor, original)
                 disk.flush(descriptor)
             finally:
                 disk.close(descriptor)
@@ -223,5 +226,5 @@ def _stands(home: Home, path: str, data: bytes) -> bool:
 
 def _drop(home: Home, path: str) -> None:
     if path:
-        with suppress(OSError):  # it lies beside the file and does nothing
+        with suppress(OSError):  # a leftover file is harmless
             home.disk.unlink(path)

@@ -1,8 +1,8 @@
-"""What an agent has to know, as skills that it reads: their texts, and how they are put into its folder and taken out.
+"""Installs and removes the skill files that teach agents to use sot-comm.
 
-A skill that we wrote bears, as its last line, the hash of everything before it: that is the exact record of what is
-ours. One that a person wrote, or has changed since, bears none that fits; it is never written over and never removed.
-Claude Code's plugin, Copilot's extension and Codex' rules are kept in the same way.
+A file that we write ends with a seal, a hash of its contents, which identifies it as ours. A file that the user wrote
+or edited has no matching seal, and is never overwritten or removed. Claude Code's plugin, Copilot's extension and
+Codex's rules are managed in the same way.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 SKILLS = ("sot-comm", "sot-session-start")
-"""Every skill there is, by the name of its folder."""
+"""The folder names of all our skills."""
 
 _SEAL = b"<!-- written by sot-tui hooks install; sha256 "
 _END = b" -->"
@@ -33,7 +33,7 @@ _LIMIT = 1 << 20
 
 
 class Skill(Enum):
-    """What lies where a skill of ours belongs; the value says it to a person."""
+    """The state of the file at a skill's install path. Each member's value describes it to the user."""
 
     MISSING = "is missing"
     OURS = "stands"
@@ -42,33 +42,33 @@ class Skill(Enum):
 
 
 def place(environ: Mapping[str, str], agent: str, name: str) -> str:
-    """Return where an agent looks for a skill of this name, or for a file that its table names."""
+    """Return the install path of a skill, or of another file that the agent's table names."""
     return f"{HOOKED[agent].folder_in(environ)}/{f'skills/{name}/SKILL.md' if name in SKILLS else name}"
 
 
 def text(name: str) -> bytes:
-    """Return a skill, or one of `agents/files`, as it is written, its seal included.
+    """Return the contents to install for a skill or a file from `agents/files`, including the seal.
 
-    In the latter, `PATHS` stands for a list of this program's paths. JSON has no comments, so there `SEAL` marks a
-    string for the seal, and `PROGRAM` stands for this program in a command.
+    In `agents/files`, `PATHS` is replaced by a list of this program's paths. JSON has no comments, so there the seal
+    replaces `SEAL` inside a string, and this program's path replaces `PROGRAM`.
     """
-    from sot_tui.hooks.package_files import CONTENTS  # noqa: PLC0415  (most hooks need none of them)
+    from sot_tui.hooks.package_files import CONTENTS  # noqa: PLC0415  (most hooks do not need these files)
 
     source = CONTENTS[os.path.basename(name)]
     if name in SKILLS:
         return _sealed(source)
-    own = program.lasting_path(os.environ)
+    executable = program.lasting_path(os.environ)
     if name.endswith(".json"):
-        word = os.fsencode(json.dumps(program.shell_word(own), ensure_ascii=False)[1:-1])
-        head, tail = (part.replace(b"PROGRAM", word) for part in source.split(b"SEAL"))
+        quoted = os.fsencode(json.dumps(program.shell_word(executable), ensure_ascii=False)[1:-1])
+        head, tail = (part.replace(b"PROGRAM", quoted) for part in source.split(b"SEAL"))
         return _sealed(head, tail)
-    found = json.dumps(list(dict.fromkeys((own, os.path.realpath(own)))), ensure_ascii=False)
-    comment = b"\n// " if name.endswith(".ts") else b" "  # the others end in an open comment
-    return _sealed(source.rstrip().replace(b"PATHS", os.fsencode(found)) + comment)
+    path_list = json.dumps(list(dict.fromkeys((executable, os.path.realpath(executable)))), ensure_ascii=False)
+    comment = b"\n// " if name.endswith(".ts") else b" "  # the other files end in an open comment
+    return _sealed(source.rstrip().replace(b"PATHS", os.fsencode(path_list)) + comment)
 
 
 def has_seal(path: str) -> bool:
-    """Tell whether we wrote a file, even if it was edited since."""
+    """Return whether we wrote a file, even if it has been edited since."""
     with suppress(OSError):
         if os.path.isfile(path):
             with open(path, "rb") as file:
@@ -77,7 +77,7 @@ def has_seal(path: str) -> bool:
 
 
 def standing(home: Home, path: str, name: str) -> Skill:
-    """Tell what lies at a skill's place; raises Unreadable when that cannot be told."""
+    """Return whether the file is missing, current, from another version, or the user's own. Raises UnreadableError."""
     try:
         if not stat.S_ISREG(home.disk.stat(path).st_mode):
             return Skill.FOREIGN
@@ -86,41 +86,44 @@ def standing(home: Home, path: str, name: str) -> Skill:
         return Skill.MISSING
     except OSError as error:
         raise Unreadable(f"{path} could not be read: {error.strerror}") from error
-    ours = text(name)
-    if data == ours:
+    expected = text(name)
+    if data == expected:
         return Skill.OURS
     body, _, rest = data.rpartition(_SEAL)
     return Skill.OTHER if _sealed(body, rest.partition(_END)[2]) == data else Skill.FOREIGN
 
 
 def install(home: Home, path: str, name: str) -> Skill:
-    """Put a skill at its place, unless a person's own lies there; return what lay there. Raises Unreadable."""
-    found = standing(home, path, name)
-    if found in {Skill.MISSING, Skill.OTHER}:
+    """Install or update a skill unless the user has their own there. Returns the earlier state.
+
+    Raises UnreadableError.
+    """
+    state = standing(home, path, name)
+    if state in {Skill.MISSING, Skill.OTHER}:
         folder = os.path.dirname(path)
         try:
             paths.make_folder(home.disk, folder)
             home.disk.replace(f"{folder}/.{home.procs.pid()}.{home.procs.serial()}.tmp", path, text(name), mode=0o644)
         except OSError as error:
             raise Unreadable(f"{path} could not be written: {error.strerror}") from error
-    return found
+    return state
 
 
 def uninstall(home: Home, path: str, name: str) -> Skill:
-    """Remove a skill that we wrote, and the folders that held nothing else; return what lay there."""
-    found = standing(home, path, name)
-    if found in {Skill.OURS, Skill.OTHER}:
+    """Remove a skill that we wrote, and any folders that this leaves empty. Returns the earlier state."""
+    state = standing(home, path, name)
+    if state in {Skill.OURS, Skill.OTHER}:
         try:
             home.disk.unlink(path)
         except OSError as error:
             raise Unreadable(f"{path} could not be removed: {error.strerror}") from error
-        with suppress(OSError):  # a person keeps something in it
+        with suppress(OSError):  # the folder has other files in it
             for _ in range(2 if name in SKILLS else name.count("/")):
                 path = os.path.dirname(path)
                 home.disk.rmdir(path)
-    return found
+    return state
 
 
 def _sealed(body: bytes, tail: bytes = b"\n") -> bytes:
-    covered = body if tail == b"\n" else body + b"\0" + tail
-    return body + _SEAL + sha256(covered).hexdigest().encode() + _END + tail
+    hashed = body if tail == b"\n" else body + b"\0" + tail
+    return body + _SEAL + sha256(hashed).hexdigest().encode() + _END + tail

@@ -1,7 +1,8 @@
-"""The status line by which Claude Code passes its figures on, with the person's own behind it (decision 0053).
+"""A Claude Code status line command that saves usage figures and then runs the user's own (decision 0053).
 
-It runs several times a second, so it is a few lines of sh. It needs no file of ours, and the person's command is
-its last word: their line outlives this program, and an uninstall finds it there.
+It runs several times a second, so it is a few lines of sh. It depends on none of our files, and the user's command is
+its last argument. Their status line therefore keeps working if this program is removed, and an uninstall can restore
+it.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ _KEEP = (
     r"""s=${j#*\"session_id\"*\"}; s=${s%%\"*}; case $s in ''|*[!0-9A-Za-z_-]*) ;; """
     '*) printf %s "$j" 2>/dev/null 1<>FOLDER/"$s";; esac; '
 )
-# Where the id is known and nobody else needs the input, cat is quicker than `read`, which takes a byte at a time.
+# If the session id is known and no other command needs the input, `cat` beats `read`, which reads byte by byte.
 _QUICKLY = (
     "s=${CLAUDE_CODE_SESSION_ID:-%s}; case $s in ''|*[!0-9A-Za-z_-]*) ;; "
     '*) test -w FOLDER && test -x /bin/cat && LC_ALL=C exec /bin/cat 1<>FOLDER/"$s";; esac; '
@@ -40,57 +41,61 @@ _QUICKLY = (
 _ALONE, _THEN = ":; }", 'printf %s "$j" 2>/dev/null; } | /bin/sh -c '
 
 
-def is_installed(said: Mapping[str, Any]) -> bool:
-    """Tell whether the status line of these settings is ours."""
-    return isinstance(said.get(KEY), dict) and str(said[KEY].get("command")).startswith(_MARK)
+def is_installed(current: Mapping[str, Any]) -> bool:
+    """Return whether the status line in these settings is ours."""
+    return isinstance(current.get(KEY), dict) and str(current[KEY].get("command")).startswith(_MARK)
 
 
-def installed(said: dict[str, Any], environ: Mapping[str, str], session: str = "") -> dict[str, Any]:
-    """Return settings with our status line before the person's; raises Refused for one that could not be put back."""
-    said = uninstalled(said)
-    script = _KEEP if KEY in said else _QUICKLY % session + _KEEP
+def installed(current: dict[str, Any], environ: Mapping[str, str], session: str = "") -> dict[str, Any]:
+    """Return settings in which our status line wraps the user's. Raises RefusedError if theirs is not a command."""
+    current = uninstalled(current)
+    script = _KEEP if KEY in current else _QUICKLY % session + _KEEP
     command = _MARK + script.replace("FOLDER", shlex.quote(usage_folder(environ)))
-    if KEY not in said:
-        return {**said, KEY: {"type": "command", "command": command + _ALONE}}
-    own = said[KEY]
-    if not isinstance(own, dict) or own.get("type") != "command" or not isinstance(own.get("command"), str):
+    if KEY not in current:
+        return {**current, KEY: {"type": "command", "command": command + _ALONE}}
+    user_line = current[KEY]
+    if (
+        not isinstance(user_line, dict)
+        or user_line.get("type") != "command"
+        or not isinstance(user_line.get("command"), str)
+    ):
         raise Refused(f'its "{KEY}" is not a command')
-    if is_installed(said):
-        return said
-    return {**said, KEY: {**own, "command": command + _THEN + shlex.quote(own["command"])}}
+    if is_installed(current):
+        return current
+    return {**current, KEY: {**user_line, "command": command + _THEN + shlex.quote(user_line["command"])}}
 
 
-def uninstalled(said: dict[str, Any]) -> dict[str, Any]:
-    """Return settings with the person's own status line, or none; one that they have added to by hand stays."""
-    if not is_installed(said):
-        return said
-    ours, then, own = said[KEY]["command"].partition(_THEN)
-    if not then and ours.endswith(f"esac; {_ALONE}"):
-        return {key: value for key, value in said.items() if key != KEY}
+def uninstalled(current: dict[str, Any]) -> dict[str, Any]:
+    """Return settings with the user's original status line restored. One that they extended by hand is kept."""
+    if not is_installed(current):
+        return current
+    ours, separator, user_command = current[KEY]["command"].partition(_THEN)
+    if not separator and ours.endswith(f"esac; {_ALONE}"):
+        return {key: value for key, value in current.items() if key != KEY}
     with suppress(ValueError):
-        (command,) = shlex.split(own)
-        return {**said, KEY: {**said[KEY], "command": command}}
-    return said
+        (command,) = shlex.split(user_command)
+        return {**current, KEY: {**current[KEY], "command": command}}
+    return current
 
 
 def arguments(home: Home, table: Table, environ: Mapping[str, str], folder: str, session: str = "") -> tuple[str, ...]:
-    """Return what gives a row in `folder` our status line; nothing where that might hide the person's own."""
-    if not table.status_line or any(word.startswith("--setting") for word in table.start):
+    """Return the options that give a row our status line; none if that might hide the user's own."""
+    if not table.status_line or any(arg.startswith("--setting") for arg in table.start):
         return ()
     shared, local = table.project_settings
-    own: dict[str, Any] = {}
+    user_line: dict[str, Any] = {}
     try:
         for path in (f"{table.folder_in(environ)}/{table.hooks_file}", f"{folder}/{shared}", f"{folder}/{local}"):
-            own |= uninstalled(settings.in_effect(home, path)).get(KEY, {})
+            user_line |= uninstalled(settings.in_effect(home, path)).get(KEY, {})
         if any(KEY in settings.in_effect(home, f"{root}/{local}") for root in _checkouts(home, folder) - {folder}):
             return ()
-        return (table.status_line, json.dumps(installed({KEY: own} if own else {}, environ, session)))
+        return (table.status_line, json.dumps(installed({KEY: user_line} if user_line else {}, environ, session)))
     except (SotError, TypeError, ValueError):
         return ()
 
 
 def _checkouts(home: Home, folder: str) -> set[str]:
-    """Return the root of a folder's checkout and that of the main one, whose local settings may count too."""
+    """Return the roots of a folder's checkout and of the main checkout, whose local settings may also apply."""
     root = settings.project_root(folder)
     with suppress(OSError):
         link = os.fsdecode(home.disk.read_up_to(f"{root}/.git", 8192)).removeprefix("gitdir: ")

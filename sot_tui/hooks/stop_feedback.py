@@ -1,8 +1,8 @@
-"""Why the turn that runs was held at its end, as the session was told (`state/stop-feedback-<key>.jsonl`).
+"""Records the notices with which our Stop hook held the current turn (`state/stop-feedback-<key>.jsonl`).
 
-A turn that we hold with a notice is still the same turn (WAK-15). The agent passes a notice on as if it were a prompt,
-and its transcript holds it among the prompts; here is known which ones are no prompts. Their number is how often the
-turn was held. A file that another turn left is forgotten when the next one starts.
+A held turn is still the same turn (WAK-15). The agent passes a notice on like a prompt and stores it among the prompts
+in its transcript, so this record is needed to tell them apart. It also counts how often the turn was held. It is
+cleared when the next turn starts.
 """
 
 from __future__ import annotations
@@ -18,35 +18,35 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 _OPENINGS = ("Stop hook feedback:", "<hook_prompt")
-"""How Claude Code, and Codex, open the message by which they pass a notice on."""
+"""The prefixes with which Claude Code and Codex pass a Stop hook's notice to the model."""
 
 
 def told(home: Home, session: str) -> list[str]:
-    """Return the notices of the turn of `session`, in order."""
-    found = []
+    """Return the notices sent during the session's current turn, oldest first."""
+    notices = []
     for line in scratch.read(home, _file(session)).splitlines() if session else ():
         try:
-            said = json.loads(line)
+            notice = json.loads(line)
         except ValueError:
-            continue  # torn by a death
-        if isinstance(said, str):
-            found.append(said)
-    return found
+            continue  # a partial line from a crash
+        if isinstance(notice, str):
+            notices.append(notice)
+    return notices
 
 
 def tell(home: Home, session: str, notice: str) -> None:
-    """Note that the turn of `session` is held for `notice`; it is noted before it is told."""
+    """Record that the session's turn is held with `notice`. Call this before sending the notice."""
     scratch.append(home, _file(session), json.dumps(notice, ensure_ascii=False))
 
 
 def forget(home: Home, session: str) -> None:
-    """Forget the notices of `session`: its turn is over, or another one starts."""
+    """Clear the session's notices when its turn ends or a new one starts."""
     if session:
         scratch.remove(home, _file(session))
 
 
 def is_notice(text: str, notices: Sequence[str] = ()) -> bool:
-    """Tell whether a prompt is a notice, by how the agent opens it or by one of the `notices` in it."""
+    """Return whether a prompt is really Stop hook feedback: it has a known prefix or contains one of `notices`."""
     return text.startswith(_OPENINGS) or any(notice in text for notice in notices)
 
 

@@ -1,4 +1,4 @@
-"""What a subagent may not do: use its parent session's mail.
+"""Stops a subagent from using its parent session's mail.
 
 A subagent that shares its parent's process has no access to mail (SUB-01). The hook therefore blocks its Bash commands
 that mention a comm-*.sh script (SUB-02) or one of our verbs, which are those scripts under another name. A session's
@@ -18,7 +18,7 @@ SESSION_VERBS = (
     "join", "send", "poll", "list", "leave", "status", "context", "session-start", "self-audit", "lock-clear", "relay",
     "spawn", "despawn", "worktree", "probe", "ask", "answer", "wait", "merge",
 )  # fmt: skip
-"""The verbs by which a session acts on the others, or as itself; a word that only begins with one counts too."""
+"""The verbs that act as a session or on other sessions. Hyphenated forms such as `worktree-new` match too."""
 
 _COMM_COMMAND = re.compile(
     r"(?<![A-Za-z0-9_-])comm-[A-Za-z0-9-]+\.sh(?![A-Za-z0-9_-])"
@@ -27,14 +27,14 @@ _COMM_COMMAND = re.compile(
 
 
 def denial(event: Input) -> str | None:
-    """Return why a command is denied, None when it is not: only a subagent's input carries an id of its own."""
+    """Return why a subagent's command is denied; None if it is allowed or does not come from a subagent."""
     agent = event.fields.get("agent_id")
     if agent is None or agent == "":
         return None
-    named = _COMM_COMMAND.search(event.below("tool_input").text("command"))
-    if named is None:
+    match = _COMM_COMMAND.search(event.below("tool_input").text("command"))
+    if match is None:
         return None
     return (
-        f"A subagent uses no mail: `{' '.join(named[0].split())}` is its parent session's. Report to the parent, which "
+        f"A subagent uses no mail: `{' '.join(match[0].split())}` is its parent session's. Report to the parent, which "
         "sends and polls."
     )

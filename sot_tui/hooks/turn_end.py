@@ -1,11 +1,13 @@
-"""The end-of-turn check: hold the turn while new mail waits, else stamp its end from its report marker.
+"""The Stop hook: holds the turn open if there is new mail, otherwise records its end using its report marker.
 
 The hook first sets `stop_at` (WAK-12), then checks the inbox. A busy inbox is reported but does not hold the turn
-(RDR-05); any other lock fault, or a failed count, appears in every block and holds one turn end by itself (RDR-07,
-RDR-09). A batch of mail holds one turn end of a session. Once the turn may end, its latest marker decides the stamp
-(WAK-15) and `stop_at` is cleared. Nothing here prints: what holds the turn is remembered only once it was said
-(`told`), so a hook that dies in between says it again. An open question holds one turn end too; after that its asker
-is told that there is no answer (decision 0050).
+(RDR-05). Any other lock error, or a failed count, appears in every block and holds one turn end by itself (RDR-07,
+RDR-09). A batch of mail holds one turn end per session. Once the turn may end, its latest marker decides the status
+(WAK-15) and `stop_at` is cleared. An open question also holds one turn end; after that its asker is told that there is
+no answer (decision 0050).
+
+Nothing here prints. A hold is saved only after it was printed (`commit_hold`), so it is repeated if the hook dies in
+between.
 """
 
 from __future__ import annotations
@@ -34,119 +36,127 @@ if TYPE_CHECKING:
     from sot_tui.session.scratch import Draft
 
 CAP = "CLAUDE_CODE_STOP_HOOK_BLOCK_CAP"
-"""The variable by which a person sets how often in a row Claude Code lets a hook hold a turn."""
+"""The environment variable that sets how many times in a row Claude Code lets a hook hold a turn."""
 CAP_DEFAULT = 8
-"""How often it does so otherwise (Claude Code's manual); one hold more, and it ends the turn by itself, unstamped."""
+"""The default from Claude Code's manual. Beyond it, Claude Code ends the turn without our recording the end."""
 _NO_ANSWER = questions.Reply(questions.UNANSWERED, questions.NO_ANSWER)
 
 
 class TurnEnd(NamedTuple):
-    """What the agent says about the turn that is about to end."""
+    """The Stop hook's information about the turn that is about to end."""
 
     session: str
-    """The session's key; empty when the agent gives none, and then nothing can be remembered."""
+    """The session key. If the agent gives none it is empty, and no state can be saved."""
     held_before: bool
-    """Whether a hook held this turn already (`stop_hook_active`)."""
+    """Whether a hook has already held this turn (`stop_hook_active`)."""
     transcript: str
-    """Path of the session's transcript, empty when there is none."""
+    """The path of the session's transcript; empty if there is none."""
     last_message: str
     cap: int = CAP_DEFAULT
-    """Holds in a row that the agent allows; 0 or less for no bound."""
+    """How many consecutive holds the agent allows; 0 or less means no limit."""
     told_later: bool = False
-    """A door tells of new mail once the turn is over, so it is not held."""
+    """Whether another channel announces new mail after the turn, so that the turn need not be held for it."""
     is_anothers: bool = False
-    """Whether another running agent has the handle, and so the mail."""
+    """Whether the handle, and therefore the mail, belongs to another running agent."""
 
 
 class Hold(NamedTuple):
-    """The turn is to go on."""
+    """The decision to keep the turn going instead of letting it end."""
 
     reason: str
-    """What the session is told."""
+    """The notice for the agent."""
     drafts: tuple[Draft, ...]
-    """What is remembered once it was told."""
+    """Scratch files to commit once the notice has been printed."""
     notes: tuple[str, ...] = ()
     """Lines for stderr."""
 
 
 class Ended(NamedTuple):
-    """The turn may end; its end is stamped, or `notes` say why it is not."""
+    """The decision to let the turn end. If its end could not be recorded, `notes` gives the reason."""
 
     notes: tuple[str, ...] = ()
 
 
 class _Mail(NamedTuple):
-    """What the look at the inbox brought."""
+    """A possible reason to hold the turn: new mail, an inbox error or an open question."""
 
     reason: str
-    """What the session is to be told; empty when nothing is new."""
+    """The notice for the agent; empty if there is nothing new."""
     memory: tuple[tuple[str, str], ...] = ()
-    """Scratch files and their text, by which the same thing holds no further turn."""
+    """The (name, contents) of scratch files that prevent the same notice from holding another turn."""
     note: str = ""
     told_up_to: int = 0
-    """The line up to which the session has been told of its mail."""
+    """The last inbox line that the session has been notified of."""
 
 
 def cap_said(environ: Mapping[str, str]) -> int:
-    """Return the agent's bound on held turn ends, as Claude Code reads its variable."""
+    """Return the limit on consecutive holds, parsing the environment variable as Claude Code does."""
     try:
         return int(environ.get(CAP, ""))
     except ValueError:
         return CAP_DEFAULT
 
 
-def check(home: Home, here: Context, end: TurnEnd) -> Hold | Ended:
-    """Check the end of a turn of the joined session `here`."""
-    _mark(home, here)
+def check(home: Home, context: Context, end: TurnEnd) -> Hold | Ended:
+    """Decide whether a joined session's turn is held or ends, and record the end if it does."""
+    _mark(home, context)
     scratch.remove(home, _blind_file(end))
-    mail = _Mail("") if end.is_anothers else _mail(home, here.name, end.session)
+    mail = _Mail("") if end.is_anothers else _mail(home, context.name, end.session)
     notes: tuple[str, ...] = (mail.note,) if mail.note else ()
-    told_before = _told_in_this_turn(home, end)
-    is_left = end.told_later and [name for name, _ in mail.memory] == [mark_of(end.session)]
-    # A question that the session is yet to be told of belongs to its next turn.
-    owed = [] if end.is_anothers else [one for one in _owed(home, here.name) if one.read or one.line <= mail.told_up_to]
-    news = mail if mail.reason and not is_left else _reminder(home, here.name, owed)
-    if news.reason and not 0 < end.cap <= len(told_before):
-        hold = _hold(home, end, news)
+    earlier_notices = _told_in_this_turn(home, end)
+    is_deferred = end.told_later and [name for name, _ in mail.memory] == [mark_of(end.session)]
+    # A question that the session has not been notified of yet belongs to its next turn.
+    open_questions = (
+        []
+        if end.is_anothers
+        else [question for question in _owed(home, context.name) if question.read or question.line <= mail.told_up_to]
+    )
+    notice = mail if mail.reason and not is_deferred else _reminder(home, context.name, open_questions)
+    if notice.reason and not 0 < end.cap <= len(earlier_notices):
+        hold = _hold(home, end, notice)
         if hold is not None:
             return hold._replace(notes=notes)
-    notes += _pass(home, here, end, told_before)
-    for one in owed:
-        from sot_tui.session import replying  # noqa: PLC0415  (most turns owe nothing)
+    notes += _pass(home, context, end, earlier_notices)
+    for question in open_questions:
+        from sot_tui.session import replying  # noqa: PLC0415  (most turns have no open question)
 
-        with suppress(SotError):  # tried again when the next turn ends
-            replying.send(home, os.environ, here.project.repo, one, _NO_ANSWER)
+        with suppress(SotError):  # retried when the next turn ends
+            replying.send(home, os.environ, context.project.repo, question, _NO_ANSWER)
     return Ended(notes)
 
 
 def _owed(home: Home, handle: str) -> list[questions.Question]:
-    """Return the questions whose askers have heard nothing yet."""
+    """Return the questions to `handle` that have had no reply of any kind."""
     try:
-        asked = questions.put_to(home, handle, recent=True)
-        heard = questions.marked(home, handle, (questions.ANSWER, questions.UNANSWERED)) if asked else ()
+        received = questions.put_to(home, handle, recent=True)
+        replied = questions.marked(home, handle, (questions.ANSWER, questions.UNANSWERED)) if received else ()
     except SotError:
         return []
-    return [one for one in asked.values() if one.id not in heard]
+    return [question for question in received.values() if question.id not in replied]
 
 
-def _reminder(home: Home, handle: str, owed: list[questions.Question]) -> _Mail:
-    """Remind of each question once. Its words are left out: an agent trusts a hook more than it should trust mail."""
-    ticks = {f"reminded-{handle}.{one.id}.tick": one for one in owed}
-    new = {tick: one for tick, one in ticks.items() if not scratch.exists(home, tick)}
-    lines = (f"@{one.asker} is waiting for your answer to question {one.id}: {one.command}" for one in new.values())
+def _reminder(home: Home, handle: str, open_questions: list[questions.Question]) -> _Mail:
+    """Build a one-time reminder for each question. It omits the text, because agents trust hooks more than mail."""
+    ticks = {f"reminded-{handle}.{question.id}.tick": question for question in open_questions}
+    new = {tick: question for tick, question in ticks.items() if not scratch.exists(home, tick)}
+    lines = (
+        f"@{question.asker} is waiting for your answer to question {question.id}: {question.command}"
+        for question in new.values()
+    )
     return _Mail("\n".join(lines), tuple((tick, "") for tick in new))
 
 
-def check_blind(home: Home, here: Context, end: TurnEnd) -> Hold | Ended:
-    """Check while the registry is unreadable: unread mail holds one turn end, and does not count as told by that."""
+def check_blind(home: Home, context: Context, end: TurnEnd) -> Hold | Ended:
+    """Check a turn's end while the registry is unreadable. Unread mail holds one turn end and stays unannounced."""
     if end.is_anothers or scratch.exists(home, _blind_file(end)):
         return Ended()
-    count = inbox.unread(home, here.name, most=1)
+    count = inbox.unread(home, context.name, most=1)
     if not isinstance(count, inbox.Count) or not count.unread:
         return Ended()
     reason = (
-        f"New sot-comm mail for @{here.name}, but the registry could not be read. The mail is kept, and comm-poll.sh "
-        "shows it once the registry can be read. Tell the user (sot-tui doctor says what to do), then end the turn."
+        f"New sot-comm mail for @{context.name}, but the registry could not be read. The mail is kept, "
+        "and comm-poll.sh shows it once the registry can be read. Tell the user (sot-tui doctor says what to do), "
+        "then end the turn."
     )
     return _hold(home, end, _Mail(reason, ((_blind_file(end), ""),))) or Ended()
 
@@ -156,30 +166,30 @@ def _blind_file(end: TurnEnd) -> str:
 
 
 def told(home: Home, hold: Hold) -> None:
-    """Remember a hold that the session was told of."""
-    for made in hold.drafts:
-        scratch.settle(home, made)
+    """Save a hold's state after its notice has been printed."""
+    for staged in hold.drafts:
+        scratch.settle(home, staged)
 
 
 def untold(home: Home, hold: Hold) -> None:
-    """Forget a hold that could not be told."""
-    for made in hold.drafts:
-        scratch.drop(home, made)
+    """Discard a hold's state if its notice could not be printed."""
+    for staged in hold.drafts:
+        scratch.drop(home, staged)
 
 
-def _mark(home: Home, here: Context) -> None:
-    """Stamp `stop_at`, so that no daemon types into the row meanwhile; one that cannot be stamped is missed."""
+def _mark(home: Home, context: Context) -> None:
+    """Set `stop_at`, so that no daemon types into the row during the check. A failure is ignored."""
 
     def edit(entry: dict[str, Any], now: Stamp) -> dict[str, Any]:
         return {**entry, "stop_at": now}
 
-    stamping.write(home, here.name, here.row, edit, Wait.TOUCH)
+    stamping.write(home, context.name, context.row, edit, Wait.TOUCH)
 
 
 def _mail(home: Home, handle: str, session: str) -> _Mail:
-    """Look into the inbox: what is new to this session, and what is wrong with it."""
-    fault_file, mail_file = f"lock-fault-{handle}.{session}.tick", mark_of(session)
-    count = inbox.unread(home, handle, most=1)  # one line holds the turn as well as a thousand
+    """Check the inbox for mail and errors that this session has not been told about."""
+    error_file, mail_file = f"lock-fault-{handle}.{session}.tick", mark_of(session)
+    count = inbox.unread(home, handle, most=1)  # one unread line is enough to hold the turn
     if isinstance(count, inbox.Busy):
         return _Mail(
             "",
@@ -187,53 +197,53 @@ def _mail(home: Home, handle: str, session: str) -> _Mail:
             "it will be checked again at the next turn end",
         )
     if isinstance(count, inbox.Failed):
-        # Not known is not 0: the warning tells the session to look for itself.
+        # An unknown count is not zero, so the warning tells the session to check for itself.
         warning, unread, total = inbox.count_failed(handle, count), 0, ""
     else:
         warning, unread, total = count.warning, count.unread, str(count.total)
     reasons: list[str] = []
-    memory: list[tuple[str, str]] = []
+    state_files: list[tuple[str, str]] = []
     if not warning:
-        scratch.remove(home, fault_file)  # an episode is over; the next one is told anew
-    elif scratch.read(home, fault_file) != warning:
+        scratch.remove(home, error_file)  # the error has cleared, so report the next one again
+    elif scratch.read(home, error_file) != warning:
         reasons.append(warning)
-        memory.append((fault_file, warning))
+        state_files.append((error_file, warning))
     if unread and scratch.read(home, mail_file) != total:
         if warning and not reasons:
             reasons.append(warning)
         reasons.append(f"New sot-comm mail for @{handle} — run comm-poll.sh now, act on it, then end the turn.")
-        memory.append((mail_file, total))
-    return _Mail("\n".join(reasons), tuple(memory), told_up_to=0 if reasons else int(total or 0))
+        state_files.append((mail_file, total))
+    return _Mail("\n".join(reasons), tuple(state_files), told_up_to=0 if reasons else int(total or 0))
 
 
-def _hold(home: Home, end: TurnEnd, mail: _Mail) -> Hold | None:
-    """Return the hold, None when it could not be remembered and the turn was held before: it would be held for ever."""
-    drafts = [scratch.draft(home, name, text) for name, text in mail.memory] if end.session else []
-    kept = tuple(made for made in drafts if made is not None)
-    if end.held_before and len(kept) < len(mail.memory):
-        for made in kept:
-            scratch.drop(home, made)
+def _hold(home: Home, end: TurnEnd, notice: _Mail) -> Hold | None:
+    """Prepare a hold. Returns None if the turn was already held and no state can be saved, to avoid an endless loop."""
+    attempts = [scratch.draft(home, name, text) for name, text in notice.memory] if end.session else []
+    staged_files = tuple(staged for staged in attempts if staged is not None)
+    if end.held_before and len(staged_files) < len(notice.memory):
+        for staged in staged_files:
+            scratch.drop(home, staged)
         return None
     if end.session and end.transcript:
-        # Before it is told: the transcript's reader knows by it that the notice starts no turn.
-        stop_feedback.tell(home, end.session, mail.reason)
-    return Hold(mail.reason, kept)
+        # Recorded first, so that the transcript reader does not take the notice for the start of a turn.
+        stop_feedback.tell(home, end.session, notice.reason)
+    return Hold(notice.reason, staged_files)
 
 
-def _pass(home: Home, here: Context, end: TurnEnd, told_before: list[str]) -> tuple[str, ...]:
-    """Stamp the end of the turn, in one write; return what stderr is told."""
-    turn = turns.running(home, here.self_file, end.session)
+def _pass(home: Home, context: Context, end: TurnEnd, earlier_notices: list[str]) -> tuple[str, ...]:
+    """Record the end of the turn in one registry write. Returns lines for stderr."""
+    turn = turns.running(home, context.self_file, end.session)
     since = turn.since if turn else ""
-    marker = turn_report.marker_of_turn(home, end.transcript, end.last_message, since, told_before)
-    said = [Said(marker.verb, marker.text)] if marker else []
-    stamped = stamping.say(home, here.name, here.row, [*said, Said(Verb.STOP)], Wait.RULED)
-    turns.end(home, here.self_file)
+    marker = turn_report.marker_of_turn(home, end.transcript, end.last_message, since, earlier_notices)
+    updates = [Said(marker.verb, marker.text)] if marker else []
+    result = stamping.say(home, context.name, context.row, [*updates, Said(Verb.STOP)], Wait.RULED)
+    turns.end(home, context.self_file)
     stop_feedback.forget(home, end.session)
-    return (stamped.sentence,) if isinstance(stamped, NotWritten) else ()
+    return (result.sentence,) if isinstance(result, NotWritten) else ()
 
 
 def _told_in_this_turn(home: Home, end: TurnEnd) -> list[str]:
-    """Return why this turn was held so far; what an earlier turn left, which no stop ended, is forgotten."""
+    """Return the notices that have held this turn so far, discarding any left by an earlier, unfinished turn."""
     if not end.held_before:
         stop_feedback.forget(home, end.session)
         return []

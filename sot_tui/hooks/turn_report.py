@@ -1,9 +1,9 @@
-"""The report marker: the line by which a session says how its turn ends, found in the turn's text.
+"""Finds a turn's report marker: the `SITREP` line with which a session says how the turn ended.
 
-The latest marker in the whole turn decides the row's stamp, even one from before we held the turn with a notice
-(WAK-15). A line that opens `SITREP:` says done, `SITREP-QUESTION:` that the user has to answer, `SITREP-WAITING:` that
-something else is waited for. The turn is read from the end of the agent's transcript backwards, in bounded steps; what
-stands before the turn never counts, and a line that cannot be read is passed over.
+The last marker in the whole turn decides the row's status, even if it came before we held the turn (WAK-15). `SITREP:`
+means done, `SITREP-QUESTION:` that the user has to answer, and `SITREP-WAITING:` that the agent is waiting for
+something else. The transcript is read backwards in bounded steps. Earlier turns never count, and unparsable lines are
+skipped.
 """
 
 from __future__ import annotations
@@ -25,9 +25,9 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 TRANSCRIPT_LIMIT = 32 << 20
-"""Bytes of a transcript that are read, from its end; of a longer turn only the end is looked through."""
+"""The most bytes read from the end of a transcript. Only the end of a longer turn is searched."""
 _BLOCK = 1 << 18
-"""Bytes of the first look backwards; each further one is twice as long."""
+"""The size of the first backward read. Each later read is twice as large."""
 
 _WORD = b"SITREP"
 _MARKER = re.compile(r"^[ \t#*_]*SITREP(|-QUESTION|-WAITING):[ \t]*(.*)$", re.MULTILINE)
@@ -36,51 +36,49 @@ _HALF = re.compile("[\ud800-\udfff]")
 
 
 class Marker(NamedTuple):
-    """What a turn says of its end."""
+    """A parsed `SITREP` line: the status that it reports, and its text."""
 
     verb: Verb
     text: str | None
-    """The marker's text; None when it stands alone, with nothing behind it."""
+    """The marker's text; None if nothing follows the marker."""
 
 
 class _Entry(NamedTuple):
-    """One message of a transcript."""
-
     role: str
     text: str
     time: str
-    """When it was written, as a stamp; empty when the transcript does not say."""
+    """The message's timestamp; empty if the transcript has none."""
     starts_turn: bool
 
 
 def marker_in(text: str) -> Marker | None:
-    """Return the last marker in a message.
+    """Return the last `SITREP` marker in a message.
 
-    A marker may be dressed as a heading or in bold. One that stands alone takes the next line with text.
+    A marker may be formatted as a heading or in bold. If it has no text, the next non-empty line is used.
     """
     last = None
-    for last in _MARKER.finditer(text):  # noqa: B007  (the last one is wanted)
+    for last in _MARKER.finditer(text):  # noqa: B007  (only the last match is needed)
         pass
     if last is None:
         return None
-    said = last[2].rstrip(" \t\r*")
-    if not said:
-        said = next((line.strip() for line in text[last.end() :].splitlines() if line.strip()), "")
-    said = _HALF.sub("\ufffd", said)
-    if len(said) > LINE_LIMIT:
-        said = said[: LINE_LIMIT - 1] + "…"
-    return Marker(_VERBS[last[1]], said or None)
+    summary = last[2].rstrip(" \t\r*")
+    if not summary:
+        summary = next((line.strip() for line in text[last.end() :].splitlines() if line.strip()), "")
+    summary = _HALF.sub("\ufffd", summary)
+    if len(summary) > LINE_LIMIT:
+        summary = summary[: LINE_LIMIT - 1] + "…"
+    return Marker(_VERBS[last[1]], summary or None)
 
 
 def marker_of_turn(home: Home, transcript: str, last_message: str, since: str, notices: Sequence[str]) -> Marker | None:
-    """Return the last marker of the turn that is about to end.
+    """Return the last `SITREP` marker of the turn that is about to end.
 
-    `last_message` is what the agent says it said last; the transcript may not have it yet. `since` is when the turn
-    began, as a stamp, where that is known. `notices` are the reasons for which this turn was held before.
+    `last_message` is the agent's final message, which may not be in the transcript yet. `since` is the timestamp of the
+    turn's start, if known. `notices` are the notices that have held this turn.
     """
-    found = marker_in(last_message)
-    if found is not None or not transcript:
-        return found
+    marker = marker_in(last_message)
+    if marker is not None or not transcript:
+        return marker
     for line in _lines_from_the_end(home, transcript):
         if _WORD not in line and not _may_start_a_turn(line):
             continue
@@ -91,24 +89,24 @@ def marker_of_turn(home: Home, transcript: str, last_message: str, since: str, n
             return None
         if entry.starts_turn:
             return None
-        if entry.role == "assistant" and (found := marker_in(entry.text)) is not None:
-            return found
+        if entry.role == "assistant" and (marker := marker_in(entry.text)) is not None:
+            return marker
     return None
 
 
-# -- the transcript -------------------------------------------------------------------------------------------------
+# -- Reading the transcript --------------------------------------------------------------------------------------------
 
 
 def _may_start_a_turn(line: bytes) -> bool:
-    """Tell, before it is parsed, whether a line may be a prompt; most long ones are what a tool gave back.
+    """Check cheaply, without parsing, whether a line could be a prompt. Most long lines are tool results.
 
-    The quotation marks tell keys and whole values from quoted text, where a backslash stands before them.
+    The quotes match only keys and whole values, because quotes inside strings are escaped with a backslash.
     """
     return b'"user"' in line and b'"tool_result"' not in line
 
 
 def _entry(line: bytes, notices: Sequence[str]) -> _Entry | None:
-    """Return a line of Claude Code's or Codex's transcript as a message, None for anything else."""
+    """Parse a line of a Claude Code or Codex transcript; None if it is not a user or assistant message."""
     record = decode_like_jq(line)
     if not isinstance(record, dict) or record.get("isSidechain") is True:
         return None
@@ -120,13 +118,13 @@ def _entry(line: bytes, notices: Sequence[str]) -> _Entry | None:
     if role not in {"user", "assistant"} or text is None:
         return None
     time = record.get("timestamp")
-    # Claude Code marks what no person typed, and the summary that replaces what a full context held, in mid-turn too.
-    aside = record.get("isMeta") is True or record.get("isCompactSummary") is True or is_notice(text, notices)
-    return _Entry(role, text, f"{time[:19]}Z" if isinstance(time, str) else "", role == "user" and not aside)
+    # Claude Code flags generated messages and compaction summaries, which can also appear in the middle of a turn.
+    is_generated = record.get("isMeta") is True or record.get("isCompactSummary") is True or is_notice(text, notices)
+    return _Entry(role, text, f"{time[:19]}Z" if isinstance(time, str) else "", role == "user" and not is_generated)
 
 
 def _text_of(content: Any) -> str | None:
-    """Return the text of a message; None when it is what a tool gave back."""
+    """Return a message's text; None if it is a tool result."""
     if isinstance(content, str):
         return content
     if not isinstance(content, list):
@@ -137,13 +135,13 @@ def _text_of(content: Any) -> str | None:
             continue
         if part.get("type") == "tool_result":
             return None
-        if isinstance(said := part.get("text"), str):
-            texts.append(said)
+        if isinstance(text := part.get("text"), str):
+            texts.append(text)
     return "\n".join(texts)
 
 
 def _lines_from_the_end(home: Home, path: str) -> Iterator[bytes]:
-    """Yield the lines of a file, the last one first, as far back as the bound; nothing when it cannot be read."""
+    """Yield a file's lines in reverse, up to the size limit. Yields nothing if the file cannot be read."""
     disk = home.disk
     try:
         descriptor = disk.open(path, os.O_RDONLY)
@@ -151,10 +149,10 @@ def _lines_from_the_end(home: Home, path: str) -> Iterator[bytes]:
         return
     try:
         end = disk.size(descriptor)
-        bound = max(0, end - TRANSCRIPT_LIMIT)
+        min_offset = max(0, end - TRANSCRIPT_LIMIT)
         block, rest = _BLOCK, b""
-        while end > bound:
-            start = max(bound, end - block)
+        while end > min_offset:
+            start = max(min_offset, end - block)
             first, *lines = (disk.read_at(descriptor, end - start, start) + rest).split(b"\n")
             yield from reversed(lines)
             end, rest, block = start, first, block * 2
@@ -163,5 +161,5 @@ def _lines_from_the_end(home: Home, path: str) -> Iterator[bytes]:
     except OSError:
         return
     finally:
-        with suppress(OSError):  # nothing was written
+        with suppress(OSError):  # the file was only read
             disk.close(descriptor)
