@@ -1,1 +1,1 @@
-"""Rows: the sessions this box runs, each in a capsule of its own."""
+"""Rows: the agent terminals that this machine runs, each owned by its own capsule process."""

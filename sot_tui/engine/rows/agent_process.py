@@ -1,9 +1,9 @@
-"""An agent in a pseudo-terminal: started, read, written to, resized, ended.
+"""Runs an agent in a pseudo-terminal, with non-blocking reads and writes.
 
-Started from a process of one thread that stands in the project's folder already: a child that fails to go there would
-go on as a copy of its parent. The agent gets the environment as it was given, no descriptor but its terminal, and every
-signal as a fresh login has it; Python's own habit of ignoring a broken pipe is no agent's. Nothing
-here waits: what an agent does not read is kept up to a bound and refused beyond it.
+The calling process must be single-threaded and already in the project folder, because a forked child that fails to
+change directory would keep running as a copy of its parent. The agent gets exactly the given environment, no file
+descriptor except its terminal, and default signal handling (Python itself ignores SIGPIPE). Input that the agent does
+not read is buffered up to a limit and refused beyond it.
 """
 
 from __future__ import annotations
@@ -27,31 +27,29 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
 READ_BYTES = 1 << 16
-"""Bytes that are read at once, at most; a terminal gives four thousand of them in one call."""
+"""Maximum bytes per `read`. A terminal returns about 4,000 bytes per system call."""
 HANGUP_SECS, TERM_SECS, KILL_SECS = 0.0, 5.0, 10.0
-"""After an end was asked for: when the agent is sent SIGHUP, SIGTERM and SIGKILL, as long as it has not ended."""
+"""Delays after a stop request at which a still running agent is sent SIGHUP, SIGTERM and SIGKILL."""
 _STEPS = ((HANGUP_SECS, signal.SIGHUP), (TERM_SECS, signal.SIGTERM), (KILL_SECS, signal.SIGKILL))
 
 _REPLIES_LIMIT = 1 << 12
-"""The terminal's own answers are dropped when so much input waits: an agent that asks and never reads fills nothing."""
+"""Replies to terminal queries are dropped above this much pending input, so they cannot fill the input buffer."""
 _IUTF8 = 0x4000
-"""Linux and macOS: an erase takes a whole character (termios(3)); the module does not name it."""
+"""The termios flag IUTF8 (Linux and macOS): erase removes a whole character. Python's `termios` lacks it."""
 _OPEN_PEER = 0x5441
-"""Linux: open the other end of a terminal (ioctl_tty(2), TIOCGPTPEER); the module does not name it."""
+"""The Linux ioctl that opens the other end of a pseudo-terminal (ioctl_tty(2)). Python's `termios` lacks it."""
 _SET_CHILD_SUBREAPER = 36
-"""Linux: orphans below this process become its children (prctl(2))."""
+"""The Linux prctl(2) option that makes orphaned descendants children of this process."""
 
 
 class Ended(NamedTuple):
-    """How an agent ended."""
-
     exit: int | None
     signal: int | None
 
 
-def program_path(program: str, searched: str) -> str | None:
-    """Return the path of the program that these words start in this folder, or None when there is none."""
-    folders = [""] if "/" in program else [folder for folder in searched.split(":") if folder.startswith("/")]
+def program_path(program: str, search_path: str) -> str | None:
+    """Resolve a program to an executable file, against the current folder or the search path. None if not found."""
+    folders = [""] if "/" in program else [folder for folder in search_path.split(":") if folder.startswith("/")]
     for folder in folders:
         path = f"{folder}/{program}" if folder else os.path.abspath(program)
         with suppress(OSError, ValueError):
@@ -61,10 +59,10 @@ def program_path(program: str, searched: str) -> str | None:
 
 
 class Child:
-    """One agent and the owner's end of its terminal."""
+    """An agent process and the master end of its pseudo-terminal."""
 
     def __init__(self, argv: Sequence[str], environ: Mapping[str, str], columns: int, lines: int) -> None:
-        """Start it; raises the OSError of a program that cannot be run."""
+        """Start the process. Raises OSError if the program cannot be run."""
         _adopt_orphans()
         self._process = PtyProcess.spawn(
             list(argv), env=dict(environ), preexec_fn=_as_at_login, dimensions=(lines, columns)
@@ -75,45 +73,45 @@ class Child:
         self.fd = self._process.fd
         self.ended: Ended | None = None
         self.waiting = bytearray()
-        """Input that its terminal has not taken yet."""
+        """Input that has not been written to the terminal yet."""
         self._signals = list(_STEPS)
         os.set_blocking(self.fd, False)
 
     def read(self, *, once: bool = False) -> bytes | None:
-        """Return what it wrote, nothing when there is nothing now, None when nobody has its terminal open."""
-        parts: list[bytes] = []
-        left = READ_BYTES
+        """Return the available output: b"" if there is none now, None if no process has the terminal open."""
+        chunks: list[bytes] = []
+        remaining = READ_BYTES
         try:
-            while left > 0:
-                part = os.read(self.fd, left)
-                if not part:  # a system that has no EIO here ends the file
-                    return b"".join(parts) or None
-                parts.append(part)
-                left = 0 if once else left - len(part)
+            while remaining > 0:
+                chunk = os.read(self.fd, remaining)
+                if not chunk:  # systems without EIO report end of file instead
+                    return b"".join(chunks) or None
+                chunks.append(chunk)
+                remaining = 0 if once else remaining - len(chunk)
         except BlockingIOError:
             pass
-        except OSError:  # EIO on Linux; what came before it counts, and the next read says it again
-            return b"".join(parts) or None
-        return b"".join(parts)
+        except OSError:  # EIO on Linux; return the data read so far, and the next read fails again
+            return b"".join(chunks) or None
+        return b"".join(chunks)
 
     @property
     def unread(self) -> int:
-        """Return how many bytes of input the agent has not read, with what its terminal holds where that can be asked.
+        """The number of input bytes that the agent has not read, including the kernel's buffer where measurable.
 
-        An agent that hangs reads nothing, and its terminal takes some thousand bytes all the same.
+        The kernel buffer matters because it accepts a few thousand bytes even when the agent hangs.
         """
-        held = bytes(4)
+        count_bytes = bytes(4)
         if self.ended is None:
             with suppress(OSError):
-                theirs = fcntl.ioctl(self.fd, _OPEN_PEER, os.O_RDONLY | os.O_NOCTTY | os.O_NONBLOCK)
+                peer_fd = fcntl.ioctl(self.fd, _OPEN_PEER, os.O_RDONLY | os.O_NOCTTY | os.O_NONBLOCK)
                 try:
-                    held = fcntl.ioctl(theirs, termios.FIONREAD, held)
+                    count_bytes = fcntl.ioctl(peer_fd, termios.FIONREAD, count_bytes)
                 finally:
-                    os.close(theirs)
-        return len(self.waiting) + int.from_bytes(held, sys.byteorder)
+                    os.close(peer_fd)
+        return len(self.waiting) + int.from_bytes(count_bytes, sys.byteorder)
 
     def offer(self, data: bytes) -> bool:
-        """Send input, all of it or, when too much waits already, nothing; tell which."""
+        """Queue all of the input, or none if the buffer is full or the agent has exited. Return True if queued."""
         if self.ended is not None or len(self.waiting) + len(data) > QUEUE_LIMIT:
             return False
         self.waiting += data
@@ -121,77 +119,80 @@ class Child:
         return True
 
     def answer(self, data: bytes) -> None:
-        """Send what the terminal itself says to a question."""
+        """Send the emulator's reply to a terminal query, unless too much input is pending."""
         if data and len(self.waiting) < _REPLIES_LIMIT:
             self.offer(data)
 
     def flush(self) -> None:
-        """Write what waits, as far as the agent's terminal takes it."""
         try:
             while self.waiting:
                 del self.waiting[: os.write(self.fd, self.waiting)]
         except BlockingIOError:
             return
         except OSError:
-            self.waiting.clear()  # nobody is there to read it
+            self.waiting.clear()  # no process is left to read it
 
     def resize(self, columns: int, lines: int) -> None:
-        """Give the terminal another size; the kernel tells the programs in it."""
-        with suppress(OSError):  # it is gone, and its end is noticed elsewhere
+        """Resize the terminal. The kernel sends SIGWINCH to the programs in it."""
+        with suppress(OSError):  # the terminal is gone; the exit is detected elsewhere
             fcntl.ioctl(self.fd, termios.TIOCSWINSZ, struct.pack("HHHH", lines, columns, 0, 0))
 
     def ask_to_redraw(self) -> None:
-        """Tell the programs in the terminal that its size may have changed, which makes them draw everything."""
+        """Send SIGWINCH to the foreground process group, which makes it redraw the whole screen."""
         with suppress(OSError):
             os.killpg(os.tcgetpgrp(self.fd), signal.SIGWINCH)
 
     def reap(self) -> Ended | None:
-        """Return how it ended, None while it runs; what was adopted and has ended is reaped too."""
+        """Reap all exited children, including adopted ones. Return the agent's exit status, or None while it runs."""
         try:
-            while (found := os.waitpid(-1, os.WNOHANG))[0]:
-                if found[0] == self.pid and self.ended is None:
-                    code = os.waitstatus_to_exitcode(found[1])
+            while (result := os.waitpid(-1, os.WNOHANG))[0]:
+                if result[0] == self.pid and self.ended is None:
+                    code = os.waitstatus_to_exitcode(result[1])
                     self.ended = Ended(None, -code) if code < 0 else Ended(code, None)
-        except ChildProcessError:  # if nobody we know has reaped it, it is gone, and nothing says how
+        except ChildProcessError:  # no children are left, so the agent is gone and its status is unknown
             self.ended = self.ended or Ended(None, None)
         if self.ended is not None:
             self.waiting.clear()
         return self.ended
 
-    def press_to_end(self, since: float) -> float | None:
-        """Send what is due so long after the end was asked for; return when the next is, None when there is none."""
-        while self._signals and self.ended is None and since >= self._signals[0][0]:
-            number = self._signals.pop(0)[1]
-            # Its own group; a shell's jobs are told by the shell, and by the kernel when the terminal goes.
+    def press_to_end(self, elapsed: float) -> float | None:
+        """Send the stop signals that are due `elapsed` seconds after the stop request.
+
+        Returns the delay of the next signal, counted from the request, or None if no signal follows.
+        """
+        while self._signals and self.ended is None and elapsed >= self._signals[0][0]:
+            signum = self._signals.pop(0)[1]
+            # Only the agent's process group. A shell's jobs are signalled by the shell, and by the kernel when the
+            # terminal closes.
             with suppress(ProcessLookupError, PermissionError):
-                os.killpg(self.pid, number)
+                os.killpg(self.pid, signum)
                 os.killpg(self.pid, signal.SIGCONT)
         return self._signals[0][0] if self._signals and self.ended is None else None
 
     def close(self) -> None:
-        """Let go of the terminal: what still runs in it is told that it is gone."""
+        """Close the terminal, which hangs up on any process still running in it."""
         with suppress(OSError):
             self._process.fileobj.close()
-        self._process.closed = True  # its own close would wait, and end what is not ours to end
+        self._process.closed = True  # PtyProcess.close() would block, and signal processes that we must not stop
 
 
 def _adopt_orphans() -> None:
-    """Keep below this process whatever lets go of its parent, so that it cannot pass for a person's (decision 0041)."""
+    """Become a child subreaper, so that a daemonized descendant cannot pass for the user's process (decision 0041)."""
     if sys.platform == "linux":
         with suppress(ImportError, OSError, AttributeError):
-            import ctypes  # noqa: PLC0415  (a Python may be built without it)
+            import ctypes  # noqa: PLC0415  (Python may be built without ctypes)
 
             ctypes.CDLL(None).prctl(_SET_CHILD_SUBREAPER, *map(ctypes.c_ulong, (1, 0, 0, 0)))
 
 
 def _as_at_login() -> None:
-    """Set the terminal to UTF-8 before the agent can look at it; give every signal its default, and block none."""
+    """Before exec, set the terminal to UTF-8, restore default signal handlers and unblock all signals."""
     with suppress(termios.error):
         modes = termios.tcgetattr(0)
         modes[0] |= _IUTF8
         termios.tcsetattr(0, termios.TCSANOW, modes)
-    for number in signal.valid_signals():
-        if number not in {signal.SIGKILL, signal.SIGSTOP}:
+    for signum in signal.valid_signals():
+        if signum not in {signal.SIGKILL, signal.SIGSTOP}:
             with suppress(OSError, ValueError):
-                signal.signal(number, signal.SIG_DFL)
+                signal.signal(signum, signal.SIG_DFL)
     signal.pthread_sigmask(signal.SIG_SETMASK, ())

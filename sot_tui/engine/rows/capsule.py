@@ -1,10 +1,12 @@
-"""The process of one row, which owns its agent's terminal and outlives window and daemon.
+"""The capsule: a process per row that owns the agent's terminal and outlives the dashboard and the daemon.
 
-`sot-capsule -P -m sot_tui.engine.rows.capsule ROW --run ID --cols N --lines N [--resume] -- AGENT...`, started in the
-project's folder with the agent's environment. The process that was started checks what it was told, takes the row's
-lock, and forks once; what is left goes on alone, and the first one says in one line of JSON that the row is up, or
-`refused: ` and why. Exit 0: up. 69: refused, nothing runs. 70: another capsule holds the row. It loads nothing of the
-screens or the daemon, and never makes a file or socket that another account could open.
+It is started in the project folder, with the agent's environment, as `sot-capsule -P -m sot_tui.engine.rows.capsule ROW
+--run ID --cols N --lines N [--resume] -- AGENT...`.
+
+The initial process validates its arguments, takes the row's lock and forks once. The child detaches and runs the agent.
+The parent prints one line, either JSON or `refused: ` and a reason, and exits with 0 (started), 69 (refused, nothing
+runs) or 70 (another capsule holds the row). A capsule imports no screen or daemon code, and never creates a file or
+socket that another user could open.
 """
 
 from __future__ import annotations
@@ -37,20 +39,20 @@ from sot_tui.engine.rows.run_folder import Record, Voyage
 REFUSED, HELD = 69, 70
 """Exit codes (docs/wire.md)."""
 HELD_TRIES, HELD_PAUSE_SECS = 10, 0.05
-"""How often, and how far apart, the row's lock is tried: whoever only looks whether it is held has it for a moment."""
+"""Attempts to take the row's lock, and the pause between them. A process that probes the lock holds it briefly."""
 
 _EXCLUSIVE_AT_ONCE = 2 | 4
-"""flock(2)'s operation, the same on Linux and macOS; the module fcntl is loaded by the seam."""
+"""LOCK_EX | LOCK_NB for flock(2), the same on Linux and macOS. Only `Disk` imports fcntl."""
 _ENVIRON = "/proc/self/environ"
 _OPTIONS = re.compile(r"--(?P<name>run|cols|lines)|(?P<flag>--resume)")
 _REPORT_LIMIT = 1 << 16
 
 
 class Order(NamedTuple):
-    """What it was told to run."""
+    """The capsule's parsed command line."""
 
     row: str
-    """The row's folder, absolute."""
+    """The absolute path of the row's folder."""
     run: str
     columns: int
     lines: int
@@ -59,37 +61,37 @@ class Order(NamedTuple):
 
 
 class Report(NamedTuple):
-    """How the start went: the exit code of the process that was started, and its line."""
+    """The exit code and output line with which the initial process reports the start."""
 
     code: int
     line: str
 
 
-def refused(why: str) -> Report:
-    """Return the report of a start that is refused."""
-    return Report(REFUSED, f"refused: {' '.join(why.split())}")
+def refused(reason: str) -> Report:
+    return Report(REFUSED, f"refused: {' '.join(reason.split())}")
 
 
-def order(words: list[str]) -> Order | Report:
-    """Return what the words of the command line order."""
-    if "--" not in words or not words[0].startswith("/"):
+def order(argv: list[str]) -> Order | Report:
+    if "--" not in argv or not argv[0].startswith("/"):
         return refused("the words are ROW --run ID --cols N --lines N [--resume] -- AGENT..., and ROW is absolute")
-    split = words.index("--")
-    said: dict[str, str] = {}
-    left = words[1:split]
-    while left:
-        found = _OPTIONS.fullmatch(left.pop(0))
-        if found is None or (found["name"] and not left):
+    split = argv.index("--")
+    options: dict[str, str] = {}
+    remaining = argv[1:split]
+    while remaining:
+        match = _OPTIONS.fullmatch(remaining.pop(0))
+        if match is None or (match["name"] and not remaining):
             return refused("there is no such option")
-        said[found["name"] or "resume"] = left.pop(0) if found["name"] else "yes"
-    if not run_folder.RUN_ID.fullmatch(said.get("run", "")):
+        options[match["name"] or "resume"] = remaining.pop(0) if match["name"] else "yes"
+    if not run_folder.RUN_ID.fullmatch(options.get("run", "")):
         return refused("--run names no run")
-    columns, lines = (_size(said.get(name, ""), *limits) for name, limits in _SIZES)
+    columns, lines = (_size(options.get(name, ""), *limits) for name, limits in _SIZES)
     if not columns or not lines:
         return refused("--cols and --lines are no size of a terminal")
-    if not words[split + 1 :]:
+    if not argv[split + 1 :]:
         return refused("there is nothing to run")
-    return Order(os.path.normpath(words[0]), said["run"], columns, lines, "resume" in said, tuple(words[split + 1 :]))
+    return Order(
+        os.path.normpath(argv[0]), options["run"], columns, lines, "resume" in options, tuple(argv[split + 1 :])
+    )
 
 
 _SIZES = (("cols", lane_wire.COLUMNS), ("lines", lane_wire.LINES))
@@ -100,7 +102,7 @@ def _size(text: str, low: int, high: int) -> int:
 
 
 def given_environment(disk: Disk) -> dict[str, str]:
-    """Return the environment as this process was given it: Python adds a variable of its own to some (PEP 538)."""
+    """Return the environment as it was at exec, without the locale variable that Python may add (PEP 538)."""
     try:
         data = disk.read(_ENVIRON)
     except OSError:
@@ -110,29 +112,29 @@ def given_environment(disk: Disk) -> dict[str, str]:
 
 
 def main() -> None:
-    """Start a row, say how that went, and in the process that is left run it to its end."""
-    told = order(sys.argv[1:])
-    _leave(told if isinstance(told, Report) else start(told))
+    """Start a row and report the result. The forked child runs the agent until it exits."""
+    args = order(sys.argv[1:])
+    _leave(args if isinstance(args, Report) else start(args))
 
 
-def start(told: Order) -> Report:
-    """Take the row and fork; return how it went, in the process that was started only."""
+def start(args: Order) -> Report:
+    """Lock the row and fork. Returns only in the parent process."""
     disk = Disk()
     environ = given_environment(disk)
     try:
         root = os.getcwd()
     except OSError as error:
         return refused(f"the project folder is gone: {error.strerror}")
-    program = program_path(told.argv[0], environ.get("PATH", os.defpath))
+    program = program_path(args.argv[0], environ.get("PATH", os.defpath))
     if program is None:
-        return refused(f"{told.argv[0]} is no program that can be run")
+        return refused(f"{args.argv[0]} is no program that can be run")
     try:
-        paths.make_folder(disk, told.row)
-        lock = disk.open(f"{told.row}/supervisor.lock", os.O_RDWR | os.O_CREAT)
+        paths.make_folder(disk, args.row)
+        lock = disk.open(f"{args.row}/supervisor.lock", os.O_RDWR | os.O_CREAT)
         if not _locked(disk, lock):
             return Report(HELD, "refused: another capsule holds this row")
     except OSError as error:
-        return refused(f"{told.row} cannot be used: {error.strerror}")
+        return refused(f"{args.row} cannot be used: {error.strerror}")
     reader, writer = os.pipe()
     if os.fork():
         os.close(writer)
@@ -140,8 +142,8 @@ def start(told: Order) -> Report:
         return _heard(reader)
     os.close(reader)
     _go_alone()
-    systemd_scope.enter(disk, SystemClock(), environ, os.path.basename(told.row))
-    _run(disk, told, [program, *told.argv[1:]], environ, root, writer)
+    systemd_scope.enter(disk, SystemClock(), environ, os.path.basename(args.row))
+    _run(disk, args, [program, *args.argv[1:]], environ, root, writer)
     os._exit(0)
 
 
@@ -152,11 +154,11 @@ def _leave(report: Report) -> None:
 
 
 def _locked(disk: Disk, descriptor: int) -> bool:
-    for left in reversed(range(HELD_TRIES)):
+    for tries_left in reversed(range(HELD_TRIES)):
         try:
             disk.lock(descriptor, _EXCLUSIVE_AT_ONCE)
         except BlockingIOError:
-            if left:
+            if tries_left:
                 SystemClock().sleep(HELD_PAUSE_SECS)
         else:
             return True
@@ -164,30 +166,30 @@ def _locked(disk: Disk, descriptor: int) -> bool:
 
 
 def _heard(reader: int) -> Report:
-    """Return what the process that is left says of the start."""
-    said = b""
+    """Read the start result that the forked child writes to the pipe."""
+    output = b""
     with suppress(OSError):
-        while len(said) < _REPORT_LIMIT and (data := os.read(reader, _REPORT_LIMIT)):
-            said += data
-    code, _, line = said.decode("utf-8", "replace").partition(" ")
+        while len(output) < _REPORT_LIMIT and (data := os.read(reader, _REPORT_LIMIT)):
+            output += data
+    code, _, line = output.decode("utf-8", "replace").partition(" ")
     return Report(int(code), line) if code.isdecimal() else refused("the capsule ended before its agent ran")
 
 
 def _go_alone() -> None:
-    """Let go of everything of whoever started us: its session, its pipes, its signals."""
+    """Start a new session, redirect the standard streams to /dev/null and ignore terminal signals."""
     os.setsid()
-    nowhere = os.open(os.devnull, os.O_RDWR)
+    devnull = os.open(os.devnull, os.O_RDWR)
     for descriptor in (0, 1, 2):
-        os.dup2(nowhere, descriptor)
-    os.close(nowhere)
-    for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTSTP, signal.SIGUSR1, signal.SIGUSR2):
-        signal.signal(number, signal.SIG_IGN)
+        os.dup2(devnull, descriptor)
+    os.close(devnull)
+    for signum in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTSTP, signal.SIGUSR1, signal.SIGUSR2):
+        signal.signal(signum, signal.SIG_IGN)
 
 
-def _run(disk: Disk, told: Order, argv: list[str], environ: dict[str, str], root: str, writer: int) -> None:
-    """Start the agent, report, and serve it to its end."""
-    loop, socket_path, report = _begun(disk, told, argv, environ, root)
-    with suppress(OSError):  # whoever wanted to know may be gone; the row runs all the same
+def _run(disk: Disk, args: Order, argv: list[str], environ: dict[str, str], root: str, writer: int) -> None:
+    """Start the agent, report the result to the parent, and serve clients until the agent exits."""
+    loop, socket_path, report = _begun(disk, args, argv, environ, root)
+    with suppress(OSError):  # the parent may be gone; the row runs anyway
         os.write(writer, f"{report.code} {report.line}".encode("utf-8", "replace"))
     os.close(writer)
     if loop is not None:
@@ -199,54 +201,54 @@ def _run(disk: Disk, told: Order, argv: list[str], environ: dict[str, str], root
 
 
 def _begun(
-    disk: Disk, told: Order, argv: list[str], environ: dict[str, str], root: str
+    disk: Disk, args: Order, argv: list[str], environ: dict[str, str], root: str
 ) -> tuple[Loop | None, str, Report]:
-    """Start the agent; return what serves it, the socket that was made, and how it went.
+    """Start the agent. Return the main loop (None on failure), the socket path and the start result.
 
-    The record comes first, so that no agent runs of which nothing is known; it then says which process that is. The
-    pointer comes last, so that it never names a run that was none.
+    The run record is written first, so that no agent runs unrecorded, and is then updated with the agent's pid. The
+    current-run pointer is written last, so that it never refers to a run that failed to start.
     """
     recorded = lean_imports.asked_apart(lambda: run_folder.is_recorded(disk))
-    clock, procs, kept = SystemClock(), SystemProcs(), Voyage(disk, told.row, told.run, recorded=recorded)
-    if still_there := end_orphan(disk, clock, procs, told.row):
-        return None, "", Report(HELD, f"refused: {still_there}")
-    said = Record(told.run, tuple(_shown(word) for word in told.argv), _shown(root), clock.now(), told.resumed)
+    clock, procs, run_writer = SystemClock(), SystemProcs(), Voyage(disk, args.row, args.run, recorded=recorded)
+    if orphan_error := end_orphan(disk, clock, procs, args.row):
+        return None, "", Report(HELD, f"refused: {orphan_error}")
+    record = Record(args.run, tuple(_shown(word) for word in args.argv), _shown(root), clock.now(), args.resumed)
     try:
-        if kept.open() is not None:
+        if run_writer.open() is not None:
             return None, "", Report(HELD, "refused: another process writes this run")
-        kept.write(said)
+        run_writer.write(record)
     except OSError as error:
-        return None, "", refused(f"the run cannot be recorded in {told.row}: {error.strerror}")
-    opened = lane_server.listen(disk, told.row)
+        return None, "", refused(f"the run cannot be recorded in {args.row}: {error.strerror}")
+    opened = lane_server.listen(disk, args.row)
     if isinstance(opened, lane_server.NoSocket):
-        kept.unmake()
+        run_writer.unmake()
         return None, "", refused(opened.why)
     listener, socket_path = opened
     try:
-        child = Child(argv, environ, told.columns, told.lines)
+        child = Child(argv, environ, args.columns, args.lines)
     except OSError as error:
-        kept.unmake()
-        why = os.strerror(error.errno) if error.errno else str(error)
-        return None, socket_path, refused(f"{argv[0]} cannot be run: {why}")
-    said = said._replace(agent=child.pid, agent_start=procs.start_of(child.pid) or UNREAD, boot=procs.boot_id())
+        run_writer.unmake()
+        reason = os.strerror(error.errno) if error.errno else str(error)
+        return None, socket_path, refused(f"{argv[0]} cannot be run: {reason}")
+    record = record._replace(agent=child.pid, agent_start=procs.start_of(child.pid) or UNREAD, boot=procs.boot_id())
     try:
-        kept.write(said)
-        kept.point()
+        run_writer.write(record)
+        run_writer.point()
     except OSError as error:
         os.killpg(child.pid, signal.SIGKILL)
-        kept.unmake()
-        return None, socket_path, refused(f"the run cannot be recorded in {told.row}: {error.strerror}")
-    kept.prune()
-    size = (told.columns, told.lines)
-    me = os.getpid()
-    place = Place(told.row, me, procs.start_of(me) or UNREAD)
-    run = Run(clock, child, Emulation(*size), kept.recording(clock, *size), kept, said, size)
-    line = json.dumps({"pid": place.pid, "start": place.start, "run": told.run})
-    return Loop(run, listener, place), socket_path, Report(0, line)
+        run_writer.unmake()
+        return None, socket_path, refused(f"the run cannot be recorded in {args.row}: {error.strerror}")
+    run_writer.prune()
+    size = (args.columns, args.lines)
+    pid = os.getpid()
+    identity = Place(args.row, pid, procs.start_of(pid) or UNREAD)
+    run = Run(clock, child, Emulation(*size), run_writer.recording(clock, *size), run_writer, record, size)
+    line = json.dumps({"pid": identity.pid, "start": identity.start, "run": args.run})
+    return Loop(run, listener, identity), socket_path, Report(0, line)
 
 
-def _shown(word: str) -> str:
-    return word.encode("utf-8", "replace").decode()
+def _shown(text: str) -> str:
+    return text.encode("utf-8", "replace").decode()
 
 
 if __name__ == "__main__":

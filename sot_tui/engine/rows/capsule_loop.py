@@ -1,8 +1,9 @@
-"""One run of an agent, from its start until its end is on disk: the loop of a capsule.
+"""The capsule's main loop, which serves one run of an agent until its exit is recorded on disk.
 
-The pump comes first. Each turn reads what the agent wrote, serves those who look, and feeds the screen within a budget;
-none of them waits for another. The run is over when its agent has ended *and* `run.json` says so: on a full disk it
-goes on answering and tries again. Ending an agent that was asked to end takes ten seconds at most.
+Reading the agent's output has priority. Each iteration reads output, serves clients and feeds a limited amount of
+output to the terminal emulator; none of these blocks the others. The run is over when the agent has exited *and*
+`run.json` records that. On a full disk the capsule keeps serving and retries the write. Stopping an agent takes at most
+ten seconds.
 """
 
 from __future__ import annotations
@@ -28,24 +29,24 @@ if TYPE_CHECKING:
     from sot_tui.wake.terminal import Screen
 
 READY_SECS = 2.0
-"""An agent that draws nothing counts as ready after this; any other once it has drawn something."""
+"""An agent counts as ready at its first output, or after this long without any."""
 DRAIN_SECS = 0.2
-"""After an agent's end: how long nothing more comes before what it wrote is taken for complete."""
+"""After the agent exits, its output counts as complete once none has arrived for this long."""
 DRAIN_LIMIT_SECS = 2.0
-"""The same in all, where something that it left behind goes on writing."""
+"""Upper limit on draining output after the exit, in case a leftover process keeps writing."""
 RETRY_SECS = 1.0
-"""Between two tries to write down how it ended."""
+"""Interval between attempts to write the exit record."""
 _HUNG_UP_LOOK_SECS = 0.5
-"""Between two looks at a terminal that nobody has open while its agent lives: it may open it again."""
+"""Poll interval for a terminal that the running agent has closed, since it may reopen it."""
 _FAULT_PAUSE_SECS = 0.1
-"""After a fault, so that one that comes again each turn takes no core."""
+"""Pause after an unexpected exception, so that a recurring one does not busy-loop."""
 _FAULT_CHARS = 200
 _FRAME_SECS = 1.0
-"""After this an unfinished frame is shown as it is; the model's own bound."""
+"""An unfinished synchronized frame is shown after this long. Matches the emulator's own timeout."""
 
 
 class Run:
-    """The run itself: its agent, its screen, its record."""
+    """The state of one run of an agent: its process, its emulated screen and its record on disk."""
 
     def __init__(
         self,
@@ -53,7 +54,7 @@ class Run:
         child: Child,
         emulation: Emulation,
         recording: Recording,
-        voyage: Voyage,
+        run_writer: Voyage,
         record: Record,
         size: tuple[int, int],
     ) -> None:  # fmt: skip
@@ -64,20 +65,20 @@ class Run:
         self.record = record
         self.foreground = Foreground(clock, child, record.argv)
         self.suspend_guard = SuspendGuard(child)
-        self._modes = ModeRecorder(voyage.disk, voyage.row)
+        self._modes = ModeRecorder(run_writer.disk, run_writer.row)
         self.size = size
-        """Columns and lines of the agent's terminal; the screen follows when it has read so far."""
+        """The terminal's columns and lines. The emulator resizes once it has processed the output up to that point."""
         self.sized_by = ""
-        """Who gave it that size."""
+        """The client that set the size."""
         self.unwritten = ""
-        """Why its end is not on disk yet; empty when nothing keeps it from that."""
+        """Why the exit record could not be written; empty if there was no error."""
         self.fault = ""
-        """The last fault of this program's own that was not foreseen."""
+        """The last unexpected exception in the capsule's own code."""
         self.inputs = 0
-        """How many times somebody has typed into it, the wake not counted."""
+        """The number of inputs so far, excluding those typed to wake the agent."""
         self._typed_at: float | None = None
         self._faults = 0
-        self._voyage = voyage
+        self._voyage = run_writer
         self._began = clock.monotonic()
         self._is_ready = False
         self._asked_at: float | None = None
@@ -91,11 +92,11 @@ class Run:
         self._is_written = False
         self._write_at: float | None = None
 
-    # -- how it stands -----------------------------------------------------------------------------------------------
+    # -- state ---------------------------------------------------------------------------------------------------------
 
     @property
     def phase(self) -> str:
-        """Return the wire's word for how it stands."""
+        """The run's phase as the capsule protocol names it."""
         if self.child.ended is not None:
             return "ended"
         if self._asked_at is not None:
@@ -106,12 +107,11 @@ class Run:
 
     @property
     def is_over(self) -> bool:
-        """Tell whether the agent has ended, its output is complete, and its end is on disk."""
+        """Whether the agent has exited, its output is complete, and its exit is recorded on disk."""
         return self._is_written and self._is_pictured
 
     @property
     def wants_output(self) -> bool:
-        """Tell whether the agent's terminal is to be read."""
         return self.emulation.has_room and not self._hung_up and not self._is_drained
 
     def screen(self) -> Screen:
@@ -119,26 +119,25 @@ class Run:
         return self.emulation.screen(self.clock.monotonic())
 
     def synchronizing(self) -> bool:
-        """Tell whether the agent is in the middle of a frame."""
+        """Return whether the agent is in the middle of a synchronized screen update."""
         return self.emulation.synchronizing(self.clock.monotonic())
 
     @property
     def person_s(self) -> float | None:
-        """Return the seconds since somebody typed into it; None when nobody did."""
+        """Seconds since the last user input, or None if there has been none."""
         return None if self._typed_at is None else self.clock.monotonic() - self._typed_at
 
-    # -- what is done to it ------------------------------------------------------------------------------------------
+    # -- input and control ---------------------------------------------------------------------------------------------
 
     def typed_into(self) -> None:
-        """Note that somebody types into it."""
         self.inputs += 1
         self.foreground.stirred()
         self._typed_at = self.clock.monotonic()
 
     def is_as_seen(self, revision: int, inputs: int) -> bool:
-        """Tell whether its screen is what a reader saw, with all that the agent has written by now, and its input too.
+        """Return whether there has been no output or input since a client's snapshot.
 
-        What the terminal holds and nobody has read yet is taken in first: it may be the echo of a person's key.
+        Pending output is read first, because it may be the echo of a key that the user pressed.
         """
         if self.wants_output:
             self.pump()
@@ -148,9 +147,8 @@ class Run:
             return False
         return self.screen().revision == revision
 
-    def resize(self, columns: int, lines: int, who: str) -> None:
-        """Give its terminal a size."""
-        self.sized_by = who
+    def resize(self, columns: int, lines: int, client_name: str) -> None:
+        self.sized_by = client_name
         if (columns, lines) == self.size or self._is_drained:
             return
         self.size = (columns, lines)
@@ -159,16 +157,16 @@ class Run:
         self.emulation.resize(columns, lines)
 
     def end(self, reason: str) -> None:
-        """Ask the agent to end; it is pressed harder while it does not."""
+        """Request that the agent stop. Signals escalate from SIGHUP to SIGKILL until it exits."""
         if self._asked_at is None and self.child.ended is None:
             self.record = self.record._replace(reason=reason)
             self._asked_at = self.clock.monotonic()
             self._press_at = self._asked_at
 
-    # -- its turns ---------------------------------------------------------------------------------------------------
+    # -- loop steps ----------------------------------------------------------------------------------------------------
 
     def pump(self, *, unseen: bool = False) -> bool:
-        """Take what the agent wrote; tell whether drawing it was put off, as it may be while nobody looks."""
+        """Read the agent's output. Return whether emulating it was deferred, which `unseen` (no viewers) allows."""
         data = self.child.read(once=unseen)
         now = self.clock.monotonic()
         if data is None:
@@ -177,39 +175,39 @@ class Run:
         elif data:
             self._is_ready = True
             self._quiet_since = now
-            is_put_off = unseen and self.emulation.put_off(data, now)
-            self.recording.output(data, later=is_put_off)
+            is_deferred = unseen and self.emulation.put_off(data, now)
+            self.recording.output(data, later=is_deferred)
             self.foreground.stirred()
-            if is_put_off:
+            if is_deferred:
                 return True
             self.emulation.take(data)
         return False
 
     def turn(self) -> None:
-        """Do what is due: feed the screen, press an agent that is to end, notice its end and write it down."""
+        """Do the work that is due: feed the emulator, send stop signals, and detect and record the agent's exit."""
         now = self.clock.monotonic()
         if self.emulation.waits:
             self.child.answer(self.emulation.feed(now))
         if self.emulation.faults != self._faults:
             self._faults = self.emulation.faults
             self.child.ask_to_redraw()
-        looks = self.foreground.due is not None and now >= self.foreground.due
+        is_poll_due = self.foreground.due is not None and now >= self.foreground.due
         self.foreground.turn(self.emulation.told())
-        if looks:
+        if is_poll_due:
             self._modes.look(self.foreground.signs.program, self.screen)
         self.suspend_guard.turn(now)
         if self._look_at is not None and now >= self._look_at and self.child.ended is None:
             self._hung_up, self._look_at = False, None
             self.pump()
         if self._asked_at is not None and self._press_at is not None and now >= self._press_at:
-            following = self.child.press_to_end(now - self._asked_at)
-            self._press_at = None if following is None else self._asked_at + following
+            next_delay = self.child.press_to_end(now - self._asked_at)
+            self._press_at = None if next_delay is None else self._asked_at + next_delay
         ended = self.child.reap()
         if ended is not None:
             self._wind_up(ended, now)
 
     def _wind_up(self, ended: Ended, now: float) -> None:
-        """Write down how the agent ended, take the rest of its output, and let go of its terminal."""
+        """After the agent exits, write the exit record, drain the remaining output and save the last screen."""
         if self._ended_at is None:
             self._ended_at = self._quiet_since = self._write_at = now
             self._look_at = None
@@ -218,7 +216,7 @@ class Run:
             try:
                 self._voyage.write(self.record)
             except FileNotFoundError:
-                # Somebody has removed the run's folder, and with it whatever would be read there.
+                # The run's folder was removed, so nothing would read the record.
                 self._is_written, self._write_at = True, None
             except OSError as error:
                 self.unwritten = f"its end is not on disk yet: {error.strerror}"
@@ -226,51 +224,51 @@ class Run:
             else:
                 self._is_written, self._write_at, self.unwritten = True, None, ""
         if not self.emulation.has_room:
-            self._quiet_since = now  # it is not read at all
+            self._quiet_since = now  # reading is paused, so silence proves nothing
         is_quiet = self._hung_up or now - self._quiet_since >= DRAIN_SECS or now - self._ended_at >= DRAIN_LIMIT_SECS
         if not self._is_drained and is_quiet:
             self._is_drained = True
             self.recording.close()
         if self._is_drained and not self.emulation.waits and not self._is_pictured:
             self._is_pictured = True
-            with suppress(OSError):  # it is for a person to look at, and nothing waits for it
+            with suppress(OSError):  # the saved screen is only for display; nothing depends on it
                 self._voyage.keep_screen(self.screen())
 
     def due(self) -> float | None:
-        """Return the moment of the next turn that has something to do, None when only an event brings one."""
+        """Return the monotonic time at which `tick` next has work, or None if only an event can create work."""
         if self.emulation.waits:
             return self.clock.monotonic()
-        moments = [self._press_at, self._write_at, self._look_at, self.foreground.due, self.suspend_guard.due]
+        deadlines = [self._press_at, self._write_at, self._look_at, self.foreground.due, self.suspend_guard.due]
         if self._ended_at is not None and not self._is_drained:
-            moments += [min(self._quiet_since + DRAIN_SECS, self._ended_at + DRAIN_LIMIT_SECS)]
-        return min((moment for moment in moments if moment is not None), default=None)
+            deadlines += [min(self._quiet_since + DRAIN_SECS, self._ended_at + DRAIN_LIMIT_SECS)]
+        return min((deadline for deadline in deadlines if deadline is not None), default=None)
 
 
 class Loop:
-    """Runs a run: everything that may happen to it comes through one selector."""
+    """The capsule's event loop. One selector watches the terminal, the client sockets and signals."""
 
-    def __init__(self, run: Run, listener: socket.socket, place: Place) -> None:
+    def __init__(self, run: Run, listener: socket.socket, identity: Place) -> None:
         self._run = run
         self._selector = selectors.DefaultSelector()
-        self._server = LaneServer(self._selector, listener, Answers(run, place).answer, run.clock.monotonic)
+        self._server = LaneServer(self._selector, listener, Answers(run, identity).answer, run.clock.monotonic)
         self._terminal_events = 0
         self._told_to_end = False
-        self._wake, wake = os.pipe()
-        for descriptor in (self._wake, wake):
+        self._wake, wakeup_writer = os.pipe()
+        for descriptor in (self._wake, wakeup_writer):
             os.set_blocking(descriptor, False)
         self._selector.register(self._wake, selectors.EVENT_READ, self._woken)
-        signal.set_wakeup_fd(wake, warn_on_full_buffer=False)
-        signal.signal(signal.SIGCHLD, lambda *_: None)  # its byte in the pipe ends a wait; each turn looks
+        signal.set_wakeup_fd(wakeup_writer, warn_on_full_buffer=False)
+        signal.signal(signal.SIGCHLD, lambda *_: None)  # the wakeup byte interrupts select; every tick reaps
         signal.signal(signal.SIGTERM, self._hear)
 
     def go(self) -> None:
-        """Serve until the run is over and those who look were told so."""
+        """Serve until the run is over, then send clients the `ended` event."""
         run = self._run
-        run.turn()  # it may have ended before its end could wake us
+        run.turn()  # the agent may have exited before the SIGCHLD handler was installed
         while not run.is_over:
             try:
                 self._turn()
-            except Exception as error:  # noqa: BLE001  (the top of this process: no fault of ours may end an agent)
+            except Exception as error:  # noqa: BLE001  (top level: a bug in the capsule must not stop the agent)
                 run.fault = f"{type(error).__name__}: {error}"[:_FAULT_CHARS]
                 run.clock.sleep(_FAULT_PAUSE_SECS)
         self._watch_terminal(0)
@@ -295,14 +293,14 @@ class Loop:
             self._server.tell_changed(run.screen().revision)
 
     def _events(self) -> list[tuple[selectors.SelectorKey, int]]:
-        """Wait for what needs a turn. Drawing that nobody watches does not, and is cheaper in bulk (decision 0054)."""
+        """Wait for events. Output that nobody is watching is batched instead, which is cheaper (decision 0054)."""
         run, timeout = self._run, self._timeout()
         if not timeout or self._server.wanted:
             return self._selector.select(timeout)
         end = run.clock.monotonic() + timeout
         try:
-            while (left := min(end, run.foreground.due or end) - run.clock.monotonic()) > 0:
-                ready = self._selector.select(left)
+            while (remaining := min(end, run.foreground.due or end) - run.clock.monotonic()) > 0:
+                ready = self._selector.select(remaining)
                 if len(ready) != 1 or ready[0][0].fd != run.child.fd or ready[0][1] != selectors.EVENT_READ:
                     return ready
                 if not run.pump(unseen=True):
@@ -315,11 +313,11 @@ class Loop:
     def _timeout(self) -> float | None:
         if self._server.busy:
             return 0.0
-        moments = [self._run.due(), self._server.due()]
+        deadlines = [self._run.due(), self._server.due()]
         now = self._run.clock.monotonic()
         if self._server.wanted and self._run.synchronizing():
-            moments.append(now + _FRAME_SECS)
-        due = min((moment for moment in moments if moment is not None), default=None)
+            deadlines.append(now + _FRAME_SECS)
+        due = min((deadline for deadline in deadlines if deadline is not None), default=None)
         return None if due is None else max(0.0, due - now)
 
     def _watch_terminal(self, events: int) -> None:

@@ -1,9 +1,9 @@
-"""Starting a capsule, and asking whether one holds its row: the engine's side of the process, without its lane.
+"""The engine's side of spawning a capsule process and checking whether one is running.
 
-A capsule is started by a whole new program, never by a fork of this one: the dashboard and the daemon have threads. It
-checks what it was told, leaves its parent behind, and says in one line that it is up, or why not. Its argv[0] is
-`sot-capsule` beside the interpreter, and its row's folder an argument of its own: by that, every session inside finds
-which row it is in (ROW-04).
+A capsule is always a newly executed program, never a plain fork, because the dashboard and the daemon have threads. It
+validates its arguments, detaches and reports success or failure in one line. Its argv[0] is `sot-capsule` in the
+interpreter's folder and the row's folder is a separate argument, which lets any session inside it find its row
+(ROW-04).
 """
 
 from __future__ import annotations
@@ -28,27 +28,24 @@ if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
 
 START_SECS = 15.0
-"""Seconds in which a capsule is up or has said why not."""
+"""Timeout for a capsule to report whether it started."""
 HELD_STATUS = 70
-"""Exit status of a capsule whose row another one holds (docs/wire.md)."""
+"""Exit status of a capsule whose row is locked by another capsule (docs/wire.md)."""
 COLUMNS, LINES = 120, 40
-"""The size of a row that nobody looks at yet."""
+"""The default terminal size, used until a viewer resizes the row."""
 _SAID_LIMIT = 500
-"""Characters of what a capsule says that are kept."""
+"""Maximum length of a capsule's error message."""
 _EXCLUSIVE_AT_ONCE = 2 | 4
-"""flock(2)'s operation, the same on Linux and macOS."""
+"""LOCK_EX | LOCK_NB for flock(2), the same on Linux and macOS."""
 
 
 @dataclass(frozen=True, slots=True)
 class Order:
-    """What a capsule is told."""
-
     folder: str
     """The row's folder."""
     run: str
     root: str
     words: tuple[str, ...]
-    """The agent's command line."""
     environ: Mapping[str, str]
     columns: int
     lines: int
@@ -57,42 +54,39 @@ class Order:
 
 @dataclass(frozen=True, slots=True)
 class Started:
-    """The capsule is up, and its agent runs."""
-
     pid: int
 
 
 @dataclass(frozen=True, slots=True)
 class NotStarted:
-    """No capsule was started."""
-
     why: str
     held: bool = False
     """Another capsule holds the row."""
 
 
 def fitted(size: tuple[int, int] | None) -> tuple[int, int]:
-    """Return the size that a terminal starts with; a window that is not laid out yet asks for 0 by 0."""
+    """Return the initial terminal size, clamped to the limits. A 0 by 0 size (no layout yet) gives the default."""
     if size is None or min(size) < 1:
         return COLUMNS, LINES
     return min(size[0], lane_wire.COLUMNS[1]), min(size[1], lane_wire.LINES[1])
 
 
-def start(disk: Disk, order: Order) -> Started | NotStarted:
-    """Start a capsule and wait until it is up; blocks for at most `START_SECS`."""
+def start(disk: Disk, request: Order) -> Started | NotStarted:
+    """Start a capsule and wait for its report, blocking for at most `START_SECS`."""
     program = f"{os.path.dirname(os.path.abspath(sys.executable))}/sot-capsule"
-    flags = ["--run", order.run, "--cols", str(order.columns), "--lines", str(order.lines)]
-    flags += ["--resume"] if order.resumes else []
-    # Nothing of the project and nothing of the agent's environment tells the capsule's Python what to load.
-    argv = [program, "-E", "-P", "-m", "sot_tui.engine.rows.capsule", order.folder, *flags, "--", *order.words]
+    flags = ["--run", request.run, "--cols", str(request.columns), "--lines", str(request.lines)]
+    flags += ["--resume"] if request.resumes else []
+    # -E and -P keep the project and the agent's environment from influencing what the capsule imports.
+    argv = [program, "-E", "-P", "-m", "sot_tui.engine.rows.capsule", request.folder, *flags, "--", *request.words]
     try:
-        paths.make_folder(disk, order.folder)
-        # In the project's folder from the start: a child that fails to go there would go on as a copy of its parent.
-        started = subprocess.Popen(
+        paths.make_folder(disk, request.folder)
+        # Set cwd here: if the capsule's forked child failed to change directory, it would run on as a copy of its
+        # parent.
+        process = subprocess.Popen(
             argv,
             executable=sys.executable,
-            cwd=order.root,
-            env=dict(order.environ),
+            cwd=request.root,
+            env=dict(request.environ),
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
@@ -101,29 +95,29 @@ def start(disk: Disk, order: Order) -> Started | NotStarted:
     except (OSError, ValueError) as error:
         return NotStarted(told_by(error))
     try:
-        said, wrong = started.communicate(timeout=START_SECS)
+        stdout, stderr = process.communicate(timeout=START_SECS)
     except subprocess.TimeoutExpired:
-        started.kill()
-        started.communicate()
+        process.kill()
+        process.communicate()
         return NotStarted(f"its capsule was not up within {START_SECS:g} s")
-    return _told(said, wrong, started.returncode)
+    return _told(stdout, stderr, process.returncode)
 
 
-def _told(said: bytes, wrong: bytes, status: int) -> Started | NotStarted:
-    line = said.decode(errors="replace").partition("\n")[0]
+def _told(stdout: bytes, stderr: bytes, status: int) -> Started | NotStarted:
+    line = stdout.decode(errors="replace").partition("\n")[0]
     with suppress(ValueError):
-        told = json.loads(line)
-        if status == 0 and isinstance(told, dict) and isinstance(told.get("pid"), int):
-            return Started(told["pid"])
-    last = wrong.decode(errors="replace").strip().rpartition("\n")[2]
-    why = line.removeprefix("refused: ") or last or f"its capsule ended with {status}"
-    return NotStarted(visible(why)[:_SAID_LIMIT], held=status == HELD_STATUS)
+        report = json.loads(line)
+        if status == 0 and isinstance(report, dict) and isinstance(report.get("pid"), int):
+            return Started(report["pid"])
+    last_error_line = stderr.decode(errors="replace").strip().rpartition("\n")[2]
+    reason = line.removeprefix("refused: ") or last_error_line or f"its capsule ended with {status}"
+    return NotStarted(visible(reason)[:_SAID_LIMIT], held=status == HELD_STATUS)
 
 
 def is_held(disk: Disk, folder: str) -> bool:
-    """Tell whether a capsule lives that holds this row; raises OSError when that cannot be told.
+    """Return whether a live capsule holds the row's lock. Raises OSError if that cannot be determined.
 
-    A capsule holds its row's lock for its whole life, and the kernel lets go of it with the process.
+    A capsule holds the lock for its whole life, and the kernel releases it when the process exits.
     """
     try:
         descriptor = disk.open(f"{folder}/supervisor.lock", os.O_RDWR)
@@ -139,7 +133,7 @@ def is_held(disk: Disk, folder: str) -> bool:
 
 
 def unmake(disk: Disk, folder: str) -> None:
-    """Remove the folder of a row that never ran: nothing but what a start makes is taken away."""
+    """Remove the folder of a row that never ran. Only the files that a start creates are deleted."""
     for name in ("supervisor.lock", *(name for name in disk.listdir(folder) if name.startswith(conversations.FILE))):
         with suppress(FileNotFoundError):
             disk.unlink(f"{folder}/{name}")

@@ -1,8 +1,8 @@
 """Reads and answers the dialog on a terminal's screen. An answer goes only to the dialog that the user saw.
 
-The screen must be the same in two reads, and is read again before each key. A dialog that does not fit is read and
-answered in a taller terminal, which then gets its size back. Answers to one terminal are serialised, and each waits
-until the dialog has changed, so that a key pressed twice never answers the next dialog.
+The screen must be the same in two reads, and is read again before each key. If a dialog does not fit, the terminal is
+made taller while it is read and answered. Answers to one terminal are serialised, and each waits until the dialog has
+changed, so that a key pressed twice never answers the next dialog.
 """
 
 from __future__ import annotations
@@ -34,10 +34,10 @@ AGAIN_SECS = 0.15
 """Seconds between the two reads that must be identical: several frames of any agent."""
 
 DRAW_SECS = 1.5
-"""Seconds that an agent has to show what a key or a new size did."""
+"""How long to wait for an agent to redraw after a key press or a resize."""
 
 NONE_SHOWN = "no number key answers this; answer in its terminal"
-"""Why a row that is blocked cannot be answered from here."""
+"""The error message for a blocked row whose screen shows no recognizable dialog."""
 
 _REFUSE_KEY = str(NO_NUMBER)
 CHANGED = "too late: that question is no longer on its screen; nothing was typed"
@@ -46,75 +46,77 @@ _DRAWN = "its screen is still changing; try again"
 
 
 class Dialogs:
-    """The dialogs of one daemon's rows."""
+    """Reads and answers the dialogs that agents show in their terminals, one operation per row at a time."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._turns: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def read(self, rows: Rows, key: str, *, whole: bool = False) -> RowDialog:
-        """Return the dialog that a row shows; with `whole`, also what has no room there."""
-        seen = await self.offer(rows, key, whole=whole)
-        if isinstance(seen, str):
-            return RowDialog(fault=seen)
-        return RowDialog(seen.lines, seen.keys, "", () if seen.numbered else seen.labels, seen.cut, seen.effects)
+        """Return the dialog that a row shows. With `enlarge`, make the terminal taller if the dialog is cut off."""
+        dialog = await self.offer(rows, key, whole=whole)
+        if isinstance(dialog, str):
+            return RowDialog(fault=dialog)
+        return RowDialog(
+            dialog.lines, dialog.keys, "", () if dialog.numbered else dialog.labels, dialog.cut, dialog.effects
+        )
 
     async def offer(self, rows: Rows, key: str, *, whole: bool) -> Offer | str:
-        """Return the same with all of its answers, or why there is none."""
-        lane = _lane(rows, key)
-        if isinstance(lane, str):
-            return lane
+        """Return a row's parsed dialog with all of its options, or an error message."""
+        client = _lane(rows, key)
+        if isinstance(client, str):
+            return client
         try:
-            async with self._shown(key, lane, whole=whole) as seen:
-                return CUT if isinstance(seen, Offer) and whole and seen.cut else seen
-        except LaneGone as gone:
-            return gone.sentence
+            async with self._shown(key, client, whole=whole) as dialog:
+                return CUT if isinstance(dialog, Offer) and whole and dialog.cut else dialog
+        except LaneGone as error:
+            return error.sentence
 
     async def answer(self, rows: Rows, command: AnswerDialog) -> Outcome:
-        """Give an answer, if the terminal still shows the dialog that the user saw."""
-        row, lane = rows.find(command.row), _lane(rows, command.row)
+        """Answer a dialog, if the terminal still shows the one that the user saw."""
+        row, client = rows.find(command.row), _lane(rows, command.row)
         if row is None:
             return Outcome(good=False, sentence=f"there is no row {command.row}; nothing was typed")
         try:
-            if isinstance(lane, str):
-                raise Refused(f"{CHANGED} ({lane})")  # noqa: TRY301
-            offer = await self._type_answer(row.id, lane, command)
+            if isinstance(client, str):
+                raise Refused(f"{CHANGED} ({client})")  # noqa: TRY301
+            offer = await self._type_answer(row.id, client, command)
         except (LaneGone, Refused) as error:
             return Outcome(good=False, sentence=f"{row.label}: {error.sentence}")
         choice = _choice_of(offer, command.key)
         label = "Esc" if choice is None else offer.labels[choice]
-        goes_on = choice is not None and offer.needs_more(choice)
-        about = "finish your answer in its terminal" if goes_on else command.seen[0].strip()
-        return Outcome(good=True, sentence=f"Answered “{label}” in {row.label}: {about}")
+        needs_more = choice is not None and offer.needs_more(choice)
+        detail = "finish your answer in its terminal" if needs_more else command.seen[0].strip()
+        return Outcome(good=True, sentence=f"Answered “{label}” in {row.label}: {detail}")
 
-    async def _type_answer(self, row: str, lane: Lane, command: AnswerDialog) -> Offer:
-        """Press the keys of an answer and return the dialog that took it. Raises Refused if none did."""
-        if command.key == _REFUSE_KEY:  # refusing is safe even if a part of the dialog is out of sight
-            async with self._shown(row, lane, whole=False) as offer:
+    async def _type_answer(self, row: str, client: Lane, command: AnswerDialog) -> Offer:
+        """Press the keys for an answer and return the answered dialog. Raises Refused if it was not answered."""
+        if command.key == _REFUSE_KEY:  # refusing is safe even if part of the dialog is cut off
+            async with self._shown(row, client, whole=False) as offer:
                 if isinstance(offer, Offer) and offer.lines == command.seen:
-                    await self._choose(lane, offer, None if offer.cut else offer.refusal)
+                    await self._choose(client, offer, None if offer.cut else offer.refusal)
                     return offer._replace(labels=()) if offer.cut else offer
-        async with self._shown(row, lane, whole=True) as offer:
+        async with self._shown(row, client, whole=True) as offer:
             if isinstance(offer, str):
                 raise Refused(f"{CHANGED} ({offer})")
             if offer.cut or offer.lines != command.seen:
                 raise Refused(CUT if offer.cut else CHANGED)
             if command.key not in {*offer.keys, _REFUSE_KEY}:
                 raise Refused(f"its dialog has no option {command.key}; nothing was typed")
-            await self._choose(lane, offer, _choice_of(offer, command.key))
+            await self._choose(client, offer, _choice_of(offer, command.key))
             return offer
 
-    async def _choose(self, lane: Lane, offer: Offer, choice: int | None) -> None:
-        """Move to an option and take it, or press Esc for None. Raises Refused if the dialog does not follow."""
+    async def _choose(self, client: Lane, offer: Offer, choice: int | None) -> None:
+        """Navigate to an option and select it, or press Esc for None. Raises Refused if the keys have no effect."""
         current = offer
         for _ in offer.labels:
             key, is_last = ("escape", True) if choice is None else current.next_key(choice)
-            if reason := await lane.keys([Key(key.removeprefix("shift+"), shift=key.startswith("shift+"))]):
+            if reason := await client.keys([Key(key.removeprefix("shift+"), shift=key.startswith("shift+"))]):
                 raise Refused(reason)
-            await self._until(lane, partial(ne, current))
+            await self._until(client, partial(ne, current))
             if is_last:
                 return
-            moved = await _twice(lane)
+            moved = await _twice(client)
             if (
                 isinstance(moved, str)
                 or moved == current
@@ -125,30 +127,30 @@ class Dialogs:
         raise Refused("its dialog did not follow the arrow keys; no answer was given")
 
     @asynccontextmanager
-    async def _shown(self, row: str, lane: Lane, *, whole: bool) -> AsyncIterator[Offer | str]:
-        """Yield a row's dialog, or why there is none, while nobody else here reads or answers it."""
-        turn = self._turns.setdefault(row, asyncio.Lock())
-        async with turn:
-            seen = await _twice(lane)
-            if isinstance(seen, str) or not (whole and seen.cut):
-                yield seen
+    async def _shown(self, row: str, client: Lane, *, whole: bool) -> AsyncIterator[Offer | str]:
+        """Yield a row's dialog or an error message, while holding the row's dialog lock."""
+        lock = self._turns.setdefault(row, asyncio.Lock())
+        async with lock:
+            dialog = await _twice(client)
+            if isinstance(dialog, str) or not (whole and dialog.cut):
+                yield dialog
                 return
-            was = await lane.status()
+            status = await client.status()
             try:
-                await lane.resize(was.cols, lane_wire.LINES[1], was.sized_by)
-                await self._until(lane, lambda now: isinstance(now, Offer) and not now.cut)
-                yield await _twice(lane)
+                await client.resize(status.cols, lane_wire.LINES[1], status.sized_by)
+                await self._until(client, lambda current: isinstance(current, Offer) and not current.cut)
+                yield await _twice(client)
             finally:
                 with suppress(LaneGone):
-                    stands = await _once(lane) != NONE_SHOWN
-                    await lane.resize(was.cols, was.lines, was.sized_by)
-                    if stands:  # until the agent has drawn it again, the next reader would find no dialog
-                        await self._until(lane, lambda now: isinstance(now, Offer))
+                    is_still_open = await _once(client) != NONE_SHOWN
+                    await client.resize(status.cols, status.lines, status.sized_by)
+                    if is_still_open:  # wait for the redraw, or the next reader would find no dialog
+                        await self._until(client, lambda current: isinstance(current, Offer))
 
-    async def _until(self, lane: Lane, is_so: Callable[[Offer | str], bool]) -> None:
+    async def _until(self, client: Lane, condition: Callable[[Offer | str], bool]) -> None:
         deadline = self._clock.monotonic() + DRAW_SECS
         with suppress(LaneGone):  # an answer may end the agent
-            while self._clock.monotonic() < deadline and not is_so(await _once(lane)):  # noqa: ASYNC110  (another process)
+            while self._clock.monotonic() < deadline and not condition(await _once(client)):  # noqa: ASYNC110  (polls another process)
                 await asyncio.sleep(AGAIN_SECS / 3)
 
 
@@ -157,28 +159,28 @@ def _choice_of(offer: Offer, key: str) -> int | None:
 
 
 def _lane(rows: Rows, key: str) -> Lane | str:
-    row, lane = rows.find(key), rows.lane(key)
+    row, client = rows.find(key), rows.lane(key)
     if row is None:
         return f"unknown workspace: {key}"
-    runs = row.phase in {Phase.STARTING, Phase.READY}  # the pane shows a first question before the run has settled
-    return lane if lane and runs else f"its run is not ready yet (phase: {row.phase.value})"
+    is_running = row.phase in {Phase.STARTING, Phase.READY}  # an agent may ask a question while still starting
+    return client if client and is_running else f"its run is not ready yet (phase: {row.phase.value})"
 
 
-async def _twice(lane: Lane) -> Offer | str:
-    """Return the dialog that two reads show alike, or why there is none that could be answered."""
-    first = await _once(lane)
+async def _twice(client: Lane) -> Offer | str:
+    """Return the dialog once two consecutive reads match, or an error message."""
+    current = await _once(client)
     for _ in range(3):
-        if first == NONE_SHOWN:
-            return first
+        if current == NONE_SHOWN:
+            return current
         await asyncio.sleep(AGAIN_SECS)
-        first, before = await _once(lane), first
-        if first == before != _DRAWN:
-            return first
+        current, previous = await _once(client), current
+        if current == previous != _DRAWN:
+            return current
     return _DRAWN
 
 
-async def _once(lane: Lane) -> Offer | str:
-    shown = await lane.snapshot()
-    if shown.lag or shown.synchronizing:
+async def _once(client: Lane) -> Offer | str:
+    snapshot = await client.snapshot()
+    if snapshot.lag or snapshot.synchronizing:
         return _DRAWN
-    return choices.offered(shown.screen) or NONE_SHOWN
+    return choices.offered(snapshot.screen) or NONE_SHOWN

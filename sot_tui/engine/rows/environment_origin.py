@@ -1,7 +1,7 @@
-"""Where a row's environment comes from: the process that asked for it, at that moment.
+"""Chooses a new row's environment, which normally comes from the process that requested the row.
 
-The daemon's own environment may be days old. It is used only when nobody on this machine asked, and under a service
-manager the login shell completes it. Environments hold secrets, so they are never sent, logged or stored.
+The daemon's own environment may be days old, so it is used only when no local process made the request. Under a service
+manager it is completed from the login shell. Environments hold secrets, so they are never sent, logged or stored.
 """
 
 from __future__ import annotations
@@ -25,60 +25,64 @@ if TYPE_CHECKING:
 ASK_SECS = 4.0
 """How long a login shell or tmux may take to answer."""
 _PLACES = frozenset({"HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_RUNTIME_DIR"})
-"""With `SOT_*`, these say where our files are, so a row and its daemon have to agree on them."""
+"""These variables and `SOT_*` locate our files, so a row must have the same values as its daemon."""
 _SET_BY_AGENTS = person.MARKS - {processes.ROW_VARIABLE}
 _MARK = "--sot-tui-environment--"
 _OUTPUT_LIMIT = 1 << 22
 
 
-def environment(home: Home, own: Mapping[str, str], asker: int) -> dict[str, str]:
-    """Return the environment for a start that process `asker` wants (0: none); `own` is the engine's."""
-    found = _of_asker(home, own, asker) or dict(own)
-    if _is_service(found):
-        found = _of_login_shell(home, found)
-    if "TMUX" in found and "SSH_AUTH_SOCK" in found and not os.path.exists(found["SSH_AUTH_SOCK"]):
-        found |= _ssh_agent_of_tmux(found)
+def environment(home: Home, engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
+    """Return the environment for a row requested by process `caller_pid`, or by the engine itself if that is 0."""
+    resolved = _of_asker(home, engine_env, caller_pid) or dict(engine_env)
+    if _is_service(resolved):
+        resolved = _of_login_shell(home, resolved)
+    if "TMUX" in resolved and "SSH_AUTH_SOCK" in resolved and not os.path.exists(resolved["SSH_AUTH_SOCK"]):
+        resolved |= _ssh_agent_of_tmux(resolved)
     fixed = set[str]()
-    if processes.ROW_VARIABLE in found:  # that row's account and agent settings are not passed on
+    if processes.ROW_VARIABLE in resolved:  # do not inherit the calling row's account and agent settings
         fixed.add(catalog.DEFAULT.folder_variable)
         fixed.update(
-            name for table in custom_agents.read(home.disk, own).tables.values() for name, _ in table.environment
+            name for table in custom_agents.read(home.disk, engine_env).tables.values() for name, _ in table.environment
         )
-    return _aligned(found, own, fixed)
+    return _aligned(resolved, engine_env, fixed)
 
 
-def of_capsule(home: Home, own: Mapping[str, str], pid: int) -> dict[str, str]:
-    """Return the environment of a row that an earlier engine started; empty if it cannot be read."""
-    found = of_process(home, pid)
-    return found and _aligned(found, own, set())
+def of_capsule(home: Home, engine_env: Mapping[str, str], pid: int) -> dict[str, str]:
+    """Return the environment of a capsule that an earlier engine started; empty if it cannot be read."""
+    resolved = of_process(home, pid)
+    return resolved and _aligned(resolved, engine_env, set())
 
 
-def _aligned(found: Mapping[str, str], own: Mapping[str, str], more: set[str]) -> dict[str, str]:
-    fixed = {*_PLACES, *more, *(name for name in (*own, *found) if name.startswith("SOT_"))}
-    return {name: found[name] for name in found.keys() - fixed} | {name: own[name] for name in own.keys() & fixed}
+def _aligned(resolved: Mapping[str, str], engine_env: Mapping[str, str], extra_names: set[str]) -> dict[str, str]:
+    fixed = {*_PLACES, *extra_names, *(name for name in (*engine_env, *resolved) if name.startswith("SOT_"))}
+    return {name: resolved[name] for name in resolved.keys() - fixed} | {
+        name: engine_env[name] for name in engine_env.keys() & fixed
+    }
 
 
 def of_process(home: Home, pid: int) -> dict[str, str]:
-    """Return the environment that a process was started with; empty if the system does not show it."""
+    """Return the environment that a process was started with; empty if it cannot be read."""
     try:
         return _parsed(home.disk.read(f"/proc/{pid}/environ"))
     except OSError:
         return {}
 
 
-def _of_asker(home: Home, own: Mapping[str, str], asker: int) -> dict[str, str]:
-    """Return the asker's environment; for an agent's command, the agent's own, without what it sets for its tools."""
-    found = of_process(home, asker)
-    if not _same_home(found, own):
+def _of_asker(home: Home, engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
+    """Return the caller's environment. If an agent ran the caller, use the agent's, which lacks its tool variables."""
+    resolved = of_process(home, caller_pid)
+    if not _same_home(resolved, engine_env):
         return {}
-    if _SET_BY_AGENTS.isdisjoint(found):
-        return found
-    above = (of_process(home, pid) for pid in processes.above(asker))
-    return next((one for one in above if _SET_BY_AGENTS.isdisjoint(one) and _same_home(one, own)), found)
+    if _SET_BY_AGENTS.isdisjoint(resolved):
+        return resolved
+    ancestor_envs = (of_process(home, pid) for pid in processes.above(caller_pid))
+    return next(
+        (env for env in ancestor_envs if _SET_BY_AGENTS.isdisjoint(env) and _same_home(env, engine_env)), resolved
+    )
 
 
-def _same_home(found: Mapping[str, str], own: Mapping[str, str]) -> bool:
-    return "HOME" in found and os.path.realpath(found["HOME"]) == os.path.realpath(paths.home_folder(own))
+def _same_home(resolved: Mapping[str, str], engine_env: Mapping[str, str]) -> bool:
+    return "HOME" in resolved and os.path.realpath(resolved["HOME"]) == os.path.realpath(paths.home_folder(engine_env))
 
 
 def _is_service(environ: Mapping[str, str]) -> bool:
@@ -87,42 +91,42 @@ def _is_service(environ: Mapping[str, str]) -> bool:
 
 
 def _of_login_shell(home: Home, environ: Mapping[str, str]) -> dict[str, str]:
-    """Return an environment as the person's profile leaves it; unchanged if the shell fails or hangs."""
+    """Return the environment after the user's login profile has run; unchanged if the shell fails or hangs."""
     try:
-        found = _parsed(_ask_shell(home, environ, home.clock.monotonic() + ASK_SECS))
+        resolved = _parsed(_ask_shell(home, environ, home.clock.monotonic() + ASK_SECS))
     except OSError:
-        found = {}
-    if "PATH" not in found:
+        resolved = {}
+    if "PATH" not in resolved:
         return dict(environ)
-    folders = f"{found['PATH']}:{environ.get('PATH', os.defpath)}".split(":")  # /etc/profile may have reset it
-    return found | {"PATH": ":".join(dict.fromkeys(folders))}
+    folders = f"{resolved['PATH']}:{environ.get('PATH', os.defpath)}".split(":")  # /etc/profile may have reset it
+    return resolved | {"PATH": ":".join(dict.fromkeys(folders))}
 
 
 def _ask_shell(home: Home, environ: Mapping[str, str], deadline: float) -> bytes:
     shell, command = environ.get("SHELL") or "/bin/sh", f"echo {_MARK}; /usr/bin/env -0; echo {_MARK}"
-    words = [shell, "-l", "-i", "-c", command]
-    if shell.endswith("csh"):  # it accepts -l only on its own
-        words = ["/bin/sh", "-c", 'echo "$1" | "$0" -l', shell, command]
-    mark, output, nowhere = f"{_MARK}\n".encode(), b"", subprocess.DEVNULL
+    argv = [shell, "-l", "-i", "-c", command]
+    if shell.endswith("csh"):  # csh accepts -l only as its sole argument
+        argv = ["/bin/sh", "-c", 'echo "$1" | "$0" -l', shell, command]
+    marker, output, devnull = f"{_MARK}\n".encode(), b"", subprocess.DEVNULL
     with subprocess.Popen(
-        words, env=environ, cwd=paths.home_folder(environ), start_new_session=True,
-        stdin=nowhere, stdout=subprocess.PIPE, stderr=nowhere,
+        argv, env=environ, cwd=paths.home_folder(environ), start_new_session=True,
+        stdin=devnull, stdout=subprocess.PIPE, stderr=devnull,
     ) as process:  # fmt: skip
-        # Up to the second mark, not to the end: something that the profile started may keep the pipe open.
-        while process.stdout and len(output) < _OUTPUT_LIMIT and (left := deadline - home.clock.monotonic()) > 0:
-            ready = select.select([process.stdout], [], [], left)[0]
-            if not ready or not (part := os.read(process.stdout.fileno(), 1 << 16)):
+        # Read up to the second marker, not to EOF: a process started by the profile may keep the pipe open.
+        while process.stdout and len(output) < _OUTPUT_LIMIT and (remaining := deadline - home.clock.monotonic()) > 0:
+            ready = select.select([process.stdout], [], [], remaining)[0]
+            if not ready or not (chunk := os.read(process.stdout.fileno(), 1 << 16)):
                 break
-            output += part
-            if b"\0" + mark in output:
+            output += chunk
+            if b"\0" + marker in output:
                 process.kill()
-                return output.partition(b"\0" + mark)[0].partition(mark)[2]
+                return output.partition(b"\0" + marker)[0].partition(marker)[2]
         os.killpg(process.pid, signal.SIGKILL)
     return b""
 
 
 def _ssh_agent_of_tmux(environ: Mapping[str, str]) -> dict[str, str]:
-    """Return the ssh agent of the latest login: a dashboard inside tmux outlives the login that it was started in."""
+    """Return the latest login's SSH_AUTH_SOCK from tmux. A dashboard in tmux outlives the login that started it."""
     line = runner.output_of(["tmux", "show-environment", "SSH_AUTH_SOCK"], ASK_SECS, env=environ)
     return {name: path for name, path in _parsed(os.fsencode(line)).items() if os.path.exists(path)}
 

@@ -1,8 +1,8 @@
-"""Keys, mouse and pastes as the bytes that a terminal sends for them; pure.
+"""Encodes keys, mouse events and pastes as terminal input bytes. Pure functions.
 
-What is sent is what xterm sends, by the modes that the program has set (xterm ctlseqs). The terminal model offers no
-newer keyboard protocol, so none is spoken: Shift+Enter, which has no bytes of its own, is sent as Alt+Enter, which the
-agents take as a line break. A paste can never end its own brackets, nor press a key.
+The encoding follows xterm (ctlseqs) and the modes that the program has set. The emulator offers no newer keyboard
+protocol, so Shift+Enter is sent as Alt+Enter, which the agents treat as a line break. Pasted text is sanitized so that
+it can neither end the bracketed paste nor inject key presses.
 """
 
 from __future__ import annotations
@@ -27,38 +27,36 @@ _PLAIN = {"enter": "\r", "tab": "\t", "escape": "\x1b", "backspace": "\x7f", "sp
 """Keys that are one character."""
 
 NAMED = frozenset({*_LETTERED, *_FUNCTION, *_NUMBERED, *_PLAIN})
-"""Every key that has a name; any other is the text that it gives."""
+"""All named keys. Any other key is identified by the text that it produces."""
 
 TEXT_LIMIT = 64
-"""Characters of a key's text: one sign with what joins it."""
+"""Maximum length of a key's text: one character with its combining characters."""
 
 _CONTROLS = {chr(code + 0x40): chr(code) for code in range(0x20)}
 _CONTROLS |= dict(zip("2345678/ ", "\x00\x1b\x1c\x1d\x1e\x1f\x7f\x1f\x00", strict=True)) | {"?": "\x7f"}
-"""What Ctrl makes of a character, by its upper case; of any other it makes nothing."""
+"""The control code for Ctrl plus an upper-case character. Ctrl has no effect on other characters."""
 
 _BUTTONS = {
     "left": 0, "middle": 1, "right": 2, "none": 3, "up": 64, "down": 65, "wheel-left": 66, "wheel-right": 67,
 }  # fmt: skip
 BUTTONS = frozenset(_BUTTONS)
-"""What a mouse's button may be called."""
 ACTS = frozenset({"press", "release", "move"})
-"""What a mouse may do."""
 
 _RELEASED, _MOTION, _WHEEL = 3, 32, 64
 _SHIFT, _ALT, _CTRL = 4, 8, 16
 _LEGACY_LAST, _UTF8_LAST = 222, 2014
-"""The last column and line that one byte, or two of UTF-8, can say, from 0."""
+"""The highest 0-based coordinate that the one-byte and the UTF-8 mouse encodings can represent."""
 WHEEL_LINES = 3
-"""Arrow keys for one step of a wheel on the alternate screen, as in most terminals."""
+"""Arrow keys sent per wheel step on the alternate screen, as in most terminals."""
 
 _PASTE_BEGIN, _PASTE_END = "\x1b[200~", "\x1b[201~"
 _ENDS = re.compile("(?:\x1b\\[|\x9b)201~")
 _UNTYPED = {code: None for code in (*range(0x20), *range(0x7F, 0xA0)) if chr(code) not in "\t\r"}
-"""What no paste may hold: a key press in disguise."""
+"""Control characters that are removed from a paste, because they would act as key presses."""
 
 
 def key_bytes(key: Key, modes: Modes) -> bytes | None:
-    """Return what a key sends, or None when there is no such key."""
+    """Encode a key press, or return None if the key is invalid."""
     if key.name in _LETTERED or key.name in _FUNCTION:
         return _lettered(key, modes).encode()
     if key.name in _NUMBERED:
@@ -79,7 +77,7 @@ def key_bytes(key: Key, modes: Modes) -> bytes | None:
 
 
 def mouse_bytes(mouse: Mouse, modes: Modes) -> bytes:
-    """Return what a mouse sends: nothing, where the program has not asked for that, or cannot be told of the place."""
+    """Encode a mouse event. Empty if the program has not enabled such events or the position cannot be encoded."""
     if not modes.mouse:
         return _scrolled(mouse, modes)
     if not _is_wanted(mouse, modes.mouse):
@@ -104,21 +102,21 @@ def mouse_bytes(mouse: Mouse, modes: Modes) -> bytes:
 
 
 def paste_bytes(text: str, modes: Modes) -> bytes:
-    """Return what a paste sends: its text, marked at both ends where the program asked for that."""
+    """Encode a paste, with bracketed-paste markers if the program has enabled them."""
     begin, end = paste_marks(modes)
     return begin + pasted(text) + end
 
 
 def paste_marks(modes: Modes) -> tuple[bytes, bytes]:
-    """Return what stands before and behind a paste: nothing, where the program did not ask for that."""
+    """Return the start and end markers of a paste; both empty unless bracketed paste is enabled."""
     return (_PASTE_BEGIN.encode(), _PASTE_END.encode()) if modes.bracketed_paste else (b"", b"")
 
 
 def pasted(text: str) -> bytes:
-    """Return the text of a paste, or of a part of it, as it is sent.
+    """Sanitize and encode pasted text, without the bracketed-paste markers.
 
-    A line break is what Enter sends. The mark of the end is taken out of the text until none is left, and with it every
-    other control character but tabs: in a paste they would be keys that nobody pressed.
+    Line breaks become carriage returns. The end marker is removed repeatedly until none is left. All other control
+    characters except tabs are removed too, because they would act as key presses.
     """
     while _ENDS.search(text):
         text = _ENDS.sub("", text)
@@ -146,7 +144,7 @@ def _is_wanted(mouse: Mouse, mode: int) -> bool:
 
 
 def _scrolled(mouse: Mouse, modes: Modes) -> bytes:
-    """Return the arrow keys of a wheel that no program takes, where a pager is likely to be."""
+    """Translate a wheel event to arrow keys on the alternate screen, where a pager is probably running."""
     if not modes.alternate or mouse.what != "press" or mouse.button not in {"up", "down"}:
         return b""
     introducer = b"\x1bO" if modes.application_cursor else b"\x1b["

@@ -1,7 +1,8 @@
-"""What a capsule answers over its lane: one function for each thing that may be asked.
+"""The capsule's request handlers, one per operation of the capsule protocol.
 
-The lane is private and versioned (lane_wire). A peer that speaks another version is told so, and may still ask how the
-row stands: that much every version says. What a line must hold is checked here; a line that is none drops its viewer.
+The protocol is private and versioned (see `capsule_protocol`). A client of another version gets an error, but can still
+request `status`, which every version supports. Requests are validated here, and a client that sends a malformed line is
+disconnected.
 """
 
 from __future__ import annotations
@@ -27,51 +28,54 @@ if TYPE_CHECKING:
     Op = Callable[[Viewer, dict[str, Any]], Iterable[dict[str, object]]]
 
 PASTE_SECS = 10.0
-"""Seconds after which a paste of which no more comes is taken for one that was given up."""
+"""A multi-part paste is abandoned if its next part does not arrive within this time."""
 
 _LOOKING = frozenset({"hello", "status", "watch", "follow", "snapshot", "history"})
-"""What a process of a row may ask. For the rest it has the control socket, which guards dialogs and names authors."""
+"""Operations allowed to processes inside a row.
+
+For others they must use the control socket, which protects dialogs and records the author.
+"""
 _REASON_LIMIT = 500
-"""Characters of the reason for an end."""
+"""Maximum length of a stop reason."""
 
 
 class Place(NamedTuple):
-    """Which capsule this is."""
+    """The row and process of a capsule, as reported to its clients."""
 
     row: str
     """The row's folder."""
     pid: int
     start: str
-    """When its process started, as a proof has it."""
+    """The process start time, in the format of `process_proof`."""
 
 
 class NotDone(Exception):
-    """The request was understood and is refused; nothing was changed."""
+    """A valid request was refused, and nothing was changed."""
 
-    def __init__(self, code: str, sentence: str, **more: object) -> None:
-        super().__init__(sentence)
-        self.code, self.sentence, self.more = code, sentence, more
+    def __init__(self, code: str, message: str, **more: object) -> None:
+        super().__init__(message)
+        self.code, self.sentence, self.more = code, message, more
 
 
 class _Pasting(NamedTuple):
-    """A paste that comes in parts: nothing else is typed until it has come."""
+    """A multi-part paste in progress. All other input is refused until it completes."""
 
     viewer: Viewer
     end: bytes
-    """What must stand behind it, whatever the program asks for meanwhile."""
+    """The end marker to send, even if the program changes its paste mode in the meantime."""
     until: float
-    """When it counts as given up."""
+    """The monotonic time at which the paste is abandoned."""
 
 
 class Answers:
-    """Answers lines for one run."""
+    """Handles the requests that clients send to one capsule."""
 
-    def __init__(self, run: Run, place: Place) -> None:
+    def __init__(self, run: Run, identity: Place) -> None:
         self._run = run
-        self._place = place
+        self._place = identity
         self._pasting: _Pasting | None = None
         self._owed = b""
-        """What ends a paste that was given up; it is sent before anything else is."""
+        """The end marker of an abandoned paste, sent before any further input."""
         self._ops: dict[str, Op] = {
             "hello": self._hello,
             "status": self._status,
@@ -90,27 +94,27 @@ class Answers:
         }
 
     def answer(self, viewer: Viewer, line: bytes) -> Iterable[bytes] | None:
-        """Return the lines that answer a line; None for a peer that does not speak this language at all."""
+        """Return the response lines for a request line, or None if it is malformed and the client must be dropped."""
         try:
             message = lane_wire.parsed(line)
-            number = lane_wire.number_of(message)
+            request_id = lane_wire.number_of(message)
             op = lane_wire.text(message, "op")
         except Malformed:
             return None
         try:
-            work = self._work(viewer, op)
-            return [lane_wire.line({"id": number, "ok": True, **part}) for part in work(viewer, message)]
+            handler = self._work(viewer, op)
+            return [lane_wire.line({"id": request_id, "ok": True, **part}) for part in handler(viewer, message)]
         except NotDone as refused:
-            said = {"id": number, "error": refused.sentence, "code": refused.code, **refused.more}
+            response = {"id": request_id, "error": refused.sentence, "code": refused.code, **refused.more}
         except Malformed as error:
-            said = {"id": number, "error": error.sentence, "code": "bad_request"}
-        except Exception as error:  # noqa: BLE001  (a fault of ours costs an answer, and never the agent)
-            said = {"id": number, "error": f"{type(error).__name__}: {error}", "code": "internal"}
-        return [lane_wire.line(said)]
+            response = {"id": request_id, "error": error.sentence, "code": "bad_request"}
+        except Exception as error:  # noqa: BLE001  (a bug here fails one request and never stops the agent)
+            response = {"id": request_id, "error": f"{type(error).__name__}: {error}", "code": "internal"}
+        return [lane_wire.line(response)]
 
     def _work(self, viewer: Viewer, op: str) -> Op:
-        work = self._ops.get(op)
-        if work is None:
+        handler = self._ops.get(op)
+        if handler is None:
             raise NotDone("unknown_op", "there is no such request")
         if not viewer.greeted and op not in {"hello", "status"}:
             raise NotDone("hello_first", "a hello comes first")
@@ -118,18 +122,18 @@ class Answers:
             if not self._may_act(viewer.pid):
                 raise NotDone("not_a_person", "a process of a row only looks here; nothing was done", accepted=False)
             viewer.may_act = True
-        return work
+        return handler
 
     def _may_act(self, pid: int) -> bool:
-        """Tell whether a process is the engine, wherever that was started, or comes from no row."""
-        if sys.platform != "linux" or not pid:  # 0 is outside this pid namespace, where no row of it reaches
+        """Return whether a process may send input: it must be the engine, or run outside every row."""
+        if sys.platform != "linux" or not pid:  # pid 0 is outside this pid namespace, so in none of its rows
             return True
         with suppress(OSError), open(f"{self._place.row}/../../daemon.lock", "rb") as lock:
             if lock.readline(32) == b"%d\n" % pid:
                 return True
         return processes.row_of(pid) == ""
 
-    # -- how it stands -----------------------------------------------------------------------------------------------
+    # -- status --------------------------------------------------------------------------------------------------------
 
     def _hello(self, viewer: Viewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         if message.get("lane") != lane_wire.LANE:
@@ -137,7 +141,7 @@ class Answers:
                 "lane_version", f"this capsule speaks version {lane_wire.LANE} of its lane", lane=lane_wire.LANE
             )
         viewer.greeted = True
-        viewer.may_act = self._may_act(viewer.pid)  # now: later there may be no descriptor left to find out
+        viewer.may_act = self._may_act(viewer.pid)  # check now: later we may be out of file descriptors
         yield self._who()
 
     def _who(self) -> dict[str, object]:
@@ -192,14 +196,14 @@ class Answers:
         self._run.foreground.viewed()
         yield {}
 
-    # -- what it shows -----------------------------------------------------------------------------------------------
+    # -- screen --------------------------------------------------------------------------------------------------------
 
     def _snapshot(self, viewer: Viewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         since = lane_wire.integer(message, "since", -1, 1 << 53, -1)
         run = self._run
         screen = run.screen()
         viewer.seen, viewer.waits = screen.revision, viewer.watches
-        told: dict[str, object] = {
+        response: dict[str, object] = {
             **said_of(screen),
             "phase": run.phase,
             "lag": run.emulation.lag,
@@ -209,22 +213,22 @@ class Answers:
             "person_s": run.person_s,
             "signs": run.foreground.signs,
         }
-        yield from _in_parts(told, run.emulation.changed(screen, since))
+        yield from _in_parts(response, run.emulation.changed(screen, since))
 
     def _history(self, _viewer: Viewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         start = lane_wire.integer(message, "start", 0, 1 << 53)
         count = lane_wire.integer(message, "count", 0, lane_wire.HISTORY_ROWS)
         first, total, rows, wrapped = self._run.emulation.history(start, count)
         begin = max(start, first)
-        told: dict[str, object] = {
+        response: dict[str, object] = {
             "first": first,
             "total": total,
             "cols": self._run.screen().columns,
             **lane_wire.of_wrapped(enumerate(wrapped, begin)),
         }
-        yield from _in_parts(told, list(enumerate(rows, begin)))
+        yield from _in_parts(response, list(enumerate(rows, begin)))
 
-    # -- what is done to it ------------------------------------------------------------------------------------------
+    # -- input and control ---------------------------------------------------------------------------------------------
 
     def _keys(self, _viewer: Viewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         pressed = lane_wire.keys_of(message)
@@ -247,14 +251,14 @@ class Answers:
             yield self._offered(keys.paste_bytes(text, modes))
         elif part == "first":
             begin, end = keys.paste_marks(modes)
-            told = self._offered(begin + keys.pasted(text))
+            response = self._offered(begin + keys.pasted(text))
             self._pasting = _Pasting(viewer, end, self._run.clock.monotonic() + PASTE_SECS)
-            yield told
+            yield response
         else:
             yield self._going_on(viewer, part, text)
 
     def _going_on(self, viewer: Viewer, part: str, text: str) -> dict[str, object]:
-        """Take another part of a paste, or its end."""
+        """Handle the next or last part of a multi-part paste, or its cancellation."""
         pasting = self._pasting
         if pasting is None or pasting.viewer is not viewer:
             raise NotDone("no_paste", "this paste was given up; no more of it was typed")
@@ -263,13 +267,13 @@ class Answers:
             self._owed += pasting.end
             return {"accepted": True, "queued": len(self._run.child.waiting)}
         try:
-            told = self._offered(keys.pasted(text) + (pasting.end if part == "last" else b""))
+            response = self._offered(keys.pasted(text) + (pasting.end if part == "last" else b""))
         except NotDone:
             self._pasting = pasting
             raise
         if part == "next":
             self._pasting = pasting._replace(until=self._run.clock.monotonic() + PASTE_SECS)
-        return told
+        return response
 
     def _type(self, _viewer: Viewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         try:
@@ -279,7 +283,7 @@ class Answers:
         if "revision" not in message:
             yield self._offered(data)
             return
-        # The wake: it types on what it saw, or not at all.
+        # Conditional input, used to wake an agent: type only if the screen still matches the client's snapshot.
         revision, inputs = (lane_wire.integer(message, name, 0, 1 << 53) for name in ("revision", "inputs"))
         if self._pasting is not None or self._owed or not self._run.is_as_seen(revision, inputs):
             raise NotDone("moved", "its screen is another one now; nothing was typed")
@@ -300,10 +304,10 @@ class Answers:
             if by_person and data:
                 run.typed_into()
         else:
-            why = "its agent does not read what is typed; nothing was typed"
+            message = "its agent does not read what is typed; nothing was typed"
             if len(data) > lane_wire.QUEUE_LIMIT:
-                why = f"more than {lane_wire.QUEUE_LIMIT} bytes at once; nothing was typed"
-            raise NotDone("input_refused", why, accepted=False, queued=len(run.child.waiting))
+                message = f"more than {lane_wire.QUEUE_LIMIT} bytes at once; nothing was typed"
+            raise NotDone("input_refused", message, accepted=False, queued=len(run.child.waiting))
         return {"accepted": True, "queued": len(run.child.waiting)}
 
     def _resize(self, _viewer: Viewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
@@ -317,8 +321,8 @@ class Answers:
         yield {"phase": self._run.phase}
 
 
-def _in_parts(told: dict[str, object], rows: list[tuple[int, lane_wire.Row]]) -> Iterator[dict[str, object]]:
-    """Yield an answer with its rows, in as many lines as it takes; each but the last says that there is more."""
+def _in_parts(response: dict[str, object], rows: list[tuple[int, lane_wire.Row]]) -> Iterator[dict[str, object]]:
+    """Split a response with screen rows into several messages. All but the last have `more` set."""
     parts = list(lane_wire.parts(rows))
-    for place, part in enumerate(parts, 1):
-        yield {**(told if place == 1 else {}), **part, "more": place < len(parts)}
+    for index, part in enumerate(parts, 1):
+        yield {**(response if index == 1 else {}), **part, "more": index < len(parts)}

@@ -1,8 +1,8 @@
-"""The engine's end of a capsule's lane.
+"""The asyncio client for a capsule's socket.
 
-Private and versioned (lane_wire); the other end must be of this account. A capsule that does not answer in time, or
-that says what no capsule says, is gone as far as this lane goes: nothing is known of it, and a new lane may be opened.
-A screen comes as the rows that have changed since the last one. No answer is never taken for a yes.
+The protocol is private and versioned (see `capsule_protocol`), and the capsule must run as the same user. A timeout or
+a malformed response closes the connection; the capsule's state is then unknown, and the caller may reconnect. Screens
+are transferred as the rows changed since the last snapshot. A missing response is never treated as success.
 """
 
 from __future__ import annotations
@@ -29,30 +29,30 @@ if TYPE_CHECKING:
     from sot_tui.wake.terminal import Screen
 
 ANSWER_SECS = 2.0
-"""Seconds in which a capsule answers, where a caller names no others: it never waits for anything itself."""
+"""Default response timeout. It can be short because a capsule never blocks."""
 
 PASTE_CHARS = 1 << 13
-"""Characters of one part of a paste: four bytes each are half of what may wait for an agent."""
+"""Characters per part of a long paste. At four bytes each, that is half of the agent's input buffer."""
 PASTE_WAIT_SECS = 5.0
-"""How long an agent may read nothing of a paste before the rest is given up: less than a capsule waits for more."""
+"""A paste is abandoned if the agent reads none of it for this long. Shorter than the capsule's own timeout."""
 PASTE_PAUSE_SECS = 0.01
 
 _OUTGOING_LIMIT = 1 << 22
 STILL_SECS = 0.3
-"""How long a screen has not changed before Enter follows a typed text (docs/wire.md)."""
+"""How long the screen must be unchanged before Enter is sent after typed text (docs/wire.md)."""
 STILL_LIMIT_SECS = 3.0
-"""How long that is waited for."""
+"""Maximum wait for the screen to stop changing."""
 
 
 class LaneGone(SotError):
-    """The capsule does not answer over this lane; open another one, or look whether it lives."""
+    """The capsule did not respond on this connection. Reconnect, or check whether its process is alive."""
 
 
 class LaneForeign(SotError):
-    """The capsule speaks another version of the lane: it is left alone."""
+    """The capsule uses another protocol version, and must be left alone."""
 
-    def __init__(self, sentence: str, version: int) -> None:
-        super().__init__(sentence)
+    def __init__(self, message: str, version: int) -> None:
+        super().__init__(message)
         self.version = version
 
     def __reduce__(self) -> tuple[type[LaneForeign], tuple[str, int]]:
@@ -61,28 +61,28 @@ class LaneForeign(SotError):
 
 @dataclass(frozen=True, slots=True)
 class LaneStatus:
-    """How a capsule says that its row stands. Texts of the agent's are foreign."""
+    """A capsule's response to a status request. Strings that come from the agent are untrusted."""
 
     pid: int
-    """The capsule's process."""
+    """The capsule's pid."""
     start: str
-    """When that process began, as a proof has it."""
+    """The capsule's start time, in the format of `process_proof`."""
     row: str
     """The row's folder."""
     run: str
     phase: str
     """`starting`, `ready`, `ending` or `ended`."""
     agent: int
-    """The agent's process."""
+    """The agent's pid."""
     exit: int | None
     signal: int | None
     reason: str
-    """Why the agent was asked to end."""
+    """Why the agent was asked to stop."""
     revision: int
     lag: int
     synchronizing: bool
     queued: int
-    """Bytes of input that the agent's terminal has not taken."""
+    """Bytes of input not yet written to the agent's terminal."""
     title: str
     status: str
     began: float
@@ -90,23 +90,21 @@ class LaneStatus:
     lines: int
     sized_by: str
     lost: int
-    """Characters that could not be recorded since the disk last took any."""
+    """Characters that could not be recorded since the last successful write."""
     faults: int
-    """How often the terminal model has failed."""
+    """The number of exceptions in the terminal emulator."""
     fault: str
-    """What went wrong last; empty when nothing did."""
+    """The capsule's last error; empty if there was none."""
 
 
 @dataclass(slots=True)
 class _Asked:
-    """A request that waits for its answer."""
-
     answered: asyncio.Future[list[dict[str, Any]]]
     parts: list[dict[str, Any]]
 
 
 class Lane:
-    """One open lane. Make it with `open`; after `closed` is set it answers nothing more."""
+    """A connection to one capsule. Create it with `open`. Once `closed` is set, all requests fail."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, timeout_s: float) -> None:
         self._reader, self._writer = reader, writer
@@ -120,16 +118,15 @@ class Lane:
         self._rows: tuple[lane_wire.Row, ...] = ()
         self._revision = -1
         self.closed = asyncio.Event()
-        """Set when nothing more comes over this lane."""
+        """Set when the connection has ended."""
         self.why_closed = ""
-        """Why, in one sentence."""
         self.has_ended = False
-        """The capsule said that its run is over, and on disk."""
+        """Whether the capsule has reported that its run is over and recorded on disk."""
         self._listening = asyncio.create_task(self._listen(), name="lane")
 
     @classmethod
     async def open(cls, path: str, timeout_s: float = ANSWER_SECS) -> Self:
-        """Open the lane at a path; raise LaneGone when nobody answers there, LaneForeign for another version."""
+        """Connect to a capsule's socket. Raises CapsuleUnreachable or CapsuleVersionMismatch."""
         try:
             async with asyncio.timeout(timeout_s):
                 reader, writer = await asyncio.open_unix_connection(path, limit=lane_wire.LINE_LIMIT + 1)
@@ -140,37 +137,35 @@ class Lane:
         except OSError as error:
             writer.close()
             raise LaneGone(f"{path}: {error.strerror}") from error
-        lane = cls(reader, writer, timeout_s)
+        client = cls(reader, writer, timeout_s)
         try:
-            await lane._greet()
+            await client._greet()
         except BaseException:
-            await lane.close()
+            await client.close()
             raise
-        return lane
+        return client
 
     async def _greet(self) -> None:
-        said = (await self._ask("hello", lane=LANE))[0]
-        if "error" in said:
-            version = said.get("lane")
-            raise LaneForeign(str(said["error"]), version if isinstance(version, int) else 0)
+        response = (await self._ask("hello", lane=LANE))[0]
+        if "error" in response:
+            version = response.get("lane")
+            raise LaneForeign(str(response["error"]), version if isinstance(version, int) else 0)
 
-    # -- how it stands -----------------------------------------------------------------------------------------------
+    # -- status and screen ---------------------------------------------------------------------------------------------
 
     async def status(self) -> LaneStatus:
-        """Return how the row stands."""
-        said = (await self._parts("status"))[0]
+        response = (await self._parts("status"))[0]
         try:
-            return LaneStatus(**{name: said[name] for name in LaneStatus.__slots__})
+            return LaneStatus(**{name: response[name] for name in LaneStatus.__slots__})
         except LookupError as error:
             raise self._broken(f"a status without {error}") from error
 
     async def snapshot(self) -> Snapshot:
-        """Return what the row's terminal shows."""
         parts = await self._parts("snapshot", since=self._revision)
         first = parts[0]
         try:
             screen = self._merged(first, parts)
-            person = first.get("person_s")
+            user_idle_s = first.get("person_s")
             return Snapshot(
                 screen,
                 str(first["phase"]),
@@ -178,7 +173,7 @@ class Lane:
                 bool(first["synchronizing"]),
                 queued=int(first.get("queued", 0)),
                 inputs=int(first.get("inputs", 0)),
-                person_s=None if person is None else float(person),
+                person_s=None if user_idle_s is None else float(user_idle_s),
                 signs=terminal_signs.from_json(first["signs"])
                 if "signs" in first
                 else terminal_signs.of_status(screen.status, screen.title),
@@ -187,107 +182,109 @@ class Lane:
             raise self._broken(f"a screen that cannot be read: {error}") from error
 
     async def history(self, start: int, count: int) -> History:
-        """Return rows that were scrolled off, from a place on, as far as they are kept and one answer holds."""
+        """Return scrollback rows from index `start`, limited to those still stored and to one response."""
         parts = await self._parts("history", start=start, count=min(count, lane_wire.HISTORY_ROWS))
         try:
             columns, first, total = (int(parts[0][name]) for name in ("cols", "first", "total"))
             rows: dict[int, lane_wire.Row] = {}
             for part in parts:
                 rows |= lane_wire.rows_of(part, columns)
-            places = sorted(rows)
-            wrapped = lane_wire.wrapped_of(parts[0], places, columns)
-            begin = min(places, default=max(start, first))
-            return History(first, total, begin, tuple(rows[at] for at in places), wrapped)
+            indexes = sorted(rows)
+            wrapped = lane_wire.wrapped_of(parts[0], indexes, columns)
+            begin = min(indexes, default=max(start, first))
+            return History(first, total, begin, tuple(rows[index] for index in indexes), wrapped)
         except (LookupError, TypeError, ValueError, Malformed) as error:
             raise self._broken(f"history that cannot be read: {error}") from error
 
-    def on_changed(self, changed: Callable[[], None]) -> None:
-        """Have `changed` called when there is another screen than the last that was asked for; once until it is."""
-        self._changed.append(changed)
+    def on_changed(self, callback: Callable[[], None]) -> None:
+        """Register a callback for screen changes. It fires once, and is re-armed by the next `snapshot`."""
+        self._changed.append(callback)
         if len(self._changed) == 1:
             self._post("watch")
 
-    def on_copied(self, copied: Callable[[str], None]) -> None:
-        """Have `copied` called with each text that the program copies from now on; an older capsule reports none."""
-        self._on_copied = copied
+    def on_copied(self, callback: Callable[[str], None]) -> None:
+        """Register a callback for text that the program copies to the clipboard. Older capsules report none."""
+        self._on_copied = callback
         with suppress(LaneGone):
             self._post("copies")
 
-    async def follow(self, told: Callable[[terminal_signs.Signs], None]) -> bool:
-        """Have `told` called with the signs, now and at each change; an older capsule cannot, which is returned."""
-        self._on_signs = told
+    async def follow(self, callback: Callable[[terminal_signs.Signs], None]) -> bool:
+        """Call `callback` with the foreground program's status, now and on each change. False for older capsules."""
+        self._on_signs = callback
         return not await self._told("follow")
 
     async def viewed(self) -> None:
-        """Say that a person has seen what the row's agent reported last."""
+        """Tell the capsule that the user has seen the agent's latest status report."""
         await self._told("viewed")
 
-    def on_closed(self, closed: Callable[[], None]) -> None:
-        """Have `closed` called when nothing more comes."""
+    def on_closed(self, callback: Callable[[], None]) -> None:
         if self.closed.is_set():
-            closed()
+            callback()
         else:
-            self._on_closed.append(closed)
+            self._on_closed.append(callback)
 
-    # -- what is done to it ------------------------------------------------------------------------------------------
+    # -- input and control ---------------------------------------------------------------------------------------------
 
     async def keys(self, pressed: Iterable[Key]) -> str:
-        """Press keys; return why not, nothing when the agent's terminal took them."""
+        """Send key presses. Return an error message, or "" on success."""
         return await self._told("keys", keys=[lane_wire.of_key(key) for key in pressed])
 
     async def mouse(self, mouse: Mouse) -> str:
-        """Do what a mouse does; return why not."""
+        """Send a mouse event. Return an error message, or "" on success."""
         return await self._told("mouse", **lane_wire.of_mouse(mouse))
 
     async def paste(self, text: str) -> str:
-        """Paste a text of any length, as fast as the agent reads it; return why not, or how much of it went."""
+        """Paste text of any length as fast as the agent reads it. Return an error message, or "" on success."""
         if len(text) <= PASTE_CHARS:
             return await self._told("paste", text=text)
-        part, at = "first", 0
-        while at < len(text):
-            end = min(at + PASTE_CHARS, len(text))
-            end += text[end - 1 : end + 1] == "\r\n"  # one line break, and not two
-            refused = await self._pasted("last" if end == len(text) else part, text[at:end])
-            if refused:
-                if at:
+        part, offset = "first", 0
+        while offset < len(text):
+            end = min(offset + PASTE_CHARS, len(text))
+            end += text[end - 1 : end + 1] == "\r\n"  # do not split CRLF into two line breaks
+            error = await self._pasted("last" if end == len(text) else part, text[offset:end])
+            if error:
+                if offset:
                     await self._told("paste", part="drop", text="")
-                    refused = f"{at} of {len(text)} characters were pasted, and then: {refused}"
-                return refused
-            part, at = "next", end
+                    error = f"{offset} of {len(text)} characters were pasted, and then: {error}"
+                return error
+            part, offset = "next", end
         return ""
 
     async def _pasted(self, part: str, text: str) -> str:
-        """Paste a part as soon as there is room for it; return why not, when the agent reads nothing for too long."""
+        """Send one part of a paste, retrying while the input buffer is full. Return an error message or ""."""
         clock = asyncio.get_running_loop().time
         deadline = clock() + PASTE_WAIT_SECS
         while True:
-            said = (await self._ask("paste", part=part, text=text))[0]
-            if said.get("code") != "input_refused" or clock() > deadline:
-                return str(said.get("error", ""))
+            response = (await self._ask("paste", part=part, text=text))[0]
+            if response.get("code") != "input_refused" or clock() > deadline:
+                return str(response.get("error", ""))
             await asyncio.sleep(PASTE_PAUSE_SECS)
 
     async def type(self, data: bytes) -> str:
-        """Send bytes as they are; return why not."""
+        """Send raw bytes. Return an error message, or "" on success."""
         return _too_much(len(data)) or await self._told("type", data_b64=base64.b64encode(data).decode())
 
-    async def type_on(self, data: bytes, seen: Snapshot) -> str:
-        """Send bytes if the screen is still the one that was seen and nobody typed since; return why not.
+    async def type_on(self, data: bytes, snapshot: Snapshot) -> str:
+        """Send bytes only if the screen and input are unchanged since a snapshot. Return an error message or "".
 
-        The capsule compares at the moment of typing, so that nothing which it knows of lies between look and key.
+        The capsule checks this immediately before writing, which avoids a race between reading the screen and typing.
         """
         encoded = base64.b64encode(data).decode()
-        return await self._told("type", data_b64=encoded, revision=seen.screen.revision, inputs=seen.inputs)
+        return await self._told("type", data_b64=encoded, revision=snapshot.screen.revision, inputs=snapshot.inputs)
 
     async def resize(self, columns: int, lines: int, who: str = "") -> str:
-        """Give the terminal a size; return why not."""
+        """Resize the terminal. Return an error message, or "" on success."""
         return await self._told("resize", cols=columns, lines=lines, who=who)
 
     async def end(self, reason: str) -> str:
-        """Have the agent ended; return why not. It has ended when the lane closes and `has_ended` is true."""
+        """Request that the agent stop, and return an error message or "".
+
+        The agent has exited once the connection closes with `has_ended` set.
+        """
         return await self._told("end", reason=reason)
 
     async def close(self) -> None:
-        """Let go of the lane; the capsule goes on."""
+        """Close the connection. The capsule keeps running."""
         self._listening.cancel()
         with suppress(asyncio.CancelledError):
             await self._listening
@@ -295,25 +292,25 @@ class Lane:
         with suppress(OSError):
             await self._writer.wait_closed()
 
-    # -- requests and answers ----------------------------------------------------------------------------------------
+    # -- requests and responses ----------------------------------------------------------------------------------------
 
-    async def _told(self, op: str, **more: object) -> str:
-        return str((await self._ask(op, **more))[0].get("error", ""))
+    async def _told(self, op: str, **fields: object) -> str:
+        return str((await self._ask(op, **fields))[0].get("error", ""))
 
-    async def _parts(self, op: str, **more: object) -> list[dict[str, Any]]:
-        """Ask what no capsule refuses, and return the parts of the answer."""
-        parts = await self._ask(op, **more)
+    async def _parts(self, op: str, **fields: object) -> list[dict[str, Any]]:
+        """Send a request that must succeed, and return the parts of the response. An error closes the connection."""
+        parts = await self._ask(op, **fields)
         if "error" in parts[0]:
             raise self._broken(str(parts[0]["error"]))
         return parts
 
-    async def _ask(self, op: str, **more: object) -> list[dict[str, Any]]:
-        asked = _Asked(asyncio.get_running_loop().create_future(), [])
-        number = self._post(op, **more)
-        self._asked[number] = asked
+    async def _ask(self, op: str, **fields: object) -> list[dict[str, Any]]:
+        pending = _Asked(asyncio.get_running_loop().create_future(), [])
+        number = self._post(op, **fields)
+        self._asked[number] = pending
         try:
             async with asyncio.timeout(self._timeout_s):
-                return await asked.answered
+                return await pending.answered
         except TimeoutError as error:
             raise self._broken(
                 f"no answer to {op} within {self._timeout_s:g} s; what was sent may still arrive"
@@ -321,48 +318,48 @@ class Lane:
         finally:
             self._asked.pop(number, None)
 
-    def _post(self, op: str, **more: object) -> int:
+    def _post(self, op: str, **fields: object) -> int:
         if self.closed.is_set():
             raise LaneGone(f"the capsule cannot be asked: {self.why_closed}")
         self._number += 1
-        line = lane_wire.line({"id": self._number, "op": op, **more})
+        line = lane_wire.line({"id": self._number, "op": op, **fields})
         if len(line) > lane_wire.LINE_LIMIT or self._writer.transport.get_write_buffer_size() > _OUTGOING_LIMIT:
             raise LaneGone("more than a lane takes at once; nothing was asked")
         self._writer.write(line)
         return self._number
 
-    def _broken(self, why: str) -> LaneGone:
-        """Close the lane and return the reason, to be raised."""
+    def _broken(self, reason: str) -> LaneGone:
+        """Close the connection and return the exception for the caller to raise."""
         self._listening.cancel()
-        self._end(why)
-        return LaneGone(f"the capsule cannot be asked: {why}")
+        self._end(reason)
+        return LaneGone(f"the capsule cannot be asked: {reason}")
 
     def _merged(self, first: dict[str, Any], parts: list[dict[str, Any]]) -> Screen:
         columns, lines = last_screen.size_of(first)
         rows: list[lane_wire.Row | None] = [*self._rows[:lines], *[None] * (lines - len(self._rows))]
         for part in parts:
-            for place, row in lane_wire.rows_of(part, columns).items():
-                rows[place] = row
-        whole = tuple(row for row in rows if row is not None and len(row) == columns)
-        screen = last_screen.screen_of(first, whole)
-        self._rows, self._revision = whole, screen.revision
+            for index, row in lane_wire.rows_of(part, columns).items():
+                rows[index] = row
+        complete_rows = tuple(row for row in rows if row is not None and len(row) == columns)
+        screen = last_screen.screen_of(first, complete_rows)
+        self._rows, self._revision = complete_rows, screen.revision
         return screen
 
-    # -- what comes --------------------------------------------------------------------------------------------------
+    # -- incoming messages ---------------------------------------------------------------------------------------------
 
     async def _listen(self) -> None:
-        why = "it has closed the lane"
+        reason = "it has closed the lane"
         try:
             while line := await self._reader.readline():
                 if not line.endswith(b"\n"):
                     break
                 self._take(lane_wire.parsed(line[:-1]))
         except (OSError, LookupError, TypeError, ValueError, Malformed) as error:
-            why = f"what came over the lane cannot be read: {error}"
-        self._end(why)
+            reason = f"what came over the lane cannot be read: {error}"
+        self._end(reason)
 
     def _take(self, message: dict[str, Any]) -> None:
-        match message.get("event"):  # any other is of a later build of the same version
+        match message.get("event"):  # unknown events come from a newer build, and are ignored
             case "changed":
                 for changed in tuple(self._changed):
                     changed()
@@ -374,22 +371,22 @@ class Lane:
             case "ended":
                 self.has_ended = True
             case None:
-                asked = self._asked.get(lane_wire.number_of(message))
-                if asked is not None and not asked.answered.done():
-                    asked.parts.append(message)
+                pending = self._asked.get(lane_wire.number_of(message))
+                if pending is not None and not pending.answered.done():
+                    pending.parts.append(message)
                     if message.get("more") is not True:
-                        asked.answered.set_result(asked.parts)
+                        pending.answered.set_result(pending.parts)
 
-    def _end(self, why: str) -> None:
+    def _end(self, reason: str) -> None:
         if self.closed.is_set():
             return
-        self.why_closed = why
+        self.why_closed = reason
         self.closed.set()
         self._writer.close()
-        for asked in self._asked.values():
-            if not asked.answered.done():
-                asked.answered.set_exception(LaneGone(f"the capsule cannot be asked: {why}"))
-                asked.answered.exception()  # whoever asked may have left
+        for pending in self._asked.values():
+            if not pending.answered.done():
+                pending.answered.set_exception(LaneGone(f"the capsule cannot be asked: {reason}"))
+                pending.answered.exception()  # mark it as retrieved: the caller may be gone
         for closed in self._on_closed:
             closed()
 
@@ -399,12 +396,12 @@ def _too_much(length: int) -> str:
     return f"more than {limit} bytes at once; nothing was typed" if length > limit else ""
 
 
-async def until_still(lane: Lane, clock: Clock) -> None:
-    """Wait until the row's screen has been unchanged for a moment, within a bound."""
+async def until_still(client: Lane, clock: Clock) -> None:
+    """Wait until the screen has been unchanged for `STILL_SECS`, but no longer than `STILL_LIMIT_SECS`."""
     deadline = clock.monotonic() + STILL_LIMIT_SECS
-    revision, since = (await lane.status()).revision, clock.monotonic()
+    revision, since = (await client.status()).revision, clock.monotonic()
     while clock.monotonic() - since < STILL_SECS and clock.monotonic() < deadline:
         await asyncio.sleep(STILL_SECS / 6)
-        now = (await lane.status()).revision
-        if now != revision:
-            revision, since = now, clock.monotonic()
+        current = (await client.status()).revision
+        if current != revision:
+            revision, since = current, clock.monotonic()

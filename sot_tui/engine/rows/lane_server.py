@@ -1,8 +1,9 @@
-"""The capsule's end of its lane: a socket for this account alone, and the viewers that speak over it.
+"""The capsule's socket server: accepts clients of the same user and buffers their requests and responses.
 
-As on the control socket (docs/wire.md), another account's connection is closed unread, and a peer that stops reading is
-dropped after ten seconds. Nothing more is read of a viewer that has not taken its answer, so each holds one answer at
-most, and none of them ever makes the pump wait. What a line asks is decided elsewhere.
+As on the control socket (docs/wire.md), a connection from another user is closed unread, and a client that stops
+reading is dropped after ten seconds. A client's next request is not read until its previous response has been sent, so
+each client buffers at most one response and none can block the agent's output. Requests are handled in
+`capsule_requests`.
 """
 
 from __future__ import annotations
@@ -24,54 +25,54 @@ if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
 
 VIEWERS_LIMIT = 32
-"""Viewers at once; the next one is dropped, unless another process crowds the lane."""
+"""Maximum number of clients. A further one is refused, unless another process holds too many connections."""
 STALL_SECS = 10.0
-"""How long a viewer may take nothing of what it is sent (docs/wire.md)."""
+"""A client that reads nothing for this long is dropped (docs/wire.md)."""
 FAREWELL_SECS = 1.0
-"""How long the last words may take."""
+"""Timeout for sending the final event at shutdown."""
 
 SIGNS_SECS = 0.02
-"""Between two notices of the signs: the first goes at once, and a flood of reports is a trickle."""
+"""Minimum interval between status events. The first is sent immediately, and bursts are throttled."""
 
 _BACKLOG = 128
 _TURN_LINES = 64
-"""Lines of one viewer that are answered in one turn."""
+"""Maximum requests handled per client in one loop iteration."""
 _READ_BYTES = 1 << 16
 _FULL_PAUSE_SECS = 1.0
-"""How long nobody is accepted after the system had no descriptor left."""
+"""How long to stop accepting connections after running out of file descriptors."""
 _UMASK = 0o177
 
 
 class NoSocket(NamedTuple):
-    """No lane can be opened there."""
+    """The capsule's socket could not be created."""
 
     why: str
 
 
 def listen(disk: Disk, row: str) -> tuple[socket.socket, str] | NoSocket:
-    """Return a socket that listens for a row, and its path; the row's lock is held.
+    """Create a row's listening socket, and return it with its path. The caller holds the row's lock.
 
-    A socket that lies there already is of a capsule that is gone, for its lock is free.
+    An existing socket file is replaced: the lock was free, so its capsule is gone.
     """
     path = paths.lane_socket(row)
     folder = os.path.dirname(path)
     try:
         if folder == paths.short_lanes():
             paths.make_folder(disk, folder)
-            for each in (os.path.dirname(folder), folder):
-                found = disk.stat(each)
-                if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.geteuid() or found.st_mode & 0o077:
-                    return NoSocket(f"{each} is not private, so no socket is opened there")
+            for path_part in (os.path.dirname(folder), folder):
+                info = disk.stat(path_part)
+                if not stat.S_ISDIR(info.st_mode) or info.st_uid != os.geteuid() or info.st_mode & 0o077:
+                    return NoSocket(f"{path_part} is not private, so no socket is opened there")
         with suppress(FileNotFoundError):
             if not stat.S_ISSOCK(disk.stat(path).st_mode):
                 return NoSocket(f"{path} is there, and is no socket")
             disk.unlink(path)
         listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        before = os.umask(_UMASK)
+        old_umask = os.umask(_UMASK)
         try:
             listener.bind(path)
         finally:
-            os.umask(before)
+            os.umask(old_umask)
         listener.setblocking(False)
         listener.listen(_BACKLOG)
     except OSError as error:
@@ -80,7 +81,7 @@ def listen(disk: Disk, row: str) -> tuple[socket.socket, str] | NoSocket:
 
 
 class Viewer:
-    """One connection, and what is known of who reads at its other end."""
+    """The server-side state of one client connection."""
 
     __slots__ = (
         "connection",
@@ -100,38 +101,38 @@ class Viewer:
     def __init__(self, connection: socket.socket, pid: int = 0) -> None:
         self.connection, self.pid = connection, pid
         self.may_act = False
-        """It was shown to come from no row."""
+        """Whether the client is allowed to send input."""
         self.incoming = bytearray()
         self.outgoing = bytearray()
         self.greeted = False
-        """It has said that it speaks this version."""
+        """Whether the client has sent a hello with this protocol version."""
         self.watches = False
-        """It is told when the screen has changed."""
+        """Whether the client has subscribed to screen changes."""
         self.waits = False
-        """It has asked for a screen, or for news, since it was last told."""
+        """Whether the client has subscribed or requested a snapshot since its last `changed` event."""
         self.wants_copies = False
         self.seen = -1
-        """The revision it has seen last."""
+        """The revision of the client's last snapshot."""
         self.signs: Signs | None = None
-        """The signs it was told last; None for one that does not follow them."""
+        """The last status sent to the client; None if it has not subscribed."""
         self.stalled_at: float | None = None
-        """When it will have taken nothing for too long."""
+        """The monotonic time at which the client is dropped unless it reads."""
 
 
 class LaneServer:
-    """The listener and its viewers, in a selector that is the owner's."""
+    """The listening socket and its clients, registered in the caller's selector."""
 
     def __init__(
         self,
         selector: selectors.BaseSelector,
         listener: socket.socket,
-        answer: Callable[[Viewer, bytes], Iterable[bytes] | None],
+        handle_line: Callable[[Viewer, bytes], Iterable[bytes] | None],
         monotonic: Callable[[], float],
     ) -> None:
-        """`answer` returns the lines that answer a line, or None when its viewer is to be dropped."""
+        """`handle_line` returns the response lines for a request, or None to drop the client."""
         self._selector = selector
         self._listener = listener
-        self._answer = answer
+        self._answer = handle_line
         self._monotonic = monotonic
         self._viewers: dict[int, Viewer] = {}
         self._accepts_at: float | None = None
@@ -141,21 +142,21 @@ class LaneServer:
 
     @property
     def wanted(self) -> bool:
-        """Tell whether a viewer waits for the screen to change."""
+        """Whether any client is waiting for a screen change."""
         return any(viewer.waits for viewer in self._viewers.values())
 
     @property
     def busy(self) -> bool:
-        """Tell whether lines that came are not answered yet, and could be."""
+        """Whether any buffered request can be handled now."""
         return any(not viewer.outgoing and b"\n" in viewer.incoming for viewer in self._viewers.values())
 
     def due(self) -> float | None:
-        """Return the moment at which `turn` has something to do, None when it has not."""
+        """Return the monotonic time at which `tick` next has work, or None."""
         stalls = [viewer.stalled_at for viewer in self._viewers.values() if viewer.stalled_at is not None]
         return min([*stalls, *(at for at in (self._accepts_at, self._signs_at) if at is not None)], default=None)
 
     def turn(self, now: float) -> None:
-        """Do what is due, and answer what came before and was not yet answered."""
+        """Resume accepting if that is due, drop stalled clients and handle buffered requests."""
         if self._accepts_at is not None and now >= self._accepts_at:
             self._open()
         for viewer in list(self._viewers.values()):
@@ -165,7 +166,7 @@ class LaneServer:
                 self._work(viewer)
 
     def tell_changed(self, revision: int) -> None:
-        """Tell those who wait that there is another screen; each once until it asks again."""
+        """Send a `changed` event to waiting clients. Each gets only one until it requests a snapshot."""
         event = lane_wire.line({"event": "changed", "revision": revision})
         for viewer in list(self._viewers.values()):
             if viewer.waits and viewer.seen != revision:
@@ -173,7 +174,7 @@ class LaneServer:
                 self._send(viewer, [event])
 
     def tell_signs(self, signs: Signs) -> None:
-        """Tell those who follow the signs what they are now, each once it has taken what it was sent before."""
+        """Send the foreground program's status to subscribed clients that have no unsent output."""
         if self._signs_at is not None and self._monotonic() < self._signs_at:
             return
         self._signs_at = None
@@ -183,13 +184,13 @@ class LaneServer:
                 self._send(viewer, [lane_wire.line({"event": "signs", "signs": signs})])
 
     def tell_copied(self, payload: str) -> None:
-        """Pass a copy to the viewers that have asked for copies and keep up. It is not kept for later ones."""
+        """Forward a clipboard copy to subscribed clients that keep up with reading. It is not stored for later ones."""
         for viewer in list(self._viewers.values()):
             if viewer.wants_copies and len(viewer.outgoing) < lane_wire.LINE_LIMIT:
                 self._send(viewer, [lane_wire.line({"event": "copied", "data_b64": payload})])
 
     def farewell(self, event: dict[str, object]) -> None:
-        """Tell everyone the last thing there is, give them a moment to take it, and close."""
+        """Send a final event to all clients, wait briefly for them to read it, and close all sockets."""
         self._close()
         self._listener.close()
         for viewer in list(self._viewers.values()):
@@ -197,11 +198,11 @@ class LaneServer:
             if not viewer.outgoing:
                 self._drop(viewer)
         deadline = self._monotonic() + FAREWELL_SECS
-        while self._viewers and (left := deadline - self._monotonic()) > 0:
-            for key, _ in self._selector.select(left):
+        while self._viewers and (remaining := deadline - self._monotonic()) > 0:
+            for key, _ in self._selector.select(remaining):
                 waiting = self._viewers.get(key.fd)
                 if waiting is None:
-                    self._selector.unregister(key.fileobj)  # the owner's; nothing but the farewell is left to do
+                    self._selector.unregister(key.fileobj)  # registered by the caller; irrelevant during shutdown
                     continue
                 self._flush(waiting)
                 if not waiting.outgoing:
@@ -209,7 +210,7 @@ class LaneServer:
         for viewer in list(self._viewers.values()):
             self._drop(viewer)
 
-    # -- one viewer --------------------------------------------------------------------------------------------------
+    # -- connections ---------------------------------------------------------------------------------------------------
 
     def _open(self) -> None:
         self._accepts_at = None
@@ -226,7 +227,7 @@ class LaneServer:
             connection, _ = self._listener.accept()
         except (BlockingIOError, ConnectionError):
             return
-        except OSError:  # no descriptor left, or no memory: the connection stays where it is, and so must we
+        except OSError:  # out of descriptors or memory: pause, or the pending connection would busy-loop
             self._close()
             self._accepts_at = self._monotonic() + _FULL_PAUSE_SECS
             return
@@ -242,9 +243,12 @@ class LaneServer:
         self._selector.register(connection, selectors.EVENT_READ, lambda events: self._serve(viewer, events))
 
     def _makes_room(self, pid: int) -> bool:
-        there = list(self._viewers.values())
-        if len(there) >= VIEWERS_LIMIT and (place := processes.crowding([one.pid for one in there], pid)) is not None:
-            self._drop(there[place])
+        viewers = list(self._viewers.values())
+        if (
+            len(viewers) >= VIEWERS_LIMIT
+            and (index := processes.crowding([viewer.pid for viewer in viewers], pid)) is not None
+        ):
+            self._drop(viewers[index])
         return len(self._viewers) < VIEWERS_LIMIT
 
     def _serve(self, viewer: Viewer, events: int) -> None:
@@ -267,7 +271,7 @@ class LaneServer:
         self._work(viewer)
 
     def _work(self, viewer: Viewer) -> None:
-        """Answer the lines that are there, until an answer is not taken at once or the turn is over."""
+        """Handle a client's buffered requests, until sending would block or the batch limit is reached."""
         for _ in range(_TURN_LINES):
             end = viewer.incoming.find(b"\n", 0, lane_wire.LINE_LIMIT + 1)
             if end < 0:
@@ -276,11 +280,11 @@ class LaneServer:
                 break
             line = bytes(viewer.incoming[:end])
             del viewer.incoming[: end + 1]
-            answers = self._answer(viewer, line)
-            if answers is None:
+            responses = self._answer(viewer, line)
+            if responses is None:
                 self._drop(viewer)
                 return
-            self._send(viewer, answers)
+            self._send(viewer, responses)
             if viewer.outgoing:
                 break
 
@@ -290,8 +294,8 @@ class LaneServer:
         self._flush(viewer)
 
     def _flush(self, viewer: Viewer) -> None:
-        """Send what is there for a viewer, as far as it goes; watch for what comes next."""
-        had = len(viewer.outgoing)
+        """Send as much buffered output as possible, then wait for the socket to become writable or readable."""
+        size_before = len(viewer.outgoing)
         try:
             while viewer.outgoing:
                 del viewer.outgoing[: viewer.connection.send(viewer.outgoing)]
@@ -301,7 +305,7 @@ class LaneServer:
             self._drop(viewer)
             return
         if viewer.outgoing:
-            if viewer.stalled_at is None or len(viewer.outgoing) < had:
+            if viewer.stalled_at is None or len(viewer.outgoing) < size_before:
                 viewer.stalled_at = self._monotonic() + STALL_SECS
             self._watch(viewer, selectors.EVENT_WRITE)
         else:
@@ -309,7 +313,7 @@ class LaneServer:
             self._watch(viewer, selectors.EVENT_READ)
 
     def _watch(self, viewer: Viewer, events: int) -> None:
-        with suppress(KeyError):  # it was dropped meanwhile
+        with suppress(KeyError):  # the client was dropped in the meantime
             key = self._selector.get_key(viewer.connection)
             if key.events != events:
                 self._selector.modify(viewer.connection, events, key.data)

@@ -1,8 +1,8 @@
-"""A screen without its rows as it travels and lies on disk, and the file in which a run leaves its last one.
+"""Serializes a terminal screen, for the capsule protocol and for the file that stores a run's last screen.
 
-A row whose agent ended keeps its last screen. The capsule writes it into the run's folder before it goes
-(`screen.json`, as the lane says a screen); one that is larger than any person's is not kept, and none at all is left by
-a capsule that was killed. What is read there is checked like anything that comes over a lane.
+Before it exits, the capsule writes `screen.json` to the run's folder in the protocol's format, so that an ended row can
+still be viewed. An oversized screen is not saved, and a killed capsule saves none. The file is validated like any
+message from a capsule.
 """
 
 from __future__ import annotations
@@ -22,13 +22,12 @@ if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
 
 FILE = "screen.json"
-"""The file's name in the folder of a run."""
 LIMIT = 1 << 21
-"""Bytes of it at most: far beyond a terminal of 300 columns and 100 lines whose every cell has a look of its own."""
+"""Maximum file size: far more than a 300 by 100 terminal with a different style in every cell."""
 
 
 def said_of(screen: Screen) -> dict[str, object]:
-    """Return all of a screen but its rows, as a message says it."""
+    """Encode all fields of a screen except its rows."""
     return {
         "revision": screen.revision,
         "cols": screen.columns,
@@ -45,18 +44,21 @@ def said_of(screen: Screen) -> dict[str, object]:
     }
 
 
-def size_of(said: Mapping[str, Any]) -> tuple[int, int]:
-    """Return the columns and lines of a screen that was said; raise Malformed for no size."""
-    columns = lane_wire.integer(said, "cols", *lane_wire.COLUMNS)
-    return columns, lane_wire.integer(said, "lines", *lane_wire.LINES)
+def size_of(fields: Mapping[str, Any]) -> tuple[int, int]:
+    """Return the columns and lines of an encoded screen. Raises MalformedCapsuleMessage."""
+    columns = lane_wire.integer(fields, "cols", *lane_wire.COLUMNS)
+    return columns, lane_wire.integer(fields, "lines", *lane_wire.LINES)
 
 
-def screen_of(said: Mapping[str, Any], rows: tuple[lane_wire.Row, ...]) -> Screen:
-    """Return the screen of a message and its rows; raise LookupError, TypeError, ValueError or Malformed for none."""
-    columns, lines = size_of(said)
+def screen_of(fields: Mapping[str, Any], rows: tuple[lane_wire.Row, ...]) -> Screen:
+    """Build a screen from its encoded fields and decoded rows.
+
+    Raises LookupError, TypeError, ValueError or MalformedCapsuleMessage for invalid data.
+    """
+    columns, lines = size_of(fields)
     if len(rows) != lines or any(len(row) != columns for row in rows):
         raise Malformed("rows are missing")
-    cursor_x, cursor_y = (int(at) for at in said["cursor"])
+    cursor_x, cursor_y = (int(coordinate) for coordinate in fields["cursor"])
     if not (0 <= cursor_x < columns and 0 <= cursor_y < lines):
         raise Malformed("the cursor is off the screen")
     return Screen(
@@ -65,38 +67,38 @@ def screen_of(said: Mapping[str, Any], rows: tuple[lane_wire.Row, ...]) -> Scree
         rows,
         cursor_x,
         cursor_y,
-        bool(said["visible"]),
-        int(said["shape"]),
-        str(said["title"]),
-        str(said["icon"]),
-        str(said["status"]),
-        bool(said["alternate"]),
-        frozenset(int(mode) for mode in said["modes"]),
-        lane_wire.wrapped_of(said, range(lines), columns),
-        int(said["revision"]),
+        bool(fields["visible"]),
+        int(fields["shape"]),
+        str(fields["title"]),
+        str(fields["icon"]),
+        str(fields["status"]),
+        bool(fields["alternate"]),
+        frozenset(int(mode) for mode in fields["modes"]),
+        lane_wire.wrapped_of(fields, range(lines), columns),
+        int(fields["revision"]),
     )
 
 
 def text_of(screen: Screen) -> str:
-    """Return a screen as its file holds it; empty for one that is too large to be kept."""
+    """Return the contents of `screen.json`, or "" if the screen is too large to save."""
     parts = list(lane_wire.parts(enumerate(screen.rows)))
-    said = stored_format.numbered({"lane": LANE, **said_of(screen), "parts": parts})
-    text = json.dumps(said, ensure_ascii=True, separators=(",", ":"))
+    fields = stored_format.numbered({"lane": LANE, **said_of(screen), "parts": parts})
+    text = json.dumps(fields, ensure_ascii=True, separators=(",", ":"))
     return text + "\n" if len(text) < LIMIT else ""
 
 
 def read(disk: Disk, folder: str) -> Screen | None:
-    """Return the last screen of the run in a folder, None when it left none; raise Unreadable for anything else."""
+    """Return the last screen of the run in `folder`, or None if none was saved. Raises Unreadable."""
     path = f"{folder}/{FILE}"
     try:
-        said = lane_wire.parsed(disk.read_up_to(path, LIMIT))
-        stored_format.check(said)
-        lane_wire.integer(said, "lane", LANE, LANE)
-        columns, _ = size_of(said)
+        fields = lane_wire.parsed(disk.read_up_to(path, LIMIT))
+        stored_format.check(fields)
+        lane_wire.integer(fields, "lane", LANE, LANE)
+        columns, _ = size_of(fields)
         rows: dict[int, lane_wire.Row] = {}
-        for part in said["parts"]:
+        for part in fields["parts"]:
             rows |= lane_wire.rows_of(part, columns)
-        return screen_of(said, tuple(rows[place] for place in range(len(rows))))
+        return screen_of(fields, tuple(rows[index] for index in range(len(rows))))
     except FileNotFoundError:
         return None
     except OSError as error:

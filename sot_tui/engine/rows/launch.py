@@ -1,8 +1,8 @@
-"""How a row's agent is started by its table: its command line, its conversation, its environment.
+"""Builds the command line and environment for a row's agent, and selects the conversation to resume.
 
-An agent inherits the person's environment less what is not meant for it: what marks the shell as the
-inside of another agent or another terminal, the sockets and secrets of a service, and this program's own variables. A
-program that is not there is a refusal with the folders that were searched, never a shell that says so later.
+An agent inherits the user's environment, minus the variables that identify another agent or terminal, a service's
+sockets and secrets, and sot-tui's per-process variables. A missing program is reported before the start, with the
+folders that were searched.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row import Row
 
 DEFAULT_ACCOUNT = "default"
-"""How the account is called that Claude Code uses by itself."""
+"""The name shown for Claude Code's default account."""
 _NEVER_INHERITED = frozenset(
     {
         *(
@@ -43,7 +43,7 @@ _NEVER_INHERITED = frozenset(
             for mark in (*table.marks, *table.telltales, table.session_variable)
         ),
         "NO_COLOR",
-        # What a service manager hands to the daemon alone.
+        # Set by a service manager for the daemon only.
         "NOTIFY_SOCKET",
         "WATCHDOG_USEC",
         "WATCHDOG_PID",
@@ -51,7 +51,7 @@ _NEVER_INHERITED = frozenset(
         "INVOCATION_ID",
         "JOURNAL_STREAM",
         "SYSTEMD_EXEC_PID",
-        # What names another terminal than the row's: an agent would speak to it in its own tongue.
+        # These identify another terminal, whose specific escape sequences the agent would then use.
         "TERM_PROGRAM",
         "TERM_PROGRAM_VERSION",
         "TERM_SESSION_ID",
@@ -65,7 +65,7 @@ _NEVER_INHERITED = frozenset(
         "COLORFGBG",
         "COLUMNS",
         "LINES",
-        # Where this program's own Python is.
+        # These configure sot-tui's own Python.
         "PYTHONHOME",
         "PYTHONPATH",
     }
@@ -86,118 +86,122 @@ _SHARED = frozenset(
         "SOT_TUI_BIN",
     }
 )
-"""Our own variables that mean the same for every session of this box; every other `SOT_*` names one process."""
+"""The `SOT_*` variables shared by all sessions on this machine. All others are specific to one process."""
 _TERMINAL = {"TERM": "xterm-256color", "COLORTERM": "truecolor"}
-"""What a capsule emulates."""
+"""The terminal type that a capsule emulates."""
 _JOIN_FIRST = 'bin=$1 name=$2; shift 2; "$bin" join --name "$name"; exec "$@"'
-"""For an agent that no hook joins: its row takes its handle before it runs; `exec` leaves no shell between."""
+"""Wrapper for an agent without a join hook: joins under the row's handle, then replaces itself with the agent."""
 
 
 class NotFound(Exception):
-    """An agent, or its program, is not to be had on this box; the sentence says why."""
+    """The agent's definition, program or conversation is not available on this machine."""
 
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """What every row of one daemon is told of it."""
+    """The paths and host name of the engine, which are passed to every row that it starts."""
 
     home: str
     """The comm home."""
     host: str
-    """The declared host."""
+    """The declared host name."""
     socket: str
     """The control socket; empty when there is none."""
     program: str
-    """Folder of our own commands: `sotd` and `sot-tui`."""
+    """The folder that contains `sotd` and `sot-tui`."""
     path: str = ""
-    """The daemon's own search path, the last place to look for an agent."""
+    """The daemon's own PATH, searched last for an agent's program."""
 
 
 def place(home: str, host: str, socket: str) -> Place:
-    """Return what a row is told of the daemon in this process."""
     return Place(home, host, socket, commands_folder())
 
 
 @dataclass(frozen=True, slots=True)
 class Launch:
-    """One start of a row."""
+    """The command line, environment and conversation for one start of an agent."""
 
     words: tuple[str, ...]
-    """The command line, with an absolute program."""
+    """The command line, with an absolute path to the program."""
     environ: dict[str, str]
     conversation: str = ""
-    """Its id; empty where the agent chooses it."""
+    """The conversation id; empty if the agent chooses it."""
     own: tuple[str, ...] = ()
-    """The agent's part of `words`, where something of ours stands before it."""
+    """The agent's own command line, without the wrappers and setup arguments that we add."""
 
     @property
     def shown(self) -> str:
-        """Return the agent's own command line, for a person."""
+        """The agent's own command line, quoted for display."""
         return shlex.join(self.own or self.words).replace(self.environ["PATH"], "$PATH")
 
 
-def plan(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resumes: bool) -> Launch:
-    """Return how a row is started; raises NotFound. It reads the disk and writes nothing.
+def plan(home: Home, row: Row, environ: Mapping[str, str], engine_info: Place, *, resumes: bool) -> Launch:
+    """Work out how to start a row's agent, without writing anything. Raises AgentUnavailable.
 
-    `resumes` asks for the row's own conversation; where nothing was said in it, a new one begins.
+    With `resumes`, the row's previous conversation is continued, or a new one is started if that was empty.
     """
     known = custom_agents.read(home.disk, environ)
     table = known.tables.get(row.agent)
     if table is None or (row.agent in known.faults and table is not catalog.SHELL):
         raise NotFound(known.faults.get(row.agent) or f"there is no {catalog.own_folder(environ)}/{row.agent}.toml")
-    given = environment(row, table, environ, here)
-    asked = foreign_environment.removed(environ, row.root)
-    searched = (asked.get("PATH", ""), environ.get("PATH", os.defpath), here.path)
+    agent_env = environment(row, table, environ, engine_info)
+    project_env = foreign_environment.removed(environ, row.root)
+    searched = (project_env.get("PATH", ""), environ.get("PATH", os.defpath), engine_info.path)
     environ = {**environ, "PATH": ":".join(searched)}
     if not table.program and row.command:
-        return Launch((_found(row.command[0], environ, *table.search), *row.command[1:]), given)
+        return Launch((_found(row.command[0], environ, *table.search), *row.command[1:]), agent_env)
     if not table.program:
-        return Launch((environ["SHELL"] if _is_program(environ.get("SHELL", "")) else "/bin/sh",), given)
+        return Launch((environ["SHELL"] if _is_program(environ.get("SHELL", "")) else "/bin/sh",), agent_env)
     row_folder = paths.row_folder(environ, row.id)
-    old = _conversation(home, row, table, given, row_folder) if resumes or row.past else ""
+    old_conversation = _conversation(home, row, table, agent_env, row_folder) if resumes or row.past else ""
     forks = bool(row.past and row.past.fork)
     extra = arguments.repeatable(table, row.arguments) if resumes or row.past else row.arguments
-    selector = _selector(table, extra, is_old=bool(old), resumes=resumes, forks=forks)
-    conversation = old or (str(uuid.uuid4()) if any("{id}" in word for word in (*table.start, *selector)) else "")
+    selector = _selector(table, extra, is_old=bool(old_conversation), resumes=resumes, forks=forks)
+    conversation = old_conversation or (
+        str(uuid.uuid4()) if any("{id}" in word for word in (*table.start, *selector)) else ""
+    )
 
-    def filled(words: Words) -> Words:
-        return tuple(word.replace("{id}", conversation).replace("{path}", given["PATH"]) for word in words)
+    def filled(argv: Words) -> Words:
+        return tuple(word.replace("{id}", conversation).replace("{path}", agent_env["PATH"]) for word in argv)
 
     extra, positional = arguments.split_at_separator(extra)
     options = (*filled(table.start), *extra)
-    if old:
-        mode = resuming.last_mode(home, table, given, old, "" if row.past else row_folder)
+    if old_conversation:
+        mode = resuming.last_mode(home, table, agent_env, old_conversation, "" if row.past else row_folder)
         options = permission_modes.restored(table, options, mode)
     program = _found(row.program or table.program, environ, *table.search)
-    head = (program, *_private_server(table, program, options, given), *options, *filled(selector))
+    head = (program, *_private_server(table, program, options, agent_env), *options, *filled(selector))
     tail = (*filter(None, [table.first_prompt]), *positional)
-    given |= row_setup.variables(home, table, given)
-    setup = row_setup.arguments(home, table._replace(start=options), given, row.cwd, conversation)
-    own, words = (*head, *tail), (*head, *setup, *tail)
-    if table.server and not arguments.has_any(table, own[1:], " ".join((*table.serverless, table.client[0]))):
-        if _needs_no_server(table, own[1:]):
-            words = (program, *table.serverless, *words[1:])
+    agent_env |= row_setup.variables(home, table, agent_env)
+    setup = row_setup.arguments(home, table._replace(start=options), agent_env, row.cwd, conversation)
+    agent_argv, argv = (*head, *tail), (*head, *setup, *tail)
+    if table.server and not arguments.has_any(table, agent_argv[1:], " ".join((*table.serverless, table.client[0]))):
+        if _needs_no_server(table, agent_argv[1:]):
+            argv = (program, *table.serverless, *argv[1:])
         else:
-            words = (*own_server.launcher(table.key, paths.door_socket(row_folder)), *words)
+            argv = (*own_server.launcher(table.key, paths.door_socket(row_folder)), *argv)
     if table.joins_as:
-        name = row.agent_name or default_handle(row, table.joins_as, here)
-        words = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{here.program}/sot-tui", name, *words)
-    return Launch(words, given, "" if forks else conversation, own)
+        name = row.agent_name or default_handle(row, table.joins_as, engine_info)
+        argv = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{engine_info.program}/sot-tui", name, *argv)
+    return Launch(argv, agent_env, "" if forks else conversation, agent_argv)
 
 
 def _selector(table: Table, extra: Words, *, is_old: bool, resumes: bool, forks: bool) -> Words:
-    """Return the arguments that pick the conversation; none if the user's own arguments do."""
+    """Return the arguments that select the conversation; none if the user's own arguments do."""
     needs_no_id = resumes and table.resume and not any("{id}" in word for word in (*table.start, *table.resume))
     if is_old or needs_no_id:
         return table.fork if forks else table.resume
     return () if arguments.has_any(table, extra, f"{table.options.selectors} {table.options.batch}") else table.new
 
 
-def _needs_no_server(table: Table, words: Words) -> bool:
-    """Tell whether the agent would refuse these arguments as a client. It then also cannot resume in another mode."""
+def _needs_no_server(table: Table, argv: Words) -> bool:
+    """Return whether the agent must run without its server, because it rejects these arguments in client mode.
+
+    In client mode it also cannot resume a conversation in a different permission mode.
+    """
     options = table.options
-    changes_mode = arguments.has_any(table, words, options.selectors) and arguments.has_any(table, words, options.modes)
-    return changes_mode or arguments.has_any(table, words, options.local)
+    changes_mode = arguments.has_any(table, argv, options.selectors) and arguments.has_any(table, argv, options.modes)
+    return changes_mode or arguments.has_any(table, argv, options.local)
 
 
 def _private_server(table: Table, program: str, options: Words, environ: Mapping[str, str]) -> Words:
@@ -208,14 +212,16 @@ def _private_server(table: Table, program: str, options: Words, environ: Mapping
     return (option,) if program_help.lists_option(program, option, environ) else ()
 
 
-def default_handle(row: Row, joins_as: str, here: Place) -> str:
-    """Return what a row that was made without a handle joins as, where no hook joins it (NAM-09)."""
-    return f"{names.reduced(os.path.basename(row.root), names.BASE_LIMIT)}-{joins_as}-{names.host_piece(here.host)}"
+def default_handle(row: Row, joins_as: str, engine_info: Place) -> str:
+    """Return the handle for a row that was created without one and whose agent has no join hook (NAM-09)."""
+    return (
+        f"{names.reduced(os.path.basename(row.root), names.BASE_LIMIT)}-{joins_as}-{names.host_piece(engine_info.host)}"
+    )
 
 
-def prepare(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, resumes: bool) -> Launch:
-    """Return how a row is started, having written what it needs; raises NotFound and OSError."""
-    launch = plan(home, row, environ, here, resumes=resumes)
+def prepare(home: Home, row: Row, environ: Mapping[str, str], engine_info: Place, *, resumes: bool) -> Launch:
+    """Plan a launch and write the files that it needs. Raises AgentUnavailable and OSError."""
+    launch = plan(home, row, environ, engine_info, resumes=resumes)
     scripts.provide(home, _scripts_folder(environ))
     row_setup.prepare(home, catalog.table_of(row.agent), launch.environ)
     if row.account:
@@ -230,24 +236,24 @@ def prepare(home: Home, row: Row, environ: Mapping[str, str], here: Place, *, re
 
 
 def offered(known: custom_agents.Known, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
-    """Return key and name of the agents that are installed here, or that the person has described."""
-    found = {key: key for key in known.faults if names.is_file_safe(key)}
+    """Return the key and name of each agent that is installed or defined by the user."""
+    agents = {key: key for key in known.faults if names.is_file_safe(key)}
     for key, table in known.tables.items():
         with suppress(NotFound):
             if key not in catalog.SHIPPED or _found(table.program, environ, *table.search):
-                found[key] = table.name
-    return tuple(found.items())
+                agents[key] = table.name
+    return tuple(agents.items())
 
 
-def _conversation(home: Home, row: Row, table: Table, given: dict[str, str], row_folder: str) -> str:
-    """Return the conversation that a row takes up, empty for none, and point `given` at the folder that has it."""
+def _conversation(home: Home, row: Row, table: Table, agent_env: dict[str, str], row_folder: str) -> str:
+    """Return the id of the conversation to resume, or "", and point `agent_env` at the folder that stores it."""
     if row.past:
         if not any("{id}" in word for word in (table.fork if row.past.fork else table.resume)):
             raise NotFound(f"your {table.key}.toml has no {{id}} in {'fork' if row.past.fork else 'resume'}")
-        conversations.point_at(table, given, row.past.folder)
+        conversations.point_at(table, agent_env, row.past.folder)
         return row.past.id
     try:
-        return resuming.own_conversation(home, row, table, given, row_folder)
+        return resuming.own_conversation(home, row, table, agent_env, row_folder)
     except OSError as error:
         raise NotFound(f"which conversation it had could not be read in {row_folder}: {error.strerror}") from error
 
@@ -256,46 +262,45 @@ def _scripts_folder(environ: Mapping[str, str]) -> str:
     return f"{paths.own_state(environ)}/bin"
 
 
-def environment(row: Row, table: Table, environ: Mapping[str, str], here: Place) -> dict[str, str]:
-    """Return the whole environment of a row's agent."""
-    own = foreign_environment.removed(environ, row.root)
-    kept = {name: value for name, value in own.items() if _is_inherited(name)}
-    # Claude Code may be started by hand in any row.
-    kept |= {name: expanded(value, environ) for name, value in (*catalog.DEFAULT.environment, *table.environment)}
-    told = {
+def environment(row: Row, table: Table, environ: Mapping[str, str], engine_info: Place) -> dict[str, str]:
+    project_env = foreign_environment.removed(environ, row.root)
+    inherited = {name: value for name, value in project_env.items() if _is_inherited(name)}
+    # The user may start Claude Code manually in any row.
+    inherited |= {name: expanded(value, environ) for name, value in (*catalog.DEFAULT.environment, *table.environment)}
+    row_variables = {
         "SOT_SESSION": "1",
         "SOT_WORKSPACE": row.slug,
         "SOT_WORKSPACE_ID": row.id,
         "SOT_WORKSPACE_ROOT": row.root,
-        "SOT_COMM_HOME": here.home,
-        "SOT_COMM_SELF_FILE": self_file(here, row.id),
-        "SOTD_BIN": f"{here.program}/sotd",
-        **({"SOT_SOCKET": here.socket} if here.socket else {}),
+        "SOT_COMM_HOME": engine_info.home,
+        "SOT_COMM_SELF_FILE": self_file(engine_info, row.id),
+        "SOTD_BIN": f"{engine_info.program}/sotd",
+        **({"SOT_SOCKET": engine_info.socket} if engine_info.socket else {}),
         **({"SOT_COMM_NAME": row.agent_name} if row.agent_name else {}),
         **_TERMINAL,
     }
     if row.account and table.accounts:
-        told[table.folder_variable] = account_folder(environ, row.account)
+        row_variables[table.folder_variable] = account_folder(environ, row.account)
     local = f"{paths.home_folder(environ)}/.local/bin"
-    searched = kept.get("PATH", os.defpath)
-    # Our own commands come last: a row that has no other `sot-tui` or `comm-poll.sh` finds these.
-    ours = [folder for folder in (_scripts_folder(environ), here.program) if folder not in searched.split(":")]
+    searched = inherited.get("PATH", os.defpath)
+    # Our own folders go last, as a fallback for rows with no other `sot-tui` or `comm-poll.sh`.
+    ours = [folder for folder in (_scripts_folder(environ), engine_info.program) if folder not in searched.split(":")]
     first = [local] if local not in searched.split(":") else []
-    return kept | told | {"PATH": ":".join([*first, searched, *ours]), "PWD": row.cwd}
+    return inherited | row_variables | {"PATH": ":".join([*first, searched, *ours]), "PWD": row.cwd}
 
 
-def self_file(here: Place, row_id: str) -> str:
-    """Return the path of a row's own identity slot."""
-    return f"{here.home}/self/{here.host}__{row_id}.txt"
+def self_file(engine_info: Place, row_id: str) -> str:
+    """Return the path of the self file, which stores the handle that a row has joined as."""
+    return f"{engine_info.home}/self/{engine_info.host}__{row_id}.txt"
 
 
 def account_folder(environ: Mapping[str, str], account: str) -> str:
-    """Return the folder that holds the login of one account of Claude Code."""
+    """Return the config folder of a Claude Code account."""
     return f"{expanded(catalog.DEFAULT.accounts, environ)}/{account}"
 
 
 def accounts(environ: Mapping[str, str]) -> list[tuple[str, str]]:
-    """Return the accounts of Claude Code on this box and the folder of each, the default one first."""
+    """Return the name and folder of each Claude Code account on this machine, the default account first."""
     return [(DEFAULT_ACCOUNT, catalog.DEFAULT.folder_in(environ)), *catalog.accounts(catalog.DEFAULT, environ).items()]
 
 
@@ -305,14 +310,14 @@ def _is_inherited(name: str) -> bool:
     return name not in _NEVER_INHERITED and not name.startswith(_NEVER_INHERITED_PREFIXES)
 
 
-def _found(program: str, environ: Mapping[str, str], *more: str) -> str:
+def _found(program: str, environ: Mapping[str, str], *extra_folders: str) -> str:
     if "/" in program:
         path = typed_values.path(program, environ)
         if not _is_program(path):
             raise NotFound(f"{program} is no program")
         return path
     folders = [folder for folder in environ.get("PATH", os.defpath).split(":") if folder.startswith("/")]
-    folders += [typed_values.path(folder, environ) for folder in more]
+    folders += [typed_values.path(folder, environ) for folder in extra_folders]
     for folder in folders:
         if _is_program(f"{folder}/{program}"):
             return f"{folder}/{program}"
@@ -320,7 +325,7 @@ def _found(program: str, environ: Mapping[str, str], *more: str) -> str:
 
 
 def _is_program(path: str) -> bool:
-    """Tell whether a path is an absolute one of a regular file that this account may run."""
+    """Return whether a path is absolute and refers to a regular file that this user may execute."""
     try:
         return path.startswith("/") and stat.S_ISREG(os.stat(path).st_mode) and os.access(path, os.X_OK)
     except (OSError, ValueError):

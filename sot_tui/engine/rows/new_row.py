@@ -1,8 +1,8 @@
-"""A row that a person asks for: named after its project, given a handle that nobody has, and announced.
+"""Plans a row that the user requests: names it after its project and picks a free handle.
 
-The rules are those of `session.spawning`, as for a session's spawn (NAM-02, NAM-17): a task-like label is refused, and
-so is a handle with a registry row. A shell, or a command of the person's, is no session before something in it joins,
-so it is given no handle and announced to nobody. It reads the disk and the registry, so it runs in a thread.
+The rules are those of `session.spawning` (NAM-02, NAM-17): a label that looks like a task is refused, and so is a
+handle that is already in the registry. A shell or a plain command is not a session until something in it joins, so it
+gets no handle and is not announced. These functions read the disk and the registry, so call them in a thread.
 """
 
 from __future__ import annotations
@@ -32,129 +32,138 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 RECENT = 12
-"""Recent projects that are brought."""
 LIST_SECS = 2.0
-"""Seconds that a folder has to be listed in; a file server that hangs must not keep a person from typing on."""
+"""Timeout for listing a folder, so that a hanging file server does not block the user's typing."""
 TASK_CHARS = 200
-"""Characters of a first task that become the row's own word for it; the whole text is a prompt."""
+"""Maximum length of the task summary stored with the row. The full text is sent as a prompt."""
 
 
-def as_agent(home: Home, environ: Mapping[str, str], asked: CreateRow) -> tuple[CreateRow, str]:
-    """Turn a command that starts an agent, such as `claude --model opus`, into that agent. Also return its program."""
-    is_command = asked.agent == catalog.SHELL.key and asked.command
-    table = is_command and arguments.agent_of_command(asked.command, custom_agents.read(home.disk, environ).tables)
+def as_agent(home: Home, environ: Mapping[str, str], request: CreateRow) -> tuple[CreateRow, str]:
+    """Convert a command that starts an agent, such as `claude --model opus`, into a request for that agent.
+
+    Also returns the program as typed, or "" if the command is not an agent.
+    """
+    is_command = request.agent == catalog.SHELL.key and request.command
+    table = is_command and arguments.agent_of_command(request.command, custom_agents.read(home.disk, environ).tables)
     if not table:
-        return asked, ""
-    return replace(asked, agent=table.key, command=(), arguments=asked.command[1:]), asked.command[0]
+        return request, ""
+    return replace(request, agent=table.key, command=(), arguments=request.command[1:]), request.command[0]
 
 
 def plan(
-    home: Home, environ: Mapping[str, str], asked: CreateRow, present: Iterable[Row] = ()
+    home: Home, environ: Mapping[str, str], request: CreateRow, present: Iterable[Row] = ()
 ) -> spawning.Plan | Refused:
-    """Return the row to make for what a person asks for, or the first thing against it."""
-    folder = expanded(asked.root.strip(), environ)
+    """Choose the project, label and handle for a new row, or return the first reason to refuse it."""
+    folder = expanded(request.root.strip(), environ)
     if refused := start_checks.no_folder(folder):
         return refused
     project = identity.project_of(home, {}, folder)
-    if fault := spawning.label_fault(asked.label, project.repo):
-        return Refused("task_named_label", f"{fault}; say the task as the first task")
-    label = asked.label or project.repo
+    if error := spawning.label_fault(request.label, project.repo):
+        return Refused("task_named_label", f"{error}; say the task as the first task")
+    label = request.label or project.repo
     host = names.declared_host(environ, home.procs)
-    if asked.agent == "none" and not asked.agent_name:
+    if request.agent == "none" and not request.agent_name:
         return spawning.Plan(project, host, label, "", spawning.subfolder(project, folder))
-    book = registry.read(home)
-    if isinstance(book, registry.Unread):
+    entries = registry.read(home)
+    if isinstance(entries, registry.Unread):
         return Refused("registry_unread", "FAILED: the registry could not be read; nothing was spawned")
     if ended := start_checks.ended_row(present, project.root):
-        registry.forget_row(book, ended.id, ended.agent_name, host)  # in this copy: the row is about to be removed
-    over = spawning.ended_handles(home, environ, book, project)
-    handle = asked.agent_name or Holders(home, environ, project).free(book, names.raw_host(environ, home.procs), over)
-    if fault := spawning.handle_fault(book, handle):
-        return Refused("handle_in_use", f"{fault}. If it is an orphan: select it and press x")
+        registry.forget_row(entries, ended.id, ended.agent_name, host)  # in memory only: the row will be removed
+    ended_handles = spawning.ended_handles(home, environ, entries, project)
+    handle = request.agent_name or Holders(home, environ, project).free(
+        entries, names.raw_host(environ, home.procs), ended_handles
+    )
+    if error := spawning.handle_fault(entries, handle):
+        return Refused("handle_in_use", f"{error}. If it is an orphan: select it and press x")
     return spawning.Plan(project, host, label, handle, spawning.subfolder(project, folder))
 
 
-def worktree(home: Home, environ: Mapping[str, str], asked: CreateRow) -> new_worktree.Added | Refused:
-    """Make the worktree that is asked for; its path leads to the same subfolder, if it has that."""
-    folder = expanded(asked.root.strip(), environ)
+def worktree(home: Home, environ: Mapping[str, str], request: CreateRow) -> new_worktree.Added | Refused:
+    """Create the requested git worktree. The returned path includes the requested subfolder, if it exists there."""
+    folder = expanded(request.root.strip(), environ)
     if refused := start_checks.no_folder(folder):
         return refused
-    below = os.path.realpath(folder).removeprefix(identity.project_of(home, {}, folder).folder)
+    subfolder = os.path.realpath(folder).removeprefix(identity.project_of(home, {}, folder).folder)
     try:
-        added = new_worktree.add(folder, asked.worktree)
+        added = new_worktree.add(folder, request.worktree)
     except SotError as error:
         return Refused("no_worktree", error.sentence)
-    return added._replace(path=added.path + below) if os.path.isdir(added.path + below) else added
+    return added._replace(path=added.path + subfolder) if os.path.isdir(added.path + subfolder) else added
 
 
-def wanted(planned: spawning.Plan, asked: CreateRow) -> Wanted:
-    """Return what the rows are asked to make."""
+def wanted(planned: spawning.Plan, request: CreateRow) -> Wanted:
     return Wanted(
         label=planned.label,
         root=planned.project.root,
-        agent=asked.agent,
+        agent=request.agent,
         agent_name=planned.handle,
-        task=asked.task.strip().split("\n", 1)[0][:TASK_CHARS],
-        account="" if asked.account == launch.DEFAULT_ACCOUNT else asked.account,
-        command=asked.command,
+        task=request.task.strip().split("\n", 1)[0][:TASK_CHARS],
+        account="" if request.account == launch.DEFAULT_ACCOUNT else request.account,
+        command=request.command,
         folder=planned.folder,
-        asker=asked.asker,
-        size=asked.size,
-        past=asked.past,
-        arguments=asked.arguments,
+        asker=request.asker,
+        size=request.size,
+        past=request.past,
+        arguments=request.arguments,
         replaces_ended=True,
     )
 
 
 def folders(environ: Mapping[str, str], fleet: Fleet, prefix: str) -> Folders:
-    """Return the folders whose path begins with what was typed, recent projects without a row, and the accounts."""
+    """Return the folder completions for a typed path, plus recent projects without a row, accounts and agents."""
     typed = expanded(prefix.strip(), environ)
-    known = Folders((), tuple(_recent(fleet)), tuple(name for name, _ in launch.accounts(environ)))
-    known = replace(known, agents=launch.offered(custom_agents.read(Disk(), environ), environ))
+    result = Folders((), tuple(_recent(fleet)), tuple(name for name, _ in launch.accounts(environ)))
+    result = replace(result, agents=launch.offered(custom_agents.read(Disk(), environ), environ))
     if not typed.startswith("/"):
-        return replace(known, fault="a folder is named by its whole path: it begins with / or ~" if typed else "")
-    parent, _, begun = typed.rpartition("/")
+        return replace(result, fault="a folder is named by its whole path: it begins with / or ~" if typed else "")
+    parent, _, name_prefix = typed.rpartition("/")
     try:
-        found = sorted(_below(parent or "/", begun), key=str.lower)
+        matches = sorted(_below(parent or "/", name_prefix), key=str.lower)
     except OSError as error:
-        return replace(known, fault=f"{parent or '/'}: {error.strerror}")
-    return replace(known, names=tuple(f"{parent}/{name}" for name in found[:FOLDERS_LIMIT]))
+        return replace(result, fault=f"{parent or '/'}: {error.strerror}")
+    return replace(result, names=tuple(f"{parent}/{name}" for name in matches[:FOLDERS_LIMIT]))
 
 
-def with_project(home: Home, environ: Mapping[str, str], found: Folders, prefix: str) -> Folders:
-    """Add the project that a typed folder belongs to. This runs at each key, so it starts no git."""
+def with_project(home: Home, environ: Mapping[str, str], result: Folders, prefix: str) -> Folders:
+    """Add the project of the typed folder to the completions. This runs on each key press, so it never runs git."""
     folder = expanded(prefix.strip(), environ)
     if start_checks.no_folder(folder):
-        return found
+        return result
     project = identity.project_of(home, {}, folder)
-    found = replace(found, project=project.root, in_git=os.path.lexists(f"{project.folder}/.git"))
+    result = replace(result, project=project.root, in_git=os.path.lexists(f"{project.folder}/.git"))
     try:
         defaults = start_defaults.read(home, environ, project.root)
     except SotError as error:
-        return replace(found, fault=error.sentence)
-    return replace(found, last_agent=defaults.agent, arguments=tuple(defaults.arguments.items()))
+        return replace(result, fault=error.sentence)
+    return replace(result, last_agent=defaults.agent, arguments=tuple(defaults.arguments.items()))
 
 
-def _below(parent: str, begun: str) -> Iterable[str]:
-    """Yield the folders of a folder that begin with a word; hidden ones only when the word says so."""
+def _below(parent: str, prefix: str) -> Iterable[str]:
+    """Yield the subfolders that start with `prefix`. Hidden ones are included only if it starts with a dot."""
     deadline = time.monotonic() + LIST_SECS
     with os.scandir(parent) as entries:
         for entry in entries:
             if time.monotonic() > deadline:
                 raise TimeoutError(0, "too many files to list; type the whole name")
             name = entry.name
-            fits = name.lower().startswith(begun.lower()) and (begun.startswith(".") or not name.startswith("."))
-            if fits and name.isprintable() and entry.is_dir():
+            matches = name.lower().startswith(prefix.lower()) and (prefix.startswith(".") or not name.startswith("."))
+            if matches and name.isprintable() and entry.is_dir():
                 yield name
 
 
 def _recent(fleet: Fleet) -> Iterable[str]:
     taken = {os.path.realpath(row.root) for row in fleet.rows.values() if not row.beside and not rules.end_of(row)}
-    here = (one for one in fleet.agents.values() if one.host.lower() == fleet.host.lower() and one.root.startswith("/"))
-    roots = dict.fromkeys(
-        one.root
-        for one in sorted(here, key=lambda one: one.last_seen, reverse=True)
-        if one.handle != fleet.operator and one.root.isprintable()
+    local_agents = (
+        agent
+        for agent in fleet.agents.values()
+        if agent.host.lower() == fleet.host.lower() and agent.root.startswith("/")
     )
-    there = [root for root in list(roots)[: RECENT * 3] if os.path.realpath(root) not in taken and os.path.isdir(root)]
-    return there[:RECENT]
+    roots = dict.fromkeys(
+        agent.root
+        for agent in sorted(local_agents, key=lambda agent: agent.last_seen, reverse=True)
+        if agent.handle != fleet.operator and agent.root.isprintable()
+    )
+    existing = [
+        root for root in list(roots)[: RECENT * 3] if os.path.realpath(root) not in taken and os.path.isdir(root)
+    ]
+    return existing[:RECENT]

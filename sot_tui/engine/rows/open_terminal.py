@@ -1,7 +1,8 @@
-"""A look at one row's terminal: its capsule's own lane while it runs, and what its last run left when it does not.
+"""Opens a row's terminal for viewing: live through its capsule, or as the saved screen of its last run.
 
-Both clients come here: they are of the same account and box as the capsule, so neither asks the engine for a screen.
-No lane is never taken for an end: what is said of a row without one is what its folder says.
+Both engine clients use this directly. They run as the same user on the same machine as the capsule, so screens never
+pass through the engine. A failed connection is never taken to mean that the run has ended; only the row's folder
+decides that.
 """
 
 from __future__ import annotations
@@ -23,24 +24,23 @@ if TYPE_CHECKING:
 
 
 async def viewer_of(disk: Disk, environ: Mapping[str, str], row_id: str, blocking: InThread) -> Lane | NotLive:
-    """Open the terminal of a row; where no capsule answers, return what is known of its last run."""
+    """Connect to a row's capsule. If none responds, return the status and saved screen of the row's last run."""
     if not names.is_file_safe(row_id):
         return NotLive(f"unknown workspace: {row_id}")
     folder = paths.row_folder(environ, row_id)
     try:
         return await Lane.open(paths.lane_socket(folder))
-    except LaneForeign as foreign:
-        return NotLive(f"{foreign.sentence}; this dashboard speaks another one")
-    except LaneGone as gone:
-        why = gone.sentence
-    return await blocking(lambda: _left_behind(disk, folder, why))
+    except LaneForeign as error:
+        return NotLive(f"{error.sentence}; this dashboard speaks another one")
+    except LaneGone as unreachable:
+        reason = unreachable.sentence
+    return await blocking(lambda: _left_behind(disk, folder, reason))
 
 
-def _left_behind(disk: Disk, folder: str, why: str) -> NotLive:
-    """Return what the last run of a row has left in its folder."""
+def _left_behind(disk: Disk, folder: str, reason: str) -> NotLive:
     try:
         if capsule_start.is_held(disk, folder):
-            return NotLive(why)
+            return NotLive(reason)
         run = run_folder.pointer(disk, folder)
         if not run:
             return NotLive("it has never run")
@@ -50,6 +50,6 @@ def _left_behind(disk: Disk, folder: str, why: str) -> NotLive:
         screen = last_screen.read(disk, run_folder.folder(folder, run))
     except SotError as unreadable:
         return NotLive(unreadable.sentence)
-    except OSError as error:  # its lock could not be looked at
+    except OSError as error:  # the row's lock could not be checked
         return NotLive(f"{folder} could not be looked at: {error.strerror}")
     return NotLive(record.words + ("" if screen else "; no screen was kept"), screen, record.ended)

@@ -1,9 +1,9 @@
-"""An agent that outlived its capsule: found by the record of its run, and ended before another takes its place.
+"""Finds and stops an agent that has outlived its capsule, before another agent takes its place.
 
-A capsule that is killed takes the terminal with it, and the kernel hangs up on the agent; one that ignores that goes on
-in the same project and the same conversation that the row is about to resume. It is known by its process id, its start
-and the boot, as a proof has them: what cannot be known for that very process is left alone. An end asks for more: a row
-is over only once its agent is known to be gone, and that is on disk. The row's lock is held.
+When a capsule is killed, its terminal closes and the kernel sends the agent SIGHUP. An agent that ignores it keeps
+running in the project and conversation that the row is about to resume. The agent is identified by the pid, start time
+and boot id in its run record, and a process that cannot be identified for certain is left alone. Ending a row is
+stricter: the agent must be known to be gone, and that must be recorded on disk. Callers hold the row's lock.
 """
 
 from __future__ import annotations
@@ -24,81 +24,81 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.run_folder import Record
 
 PATIENCE_SECS = 2.0
-"""How long it has after SIGTERM, and again after SIGKILL."""
+"""How long to wait after SIGTERM, and again after SIGKILL."""
 _LOOK_SECS = 0.02
 
 
 def end_orphan(disk: Disk, clock: Clock, procs: Procs, row: str) -> str:
-    """End the agent of the row's last run, if it lives without a capsule; return why it does not end."""
+    """Stop the last run's agent if it has outlived its capsule. Return an error message if it survives, else ""."""
     try:
-        said = run_folder.record(disk, row, run_folder.pointer(disk, row))
+        record = run_folder.record(disk, row, run_folder.pointer(disk, row))
     except Unreadable:
-        return ""  # it is not known whether there is one, or which
-    if said is None or said.ended is not None or said.agent <= 1 or UNREAD in {said.agent_start, said.boot}:
+        return ""  # unknown whether there is an orphan, or which process it is
+    if record is None or record.ended is not None or record.agent <= 1 or UNREAD in {record.agent_start, record.boot}:
         return ""
-    for number in (signal.SIGTERM, signal.SIGKILL):
-        if not _lives(disk, procs, said):
+    for signum in (signal.SIGTERM, signal.SIGKILL):
+        if not _lives(disk, procs, record):
             return ""
         with suppress(ProcessLookupError, PermissionError):
-            os.killpg(said.agent, number)
-            os.killpg(said.agent, signal.SIGCONT)
+            os.killpg(record.agent, signum)
+            os.killpg(record.agent, signal.SIGCONT)
         deadline = clock.monotonic() + PATIENCE_SECS
-        while _lives(disk, procs, said) and clock.monotonic() < deadline:
+        while _lives(disk, procs, record) and clock.monotonic() < deadline:
             clock.sleep(_LOOK_SECS)
-    return f"the agent of its last run (pid {said.agent}) does not end" if _lives(disk, procs, said) else ""
+    return f"the agent of its last run (pid {record.agent}) does not end" if _lives(disk, procs, record) else ""
 
 
 def end_for_good(disk: Disk, clock: Clock, procs: Procs, row: str, reason: str) -> str:
-    """End what a killed capsule left of the row's last run, and write its end down; return why that is not proved.
+    """Stop the agent that a killed capsule left behind, and record the run's end. Return an error message or "".
 
-    What a start leaves alone because it cannot be known keeps an end from being claimed: not proved dead is alive.
+    Unlike `stop_orphan`, this fails if the agent cannot be identified: it counts as alive until proven dead.
     """
     try:
         run = run_folder.pointer(disk, row)
-        said = run_folder.record(disk, row, run) if run else None
-    except Unreadable as fault:
-        return fault.sentence
-    if said is None:
+        record = run_folder.record(disk, row, run) if run else None
+    except Unreadable as error:
+        return error.sentence
+    if record is None:
         return "its run belongs to another implementation" if run else ""
-    if said.ended is not None:
+    if record.ended is not None:
         return ""
-    if still_there := end_orphan(disk, clock, procs, row):
-        return still_there
-    if not _is_gone(disk, procs, said):
-        return f"whether the agent of its last run (pid {said.agent}) lives cannot be told"
-    return _written(disk, row, said._replace(ended=clock.now(), reason=reason))
+    if orphan_error := end_orphan(disk, clock, procs, row):
+        return orphan_error
+    if not _is_gone(disk, procs, record):
+        return f"whether the agent of its last run (pid {record.agent}) lives cannot be told"
+    return _written(disk, row, record._replace(ended=clock.now(), reason=reason))
 
 
-def _is_gone(disk: Disk, procs: Procs, said: Record) -> bool:
-    """Tell whether the agent is known to run no more, or never ran."""
-    start = procs.start_of(said.agent) if said.agent > 1 else None
+def _is_gone(disk: Disk, procs: Procs, record: Record) -> bool:
+    """Return whether the agent has certainly exited or never started."""
+    start = procs.start_of(record.agent) if record.agent > 1 else None
     if start is None:
         return True
-    boots, starts = (procs.boot_id(), said.boot), (start, said.agent_start)
+    boots, starts = (procs.boot_id(), record.boot), (start, record.agent_start)
     if any(UNREAD not in pair and pair[0] != pair[1] for pair in (boots, starts)):
         return True
-    return UNREAD not in {*boots, *starts} and not _lives(disk, procs, said)
+    return UNREAD not in {*boots, *starts} and not _lives(disk, procs, record)
 
 
-def _written(disk: Disk, row: str, said: Record) -> str:
-    kept = run_folder.Voyage(disk, row, said.run)
+def _written(disk: Disk, row: str, record: Record) -> str:
+    run_writer = run_folder.Voyage(disk, row, record.run)
     try:
-        if kept.open() is not None:
+        if run_writer.open() is not None:
             return "another process writes its run"
-        kept.write(said)
+        run_writer.write(record)
     except OSError as error:
         return f"its end is not on disk yet: {error.strerror}"
     finally:
-        kept.close()
+        run_writer.close()
     return ""
 
 
-def _lives(disk: Disk, procs: Procs, said: Record) -> bool:
-    if procs.boot_id() != said.boot or procs.start_of(said.agent) != said.agent_start:
+def _lives(disk: Disk, procs: Procs, record: Record) -> bool:
+    if procs.boot_id() != record.boot or procs.start_of(record.agent) != record.agent_start:
         return False
     try:
-        status = disk.read(f"/proc/{said.agent}/stat")
+        status = disk.read(f"/proc/{record.agent}/stat")
     except OSError:
         return True
-    # One that has ended may be there until somebody asks how; its parent was the capsule, so nobody may.
+    # An exited agent may stay a zombie, because its parent was the capsule.
     return status[status.rfind(b")") + 1 :].split()[:1] not in ([b"Z"], [b"X"])

@@ -1,6 +1,6 @@
-"""A row as a value: one project folder running one agent, and where its run stands (docs/wire.md).
+"""Value types for a row, which is one agent running in one project folder (docs/wire.md).
 
-The row's file keeps what was declared; the phase is what was last observed. Nothing here touches a disk.
+A row's configuration is stored in its file, while its phase is the last observed state. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -17,22 +17,22 @@ if TYPE_CHECKING:
 
 
 class Phase(Enum):
-    """Where the run of a row stands; the value is the wire's word."""
+    """The lifecycle state of a row's run. The values are those used on the wire."""
 
     STOPPED = "stopped"
-    """It has never run, or its run was not looked at yet."""
+    """Never started, or not polled yet."""
     STARTING = "starting"
     READY = "ready"
-    """Its agent runs; only now may it be woken."""
+    """The agent is running. Only in this phase may it be woken."""
     ENDING = "ending"
     ENDED = "ended_no_respawn"
-    """Its agent has ended, by itself or because it was asked to; it is not started again by itself."""
+    """The agent has exited or was stopped, and is not restarted automatically."""
     TERMINAL = "terminal"
-    """Its capsule crashed too often, or could not be started."""
+    """The capsule crashed too often or could not be started."""
     UNREACHABLE = "unreachable"
-    """Its capsule does not answer."""
+    """The capsule does not respond."""
     FOREIGN = "foreign"
-    """Its run belongs to another implementation; it is left alone."""
+    """The run was started by another implementation, and is left alone."""
 
 
 RUNS = frozenset({Phase.STARTING, Phase.READY})
@@ -40,69 +40,68 @@ RUNS = frozenset({Phase.STARTING, Phase.READY})
 LATCHED = frozenset({Phase.TERMINAL, Phase.ENDED})
 """The phases in which a row holds no handle (docs/wire.md)."""
 BOOT_AT_ONCE = 4
-"""Rows that are adopted or resumed at the same time when the daemon starts (docs/wire.md)."""
+"""The number of rows adopted or resumed concurrently at daemon startup (docs/wire.md)."""
 
 
 @frozen
 class Row:
-    """One row."""
+    """One agent or shell in one project folder: its saved configuration and the last known state of its run."""
 
     id: str
     slug: str
     label: str
     root: str
-    """The project folder, absolute."""
+    """The absolute path of the project folder."""
     created: int
-    """When it was made, in seconds since the epoch."""
+    """Seconds since the epoch."""
     agent: str = "none"
-    """The key of its agent's table."""
+    """The key of the agent's definition in the catalog."""
     agent_name: str = ""
-    """The handle it was made with; empty when it was given none."""
+    """The handle assigned at creation; empty if none."""
     agent_handle: str = ""
-    """The handle its session declared; empty when it never did."""
+    """The handle that the row's session has declared; empty if none."""
     task: str = ""
     account: str = ""
     command: tuple[str, ...] = ()
-    """What a row without an agent runs in place of a shell."""
+    """For a row without an agent, the command to run instead of a shell."""
     arguments: tuple[str, ...] = ()
-    """Extra arguments for its agent, as they were given for the first start."""
+    """Extra arguments for the agent, as given for the first start."""
     program: str = ""
-    """The agent's program as the user typed it in a command; empty for the one in its table."""
+    """The agent's program as the user typed it; empty to use the catalog's."""
     phase: Phase = Phase.STOPPED
     activation_error: str = ""
     """Why the last start failed."""
     run: str = ""
-    """The id of the run the pointer names; empty when it has never run."""
+    """The id of the current run; empty if the row has never run."""
     ended: str = ""
-    """How the last run ended, in words; empty while it runs."""
+    """A description of how the last run ended; empty while it runs."""
     ended_at: float = 0.0
     crashed: bool = False
-    """The last run ended badly, and nobody had asked it to end."""
+    """Whether the last run failed without having been asked to stop."""
     folder: str = ""
-    """Where its agent works, if that is below the root: a package of a monorepo."""
+    """The agent's working directory if that is below the root, such as a package in a monorepo."""
     beside: str = ""
     """For a side shell, the id of its agent's row, or the folder of a session that has no row."""
     past: Past | None = None
-    """The conversation that its next start takes up; it is not saved."""
+    """The conversation to resume at the next start. Not saved."""
 
     @property
     def cwd(self) -> str:
-        """Return the folder that its agent starts in."""
         return self.folder or self.root
 
     def is_spent_shell(self, ids: Container[str]) -> bool:
-        """Tell whether this is a side shell that no longer runs, or whose agent's row is not among `ids`."""
+        """Return whether this is a side shell that has stopped, or whose agent's row is not in `ids`."""
         is_orphan = not self.beside.startswith("/") and self.beside not in ids
         return bool(self.beside) and (is_orphan or self.phase in LATCHED or self.phase is Phase.STOPPED)
 
     @property
     def session_name(self) -> str:
-        """Return the name that older clients show (docs/wire.md)."""
+        """The name that older clients show (docs/wire.md)."""
         return f"sot-be-{self.slug}"
 
 
 def run_id(now: float, random: bytes) -> str:
-    """Return a new run's id, a UUID of version 7: its order is that of time (RFC 9562). `random` is ten bytes."""
+    """Return a new run id: a version 7 UUID, which sorts by time (RFC 9562). `random` must be ten bytes."""
     number = int.from_bytes(int(now * 1000).to_bytes(6, "big") + random[:10], "big")
     number = (number & ~(0xF << 76)) | (0x7 << 76)
     number = (number & ~(0x3 << 62)) | (0x2 << 62)
@@ -112,22 +111,22 @@ def run_id(now: float, random: bytes) -> str:
 
 @frozen
 class Refused:
-    """A request about a row was refused before anything changed."""
+    """The result of a row request that was refused before anything changed."""
 
     code: str
     sentence: str
     extra: tuple[tuple[str, object], ...] = ()
-    """Further keys of the answer."""
+    """Additional fields for the error response."""
 
 
 @frozen
 class Wanted:
-    """A row that somebody asks for (docs/wire.md)."""
+    """The parameters for creating a row (docs/wire.md)."""
 
     label: str
     root: str
     agent: str = ""
-    """Empty: by `autostart_claude`."""
+    """If empty, `autostart_claude` chooses between Claude Code and a shell."""
     autostart_claude: bool = False
     agent_name: str = ""
     task: str = ""
@@ -136,11 +135,11 @@ class Wanted:
     command: tuple[str, ...] = ()
     folder: str = ""
     asker: int = 0
-    """The process whose environment it gets; 0 for the engine's own."""
+    """The pid of the process whose environment the row inherits; 0 for the engine's."""
     size: tuple[int, int] | None = None
     beside: str = ""
     past: Past | None = None
     arguments: tuple[str, ...] = ()
     program: str = ""
     replaces_ended: bool = False
-    """Whether a row in that folder whose agent has ended is removed to make room."""
+    """Whether to remove an existing row in that folder if its agent has ended."""

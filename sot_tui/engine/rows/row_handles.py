@@ -1,6 +1,6 @@
-"""What the comm home says about the handles of this machine's rows: their self files and registry entries.
+"""Reads and removes the handles of this machine's rows in the comm home: self files and registry entries.
 
-Every function here blocks on the disk, so the supervisor calls it in a thread.
+Every function blocks on disk I/O, so `RowManager` calls them in a thread.
 """
 
 from __future__ import annotations
@@ -22,23 +22,23 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row import Row
 
 
-def in_slots(home: Home, here: launch.Place, ids: Iterable[str]) -> dict[str, str]:
-    """Return the handle in each row's self file, by the row's id."""
-    found: dict[str, str] = {}
+def in_slots(home: Home, engine_info: launch.Place, ids: Iterable[str]) -> dict[str, str]:
+    """Return the handle in each row's self file, by row id."""
+    handles: dict[str, str] = {}
     for row_id in ids:
         with suppress(SotError):
-            handle = identity.handle_in_slot(home, launch.self_file(here, row_id))
+            handle = identity.handle_in_slot(home, launch.self_file(engine_info, row_id))
             if names.is_file_safe(handle):
-                found[row_id] = handle
-    return found
+                handles[row_id] = handle
+    return handles
 
 
 def in_registry(home: Home, host: str, rows: Iterable[Row]) -> dict[str, str]:
-    """Return which row the registry binds each declared handle of this host to."""
-    book = registry.read(home)
-    if not isinstance(book, Registry):
+    """Return the row id that the registry stores for each handle declared by these rows on this host."""
+    current = registry.read(home)
+    if not isinstance(current, Registry):
         return {}
-    entries = {row.agent_handle: book.entry(row.agent_handle) or {} for row in rows if row.agent_handle}
+    entries = {row.agent_handle: current.entry(row.agent_handle) or {} for row in rows if row.agent_handle}
     return {
         handle: str(entry.get("workspace_id", ""))
         for handle, entry in entries.items()
@@ -47,6 +47,8 @@ def in_registry(home: Home, host: str, rows: Iterable[Row]) -> dict[str, str]:
 
 
 def prune(home: Home, host: str, row: Row) -> str:
-    """Remove a row's entries from the registry; return why that failed."""
-    written = registry.replace(home, lambda book: registry.forget_row(book, row.id, row.agent_name, host), Wait.RULED)
+    """Remove a row's entries from the registry. Return an error message, or "" on success."""
+    written = registry.replace(
+        home, lambda current: registry.forget_row(current, row.id, row.agent_name, host), Wait.RULED
+    )
     return written.sentence if isinstance(written, registry.NotWritten) else ""

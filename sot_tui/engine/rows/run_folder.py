@@ -1,10 +1,11 @@
-"""One run of a row on disk: what ran, how it ended, and what it wrote.
+"""The files of one run of a row: its record, its terminal recording and its last screen.
 
-`drawer.voyage` names the row's current run, `voyages/<uuid>/` holds each (docs/wire.md). `run.json` is written so that
-it stands after a power cut, for a capsule ends by it; the recording is best effort and never holds the agent up. What
-is recorded is what the agent wrote and how large its terminal was, never what was typed; at the end its last screen is
-left beside that. A run keeps the newest 16 MiB at most, and a row five runs; of older ones exactly the files that were
-made here are removed, and nothing else.
+`drawer.voyage` holds the id of the row's current run, and each run is stored in `voyages/<uuid>/` (docs/wire.md).
+`run.json` is written durably, because a capsule exits only once its end is recorded there. The recording is best effort
+and never blocks the agent. It contains output and resizes, never input.
+
+A run keeps at most the newest 16 MiB of its recording, and a row keeps five runs. Pruning removes only the files that
+this module creates.
 """
 
 from __future__ import annotations
@@ -32,86 +33,88 @@ if TYPE_CHECKING:
     from sot_tui.wake.terminal import Screen
 
 RUN_LIMIT_BYTES = 16 << 20
-"""Bytes of one run's recording at most."""
 RUNS_KEPT = 5
-"""Runs of one row that are kept, the current one included."""
+"""The number of runs kept per row, including the current one."""
 RUN_ID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
-"""A run's id: a UUID, of version 7, so that names sort by age."""
+"""A run id is a version 7 UUID, so folder names sort by age."""
 PAUSE_SECS = 10.0
-"""How long nothing is recorded after the disk refused it."""
+"""How long recording pauses after a write error."""
 
 _SEGMENT_BYTES = RUN_LIMIT_BYTES // 2 - (1 << 19)
-"""A file that is longer takes no more; one event of a whole read, all of it escaped, is shorter than what is left."""
+"""The size at which a recording file is rotated. The margin fits one fully escaped read of agent output."""
 _NOW, _BEFORE, _RECORD, _LOCK, _TOLD = "run.cast", "run.before.cast", "run.json", "writer.lock", "told"
 _POINTER = "drawer.voyage"
 _DRAFT = ".draft"
 _WHOLE = (_RECORD, last_screen.FILE, _TOLD)
-"""What is written anew as a whole, by way of a draft."""
+"""Files that are replaced atomically through a temp file."""
 _MADE_HERE = frozenset({_NOW, _BEFORE, _LOCK, *_WHOLE, *(name + _DRAFT for name in _WHOLE)})
 _RECORD_LIMIT = 1 << 20
 _POINTER_LIMIT = 256
 _EXCLUSIVE_AT_ONCE = 2 | 4
-"""flock(2)'s operation, the same on Linux and macOS; the module fcntl is loaded by the seam."""
+"""LOCK_EX | LOCK_NB for flock(2), the same on Linux and macOS. Only `Disk` imports fcntl."""
 
 
 class Record(NamedTuple):
-    """What `run.json` says of a run."""
+    """The contents of a run's `run.json`."""
 
     run: str
     argv: tuple[str, ...]
-    """As it is shown to a person; bytes that are no UTF-8 are lost."""
+    """For display only: bytes that are not valid UTF-8 are lost."""
     root: str
     """The project folder."""
     began: float
     """Seconds since the epoch."""
     resumed: bool = False
-    """It took up where an earlier run had fallen silent."""
+    """Whether this run resumed an earlier run."""
     ended: float | None = None
-    """None while it runs, and for good when its capsule was killed."""
+    """The exit time. None while running, and permanently if the capsule was killed."""
     exit: int | None = None
     """The agent's exit status."""
     signal: int | None = None
-    """The signal that ended it."""
+    """The signal that killed the agent."""
     reason: str = ""
-    """Why it was asked to end; empty when nobody asked."""
+    """Why the agent was asked to stop; empty if it was not."""
     agent: int = 0
-    """The agent's process; 0 before it runs."""
+    """The agent's pid; 0 before it has started."""
     agent_start: str = UNREAD
-    """When that process began, as a proof has it."""
+    """The agent's start time, in the format of `process_proof`."""
     boot: str = UNREAD
-    """The boot it runs in, as a proof has it."""
+    """The boot id, in the format of `process_proof`."""
 
     @property
     def words(self) -> str:
-        """How it ended, for a person; empty while it runs."""
+        """A description of how the run ended, for the user; empty while it runs."""
         if self.ended is None:
             return ""
         how = f"it was ended by signal {self.signal}" if self.signal else f"it exited with {self.exit}"
         if self.signal is None and self.exit is None:
-            how = "it has ended"  # its capsule was killed, so nobody could ask how
+            how = "it has ended"  # the capsule was killed, so the exit status is unknown
         return f"{how} ({self.reason})" if self.reason else how
 
 
 def folder(row: str, run: str) -> str:
-    """Return the folder of a run."""
     return f"{row}/voyages/{run}"
 
 
 def cast_file(row: str, run: str) -> str:
-    """Return the path of the newest part of a run's recording."""
+    """Return the path of the newest segment of a run's recording."""
     return f"{folder(row, run)}/{_NOW}"
 
 
 def is_recorded(disk: Disk) -> bool:
-    """Tell whether what a terminal shows may go to disk; settings that are not understood may have said no."""
-    from sot_tui.base import config  # noqa: PLC0415  (a capsule asks in a process apart)
+    """Return whether terminal output may be saved to disk. False if the setting could not be read or understood."""
+    from sot_tui.base import config  # noqa: PLC0415  (a capsule calls this in a separate process)
 
-    said = config.read(os.environ, disk)
-    return said.switch("recordings") and not said.unread and not any("'recordings'" in one for one in said.warnings)
+    settings = config.read(os.environ, disk)
+    return (
+        settings.switch("recordings")
+        and not settings.unread
+        and not any("'recordings'" in warning for warning in settings.warnings)
+    )
 
 
 def pointer(disk: Disk, row: str) -> str:
-    """Return the id of a row's current run, nothing when it has never run; raise Unreadable for anything else."""
+    """Return the id of a row's current run, or "" if it has never run. Raises Unreadable."""
     path = f"{row}/{_POINTER}"
     try:
         text = disk.read_up_to(path, _POINTER_LIMIT).decode("ascii", "replace").strip()
@@ -125,7 +128,7 @@ def pointer(disk: Disk, row: str) -> str:
 
 
 def record(disk: Disk, row: str, run: str) -> Record | None:
-    """Return what is known of a run, or None when nothing was written; raise Unreadable for anything else."""
+    """Return a run's record, or None if it has none. Raises Unreadable."""
     return JsonFile(disk, f"{folder(row, run)}/{_RECORD}", _RECORD_LIMIT).load(_parse_record, None)
 
 
@@ -137,16 +140,17 @@ def _parse_record(fields: dict[str, Any]) -> Record:
 
 
 def is_news(disk: Disk, row: str, ended: Record) -> bool:
-    """Tell whether nobody was told yet that a run has ended, and note that somebody is told now.
+    """Mark a run's end as reported, and return whether this is the first time.
 
-    An engine that starts finds the end of each run anew. What cannot be noted is told once more, never not at all.
+    Every engine rediscovers ended runs at startup. If the mark cannot be written, the end is reported again rather than
+    lost.
     """
-    path, said = f"{folder(row, ended.run)}/{_TOLD}", f"{ended.ended}\n"
+    path, content = f"{folder(row, ended.run)}/{_TOLD}", f"{ended.ended}\n"
     with suppress(OSError):
-        if disk.read_up_to(path, _POINTER_LIMIT) == said.encode():
+        if disk.read_up_to(path, _POINTER_LIMIT) == content.encode():
             return False
     with suppress(OSError):
-        _replace(disk, path, said)
+        _replace(disk, path, content)
     return True
 
 
@@ -167,11 +171,11 @@ def _fits(name: str, value: object) -> bool:
 
 
 class Busy(NamedTuple):
-    """Another process writes this run."""
+    """Another process holds this run's writer lock."""
 
 
 class Voyage:
-    """One run's folder, held by the process that writes it."""
+    """Writes the files in one run's folder, while holding that folder's lock."""
 
     def __init__(self, disk: Disk, row: str, run: str, *, recorded: bool | None = None) -> None:
         self.disk = disk
@@ -181,7 +185,7 @@ class Voyage:
         self._is_recorded = is_recorded(disk) if recorded is None else recorded
 
     def open(self) -> Busy | None:
-        """Make the folder and take its lock; raises the OSError of the step that failed."""
+        """Create the folder and take its lock. Raises OSError."""
         path = folder(self.row, self._run)
         make_folder(self.disk, path)
         self._lock = self.disk.open(f"{path}/{_LOCK}", os.O_RDWR | os.O_CREAT)
@@ -194,20 +198,20 @@ class Voyage:
         return None
 
     def close(self) -> None:
-        """Let go of its lock, which the process that runs it holds to its end."""
+        """Release the lock. A capsule holds it until it exits."""
         if self._lock >= 0:
             self.disk.close(self._lock)
             self._lock = -1
 
-    def write(self, said: Record) -> None:
-        """Write `run.json` so that it stands; raises the OSError of the step that failed."""
+    def write(self, run_record: Record) -> None:
+        """Write `run.json` durably. Raises OSError."""
         path = folder(self.row, self._run)
         JsonFile(self.disk, f"{path}/{_RECORD}").refuse_if_newer()
-        _replace(self.disk, f"{path}/{_RECORD}", json.dumps(stored_format.numbered(said._asdict())) + "\n")
+        _replace(self.disk, f"{path}/{_RECORD}", json.dumps(stored_format.numbered(run_record._asdict())) + "\n")
         self.disk.flush_folder(path)
 
     def keep_screen(self, screen: Screen) -> None:
-        """Write the last screen so that it stands, unless it is too large or not wanted; raises OSError."""
+        """Write the last screen durably, unless it is too large or recordings are off. Raises OSError."""
         text = last_screen.text_of(screen) if self._is_recorded else ""
         if text:
             path = folder(self.row, self._run)
@@ -215,21 +219,21 @@ class Voyage:
             self.disk.flush_folder(path)
 
     def point(self) -> None:
-        """Make this the row's current run; raises the OSError of the step that failed."""
+        """Make this the row's current run. Raises OSError."""
         _replace(self.disk, f"{self.row}/{_POINTER}", self._run + "\n")
         self.disk.flush_folder(self.row)
 
     def unmake(self) -> None:
-        """Take the folder of a run away whose agent never ran."""
+        """Remove the folder of a run whose agent never started."""
         with suppress(OSError):
             self._remove_files(folder(self.row, self._run))
 
     def recording(self, clock: Clock, columns: int, lines: int) -> Recording:
-        """Return what the agent's output is given to."""
+        """Create the recorder for the agent's output. It discards everything if recordings are off."""
         return Recording(self.disk, clock, folder(self.row, self._run) if self._is_recorded else "", columns, lines)
 
     def prune(self) -> None:
-        """Remove what was made here of all runs but the newest; what cannot be removed stays, and is tried again."""
+        """Remove all but the newest `RUNS_KEPT` runs. A run that cannot be removed is retried next time."""
         with suppress(OSError):
             runs = sorted(filter(RUN_ID.fullmatch, self.disk.listdir(f"{self.row}/voyages")), reverse=True)
             for run in [run for run in runs if run != self._run][RUNS_KEPT - 1 :]:
@@ -237,14 +241,14 @@ class Voyage:
                     self._remove(folder(self.row, run))
 
     def _remove(self, path: str) -> None:
-        """Remove the folder of a run that nobody writes and that holds nothing but what is made here."""
+        """Remove a run's folder, unless it is locked or contains files that this module did not create."""
         disk = self.disk
-        found = disk.stat(path)
-        names = set(disk.listdir(path)) if stat.S_ISDIR(found.st_mode) and found.st_uid == os.geteuid() else {""}
+        info = disk.stat(path)
+        names = set(disk.listdir(path)) if stat.S_ISDIR(info.st_mode) and info.st_uid == os.geteuid() else {""}
         if not names <= _MADE_HERE or any(not stat.S_ISREG(disk.stat(f"{path}/{name}").st_mode) for name in names):
             return
         JsonFile(disk, f"{path}/{_RECORD}").refuse_if_newer()
-        # Without its lock it is no run that was begun here, or one that a removal was cut short in.
+        # A folder without a lock file was not created here, or is left over from an interrupted removal.
         lock = disk.open(f"{path}/{_LOCK}", os.O_RDWR) if _LOCK in names else -1
         try:
             if lock >= 0:
@@ -255,7 +259,7 @@ class Voyage:
                 disk.close(lock)
 
     def _remove_files(self, path: str) -> None:
-        for name in sorted(self.disk.listdir(path), key=_LOCK.__eq__):  # the lock last: until then it is seen held
+        for name in sorted(self.disk.listdir(path), key=_LOCK.__eq__):  # lock file last, so it looks held until then
             if name in _MADE_HERE:
                 self.disk.unlink(f"{path}/{name}")
         self.disk.rmdir(path)
@@ -266,11 +270,10 @@ def _replace(disk: Disk, path: str, text: str) -> None:
 
 
 class Recording:
-    """What a run's agent writes, as asciicast version 2: the newest 8 to 16 MiB of it.
+    """Records the newest 8 to 16 MiB of an agent's output in asciicast version 2 format.
 
-    A file that is full becomes the one before, and what was that is gone; each file begins with a header of its own. A
-    disk that refuses a line stops the recording for ten seconds, and the file then says how much is missing.
-    Without a path nothing is recorded.
+    A full file is rotated and replaces the previous one; each file has its own header. After a write error, recording
+    pauses for ten seconds, and a marker then records how much was lost. With an empty path nothing is recorded.
     """
 
     def __init__(self, disk: Disk, clock: Clock, path: str, columns: int, lines: int) -> None:
@@ -283,30 +286,28 @@ class Recording:
         self._resume_at = 0.0
         self._waiting: list[tuple[float, str, str]] = []
         self.lost = 0
-        """Characters that the disk has refused since it last took any."""
+        """Characters that could not be recorded since the last successful write."""
 
     def output(self, data: bytes, *, later: bool = False) -> None:
-        """Record what the agent wrote, now or at the next `flush`; a character that was cut comes with the next."""
+        """Record output now, or with `later` at the next `flush`. A split UTF-8 character waits for its rest."""
         if text := self._decode(data):
             self._waiting.append((self._clock.monotonic(), "o", text))
         if not later:
             self.flush()
 
     def resized(self, columns: int, lines: int) -> None:
-        """Record that the terminal has another size."""
         self._columns, self._lines = columns, lines
         self._waiting.append((self._clock.monotonic(), "r", f"{columns}x{lines}"))
         self.flush()
 
     def close(self) -> None:
-        """Stop recording."""
         if self._descriptor >= 0:
             with suppress(OSError):
                 self._disk.close(self._descriptor)
             self._descriptor = -1
 
     def flush(self) -> None:
-        """Write the events that wait, in one step."""
+        """Write the buffered events in one system call."""
         events, self._waiting = self._waiting, []
         if not self._path or not events:
             return
@@ -325,7 +326,7 @@ class Recording:
             self.lost += sum(len(text) for _, _, text in events)
             self._resume_at = now + PAUSE_SECS
             if self._descriptor >= 0:
-                with suppress(OSError):  # half a line stays then; readers of recordings pass over it
+                with suppress(OSError):  # a partial line then remains, which readers skip
                     self._disk.truncate(self._descriptor, self._length)
 
     def _begin_file(self, now: float) -> None:
@@ -340,7 +341,7 @@ class Recording:
         self._put(json.dumps(header) + "\n")
 
     def _write(self, events: list[tuple[float, str, str]]) -> None:
-        # Escaped down to ASCII, so that nothing in the file acts in the terminal of whoever looks into it.
+        # Escape to ASCII, so that viewing the file cannot send control sequences to a terminal.
         self._put("".join(f'[{at - self._began:.3f}, "{kind}", {json.dumps(text)}]\n' for at, kind, text in events))
 
     def _put(self, line: str) -> None:

@@ -1,7 +1,7 @@
-"""The reasons to refuse a new row, checked in the order that docs/wire.md lists.
+"""Validates a new row, checking the reasons for refusal in the order that docs/wire.md lists.
 
-Everything is found out before anything changes: a refusal leaves no file, no folder and no process. It reads the disk,
-so it runs in a thread.
+All checks run before anything changes, so a refusal leaves no file, folder or process behind. They read the disk, so
+call them in a thread.
 """
 
 from __future__ import annotations
@@ -24,91 +24,97 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 _SLUG_IN_ID = 40
-"""Characters of a slug that an id holds; the number after them tells the rows apart."""
+"""Maximum characters of the slug in a row id. The number after them makes the id unique."""
 _SLUG_CHARS = 200
-"""Characters of a label in a slug, which names a file."""
+"""Maximum length of a slug, which is used as a file name."""
 
 
 def check(
-    home: Home, environ: Mapping[str, str], here: launch.Place, present: Sequence[Row], wanted: Wanted
+    home: Home, environ: Mapping[str, str], engine_info: launch.Place, existing: Sequence[Row], spec: Wanted
 ) -> Row | Refused:
-    """Return the row to make, or the first thing against it."""
-    if refused := no_folder(wanted.root) or _outside(wanted):
+    """Return the row to create, or the first reason to refuse it."""
+    if refused := no_folder(spec.root) or _outside(spec):
         return refused
-    if wanted.beside:
-        return _side_shell(home, environ, present, wanted)
-    present = [row for row in present if not row.beside]
-    slug = _slug(wanted, present)
-    ids = {row.id for row in present}
-    ended = ended_row(present, wanted.root) if wanted.replaces_ended else None
-    present = [row for row in present if row is not ended]
-    same = next((row for row in present if row.slug == slug), None)
+    if spec.beside:
+        return _side_shell(home, environ, existing, spec)
+    existing = [row for row in existing if not row.beside]
+    slug = _slug(spec, existing)
+    ids = {row.id for row in existing}
+    ended = ended_row(existing, spec.root) if spec.replaces_ended else None
+    existing = [row for row in existing if row is not ended]
+    same = next((row for row in existing if row.slug == slug), None)
     refused = (
-        _folder_taken(wanted.root, slug, present)
-        or (None if ended and ended.slug == slug else _label_taken(home, environ, here, slug, same))
-        or _unfit(wanted, environ)
+        _folder_taken(spec.root, slug, existing)
+        or (None if ended and ended.slug == slug else _label_taken(home, environ, engine_info, slug, same))
+        or _unfit(spec, environ)
     )
     if refused:
         return refused
     row = Row(
         id=same.id if same else _new_id(home, environ, slug, ids),
         slug=slug,
-        label=wanted.label,
-        root=wanted.root,
+        label=spec.label,
+        root=spec.root,
         created=int(home.clock.now()),
-        agent=wanted.agent or (catalog.DEFAULT if wanted.autostart_claude else catalog.SHELL).key,
-        agent_name=wanted.agent_name,
-        task=wanted.task,
-        account=wanted.account,
-        command=wanted.command,
-        arguments=wanted.arguments,
-        program=wanted.program,
-        folder=wanted.folder,
-        past=wanted.past,
+        agent=spec.agent or (catalog.DEFAULT if spec.autostart_claude else catalog.SHELL).key,
+        agent_name=spec.agent_name,
+        task=spec.task,
+        account=spec.account,
+        command=spec.command,
+        arguments=spec.arguments,
+        program=spec.program,
+        folder=spec.folder,
+        past=spec.past,
         phase=Phase.STARTING,
     )
-    others = [other for other in present if other is not same]
-    return _cannot_run(home, environ, here, row) or _with_handle(row, others, here, names.raw_host(environ, home.procs))
+    others = [other for other in existing if other is not same]
+    return _cannot_run(home, environ, engine_info, row) or _with_handle(
+        row, others, engine_info, names.raw_host(environ, home.procs)
+    )
 
 
-def ended_row(present: Iterable[Row], root: str) -> Row | None:
-    """Return the row of a project if its agent has ended, which leaves the folder free for a new one."""
-    ended = (row for row in present if row.phase in LATCHED and not row.beside)
+def ended_row(existing: Iterable[Row], root: str) -> Row | None:
+    """Return the project's row if its agent has ended, in which case a new row may replace it."""
+    ended = (row for row in existing if row.phase in LATCHED and not row.beside)
     return next((row for row in ended if os.path.realpath(row.root) == os.path.realpath(root)), None)
 
 
-def _side_shell(home: Home, environ: Mapping[str, str], present: Sequence[Row], wanted: Wanted) -> Row:
-    """Return a shell beside an agent. It takes no folder, label or handle, so nothing can be in its way."""
-    row_id = _new_id(home, environ, names.slug(wanted.label), {row.id for row in present}, SIDE_SHELL)
-    row = Row(row_id, row_id, f"{wanted.label} shell", wanted.root, int(home.clock.now()))
-    return replace(row, folder=wanted.folder, beside=wanted.beside, phase=Phase.STARTING)
+def _side_shell(home: Home, environ: Mapping[str, str], existing: Sequence[Row], spec: Wanted) -> Row:
+    """Build the row for a shell next to an agent. It claims no folder, label or handle, so it is never refused."""
+    row_id = _new_id(home, environ, names.slug(spec.label), {row.id for row in existing}, SIDE_SHELL)
+    row = Row(row_id, row_id, f"{spec.label} shell", spec.root, int(home.clock.now()))
+    return replace(row, folder=spec.folder, beside=spec.beside, phase=Phase.STARTING)
 
 
-def _slug(wanted: Wanted, present: Sequence[Row]) -> str:
-    """Return a row's slug: that of a second repository of one name gets the parent folder, then a hash."""
-    real, plain = os.path.realpath(wanted.root), names.slug(wanted.label)[:_SLUG_CHARS]
-    if spawning.label_fault(wanted.label, os.path.basename(real)):
+def _slug(spec: Wanted, existing: Sequence[Row]) -> str:
+    """Return a row's slug. If another repository has the same name, append the parent folder, or else a hash."""
+    real, plain = os.path.realpath(spec.root), names.slug(spec.label)[:_SLUG_CHARS]
+    if spawning.label_fault(spec.label, os.path.basename(real)):
         return plain
     parent = names.slug(os.path.basename(os.path.dirname(real))[: names.BASE_LIMIT])
     tiers = (plain, f"{plain}-{parent}", f"{plain}-{names.hash6(real)}")
-    roots = {row.slug: os.path.realpath(row.root) for row in present if row.slug in tiers}
+    roots = {row.slug: os.path.realpath(row.root) for row in existing if row.slug in tiers}
     return min(tiers, key=lambda slug: (roots.get(slug) != real, slug in roots))
 
 
-def _with_handle(row: Row, others: Sequence[Row], here: launch.Place, raw: str) -> Row | Refused:
-    """Keep a new row off the derived handle of another; only here are two spawns at once seen one after the other."""
-    tiers = [names.derived(os.path.realpath(row.root), raw, tier) for tier in names.TIERS]
-    if row.agent_name in tiers and any(row.agent_name in {one.agent_name, one.agent_handle} for one in others):
+def _with_handle(row: Row, others: Sequence[Row], engine_info: launch.Place, raw_host: str) -> Row | Refused:
+    """Keep a new row from taking another row's derived handle. Only here are concurrent spawns serialized."""
+    tiers = [names.derived(os.path.realpath(row.root), raw_host, tier) for tier in names.TIERS]
+    if row.agent_name in tiers and any(row.agent_name in {other.agent_name, other.agent_handle} for other in others):
         return Refused("handle_in_use", f"@{row.agent_name} {spawning.PROMISED}")
     joins_as = "" if row.agent_name else catalog.table_of(row.agent).joins_as
-    alike = (launch.default_handle(one, joins_as, here) for one in others if one.agent == row.agent)
+    other_handles = (
+        launch.default_handle(other, joins_as, engine_info) for other in others if other.agent == row.agent
+    )
     return (
-        replace(row, agent_name=tiers[-1]) if joins_as and launch.default_handle(row, joins_as, here) in alike else row
+        replace(row, agent_name=tiers[-1])
+        if joins_as and launch.default_handle(row, joins_as, engine_info) in other_handles
+        else row
     )
 
 
 def no_folder(root: str) -> Refused | None:
-    """Return why a path is no folder that a row may have, None when it is one."""
+    """Return a refusal unless the path is an absolute, printable path to an existing folder."""
     if root.startswith("/") and not root.isprintable():
         return Refused("no_such_path", f"project_root holds a sign that no row's file can carry: {root}")
     if not root.startswith("/") or not os.path.lexists(root):
@@ -118,61 +124,61 @@ def no_folder(root: str) -> Refused | None:
     return None
 
 
-def _outside(wanted: Wanted) -> Refused | None:
-    if not wanted.folder:
+def _outside(spec: Wanted) -> Refused | None:
+    if not spec.folder:
         return None
-    if refused := no_folder(wanted.folder):
+    if refused := no_folder(spec.folder):
         return refused
-    inside = f"{os.path.realpath(wanted.folder)}/".startswith(f"{os.path.realpath(wanted.root)}/")
-    return None if inside else Refused("no_such_path", f"folder is not inside project_root: {wanted.folder}")
+    inside = f"{os.path.realpath(spec.folder)}/".startswith(f"{os.path.realpath(spec.root)}/")
+    return None if inside else Refused("no_such_path", f"folder is not inside project_root: {spec.folder}")
 
 
-def _folder_taken(root: str, slug: str, present: Sequence[Row]) -> Refused | None:
+def _folder_taken(root: str, slug: str, existing: Sequence[Row]) -> Refused | None:
     real = os.path.realpath(root)
-    for other in present:
+    for other in existing:
         if other.slug != slug and os.path.realpath(other.root) == real:
-            words = f"project_root is already registered as workspace '{other.label}' (slug '{other.slug}')"
-            return Refused("duplicate_root", words, (("existing", _existing(other)),))
+            message = f"project_root is already registered as workspace '{other.label}' (slug '{other.slug}')"
+            return Refused("duplicate_root", message, (("existing", _existing(other)),))
     return None
 
 
 def _label_taken(
-    home: Home, environ: Mapping[str, str], here: launch.Place, slug: str, same: Row | None
+    home: Home, environ: Mapping[str, str], engine_info: launch.Place, slug: str, same: Row | None
 ) -> Refused | None:
     if same is not None and same.phase is not Phase.STOPPED:
         phase = same.phase.value
-        words = (
+        message = (
             f"workspace '{same.label}' (slug '{slug}') is in use (capsule row, phase '{phase}'): attach to it, or "
             "destroy it before creating it again"
         )
-        return Refused("label_in_use", words, (("existing", {**_existing(same), "phase": phase}),))
-    if same is None and store.Store(home, environ, here.host).has_file(slug):
+        return Refused("label_in_use", message, (("existing", {**_existing(same), "phase": phase}),))
+    if same is None and store.Store(home, environ, engine_info.host).has_file(slug):
         return Refused("label_in_use", f"there is a row's file with the slug '{slug}' that is not understood")
     return None
 
 
-def _unfit(wanted: Wanted, environ: Mapping[str, str]) -> Refused | None:
-    if wanted.agent_name and not names.is_file_safe(wanted.agent_name):
-        words = f'invalid agent_name "{wanted.agent_name}" (want 1-64 chars of [A-Za-z0-9._-])'
-        return Refused("bad_agent_name", words)
-    if wanted.agent and not catalog.is_known(wanted.agent, environ):
-        return Refused("bad_agent", f"unknown agent kind '{wanted.agent}' (want {' | '.join(catalog.SHIPPED)})")
-    if wanted.arguments and (wanted.agent == catalog.SHELL.key or not (wanted.agent or wanted.autostart_claude)):
+def _unfit(spec: Wanted, environ: Mapping[str, str]) -> Refused | None:
+    if spec.agent_name and not names.is_file_safe(spec.agent_name):
+        message = f'invalid agent_name "{spec.agent_name}" (want 1-64 chars of [A-Za-z0-9._-])'
+        return Refused("bad_agent_name", message)
+    if spec.agent and not catalog.is_known(spec.agent, environ):
+        return Refused("bad_agent", f"unknown agent kind '{spec.agent}' (want {' | '.join(catalog.SHIPPED)})")
+    if spec.arguments and (spec.agent == catalog.SHELL.key or not (spec.agent or spec.autostart_claude)):
         return Refused("bad_arguments", "a shell takes no arguments")
-    if why := arguments.problem(catalog.table_of(wanted.agent), wanted.arguments, from_user=True):
-        return Refused("bad_arguments", why)
-    if wanted.runtime not in {"", "capsule"}:
-        return Refused("bad_runtime", f'unknown runtime "{wanted.runtime}" (want "capsule" or "")')
-    if wanted.account and not names.is_file_safe(wanted.account):
-        return Refused("unknown_account", f"'{wanted.account}' is no account's name")
+    if problem := arguments.problem(catalog.table_of(spec.agent), spec.arguments, from_user=True):
+        return Refused("bad_arguments", problem)
+    if spec.runtime not in {"", "capsule"}:
+        return Refused("bad_runtime", f'unknown runtime "{spec.runtime}" (want "capsule" or "")')
+    if spec.account and not names.is_file_safe(spec.account):
+        return Refused("unknown_account", f"'{spec.account}' is no account's name")
     return None
 
 
-def _cannot_run(home: Home, environ: Mapping[str, str], here: launch.Place, row: Row) -> Refused | None:
+def _cannot_run(home: Home, environ: Mapping[str, str], engine_info: launch.Place, row: Row) -> Refused | None:
     try:
-        launch.plan(home, row, environ, here, resumes=False)
-    except launch.NotFound as why:
-        return Refused("unsupported_agent_on_this_host", str(why))
+        launch.plan(home, row, environ, engine_info, resumes=False)
+    except launch.NotFound as error:
+        return Refused("unsupported_agent_on_this_host", str(error))
     folder = paths.row_folder(environ, row.id)
     if f"{os.path.realpath(folder)}/".startswith(f"{os.path.realpath(row.root).rstrip('/')}/"):
         return Refused("state_root_inside_project", f"the state root lies inside the project: {folder}")
@@ -183,7 +189,7 @@ def _cannot_run(home: Home, environ: Mapping[str, str], here: launch.Place, row:
 
 
 def _new_id(home: Home, environ: Mapping[str, str], slug: str, taken: set[str], ending: str = "") -> str:
-    """Return an id that no row of this box has or had: `ws-<slug>-<hex>` (docs/wire.md)."""
+    """Return an id of the form `ws-<slug>-<hex>` that no row on this machine has ever had (docs/wire.md)."""
     number = home.procs.pid() ^ int(home.clock.now())
     while True:
         row_id = f"ws-{slug[:_SLUG_IN_ID]}-{number:x}{ending}"

@@ -1,7 +1,7 @@
-"""The rows of this box: made, looked up, typed into, resumed, ended and removed (docs/wire.md).
+"""Creates, finds, types into, resumes, stops and removes this machine's rows (docs/wire.md).
 
-`capsule_care` starts, judges and ends each row's process. Every change of a row is made under its own lock, and the
-registry's lock is only ever taken inside that, never the other way.
+`capsule_manager` handles each row's process. Every change to a row is made under that row's lock. The registry lock is
+only taken inside a row's lock, never the other way round.
 """
 
 from __future__ import annotations
@@ -33,16 +33,16 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.terminal_values import Snapshot
 
 OBSERVE_SECS = 2.0
-"""Seconds between two looks at a row's capsule (docs/wire.md)."""
+"""Interval between polls of a row's capsule (docs/wire.md)."""
 STEADY_SECS = 6.0
-"""The same while the row's capsule has answered and its lane is open: an end or a crash closes the lane at once."""
+"""The longer poll interval for a healthy, connected capsule. An exit or crash closes the socket immediately."""
 CRASH_PAUSES = (1.0, 3.0, 7.0, 15.0, 30.0)
-"""Seconds before a crashed capsule is started again, the first time, the second, ... (docs/wire.md)."""
+"""Seconds before each successive restart of a crashed capsule (docs/wire.md)."""
 
 
 @dataclass(frozen=True, slots=True)
 class Typed:
-    """Bytes were typed into a row."""
+    """The result of typing into a row: the number of bytes, and whether Enter was sent."""
 
     count: int
     enter: str
@@ -51,19 +51,19 @@ class Typed:
 
 @dataclass(frozen=True, slots=True)
 class Gone:
-    """A row was removed."""
+    """The result of removing a row."""
 
     row: Row
 
 
 class Rows(CapsuleCare):
-    """Every row of this box; alive between `begin` and `close`."""
+    """Manages all rows on this machine. Usable between `begin` and `close`."""
 
     def __init__(
         self,
         home: Home,
         environ: Mapping[str, str],
-        here: launch.Place,
+        engine_info: launch.Place,
         *,
         blocking: InThread,
         starting: InThread,
@@ -71,24 +71,24 @@ class Rows(CapsuleCare):
         crash_pauses: tuple[float, ...] = CRASH_PAUSES,
     ) -> None:
         super().__init__(
-            home, environ, here, blocking=blocking, starting=starting, told=told, crash_pauses=crash_pauses
+            home, environ, engine_info, blocking=blocking, starting=starting, told=told, crash_pauses=crash_pauses
         )
-        self._store = Store(home, environ, here.host)
+        self._store = Store(home, environ, engine_info.host)
         self._by_slot: dict[str, str] = {}
         self._makes = asyncio.Lock()
         self._loaded = False
         self.began = False
-        """Whether every row was looked at once; until then `stopped` may only mean that it was not."""
+        """Whether every row has been polled once. Until then, the phase `stopped` may just mean "not polled yet"."""
 
-    # -- life --------------------------------------------------------------------------------------------------------
+    # -- lifecycle -----------------------------------------------------------------------------------------------------
 
     async def load(self) -> None:
-        """Load every row; from now on it holds its handle, and nothing is said yet of its run."""
-        rows, faults = await self._blocking(self._store.load)
-        for fault in faults:
-            self._told(fault, False)
-        bound = await self._blocking(lambda: row_handles.in_registry(self._home, self.here.host, rows))
-        for row in one_holder(rows, bound):
+        """Load the saved rows. They hold their handles from now on, although their runs have not been polled yet."""
+        rows, errors = await self._blocking(self._store.load)
+        for error in errors:
+            self._told(error, False)
+        registered = await self._blocking(lambda: row_handles.in_registry(self._home, self.here.host, rows))
+        for row in one_holder(rows, registered):
             self._rows[row.id] = Kept(row)
         await self._read_slots()
         self._loaded = True
@@ -97,354 +97,360 @@ class Rows(CapsuleCare):
         """Adopt or resume the capsule of every row, a few at a time."""
         if not self._loaded:
             await self.load()
-        gate = asyncio.Semaphore(BOOT_AT_ONCE)
+        semaphore = asyncio.Semaphore(BOOT_AT_ONCE)
 
-        async def boot(kept: Kept) -> None:
-            async with gate:
-                await self._boot(kept)
+        async def boot(managed: Kept) -> None:
+            async with semaphore:
+                await self._boot(managed)
 
-        await asyncio.gather(*(boot(kept) for kept in self._rows.values()))
-        for kept in self._rows.values():
-            self._watch(kept)
+        await asyncio.gather(*(boot(managed) for managed in self._rows.values()))
+        for managed in self._rows.values():
+            self._watch(managed)
         self.began = True
 
     async def close(self) -> None:
-        """Let go of every capsule; each goes on."""
-        await give_up(*(kept.observer for kept in self._rows.values() if kept.observer))
-        for kept in self._rows.values():
-            await self._let_go(kept)
+        """Stop monitoring and disconnect from all capsules. They keep running."""
+        await give_up(*(managed.observer for managed in self._rows.values() if managed.observer))
+        for managed in self._rows.values():
+            await self._let_go(managed)
 
-    def listen(self, changed: Callable[[str, Row], None]) -> Callable[[], None]:
-        """Have `changed` called with each action (docs/wire.md) and its row; return what ends that."""
-        self._listeners.append(changed)
-        return lambda: self._listeners.remove(changed)
+    def listen(self, callback: Callable[[str, Row], None]) -> Callable[[], None]:
+        """Register a callback that gets each row action (docs/wire.md) and its row. Return an unsubscribe function."""
+        self._listeners.append(callback)
+        return lambda: self._listeners.remove(callback)
 
-    # -- looking -----------------------------------------------------------------------------------------------------
+    # -- queries -------------------------------------------------------------------------------------------------------
 
     def listed(self) -> tuple[Row, ...]:
-        """Return every row, in the order of their slugs."""
-        return tuple(sorted((kept.row for kept in self._rows.values()), key=lambda row: row.slug))
+        """Return all rows, sorted by slug."""
+        return tuple(sorted((managed.row for managed in self._rows.values()), key=lambda row: row.slug))
 
     def find(self, key: str) -> Row | None:
-        """Return the row that an id or a slug names."""
-        kept = self._kept(key)
-        return kept.row if kept else None
+        """Return the row with this id or slug."""
+        managed = self._kept(key)
+        return managed.row if managed else None
 
     def status(self, key: str) -> LaneStatus | None:
-        """Return what the row's capsule said last; None when it did not answer."""
-        kept = self._kept(key)
-        return kept.status if kept else None
+        """Return the last status of a row's capsule, or None if it did not respond."""
+        managed = self._kept(key)
+        return managed.status if managed else None
 
     def lane(self, key: str) -> Lane | None:
-        """Return the open lane of a row's capsule."""
-        kept = self._kept(key)
-        return kept.lane if kept else None
+        managed = self._kept(key)
+        return managed.lane if managed else None
 
     def handle_of(self, row: Row) -> str:
-        """Return the handle a row has: declared, else by its own slot, else the one it was made with."""
+        """Return a row's handle: the declared one, else the one in its self file, else the one assigned at creation."""
         if row.agent_handle:
             return row.agent_handle
         name = self._by_slot.get(row.id, "") or row.agent_name
-        others = (kept.row for kept in self._rows.values() if kept.row.id != row.id)
+        others = (managed.row for managed in self._rows.values() if managed.row.id != row.id)
         return "" if any(other.agent_handle == name for other in others) else name
 
     def holder_of(self, handle: str) -> str:
-        """Return the id of the row that holds a handle, "" when none does (docs/wire.md).
+        """Return the id of the row that holds a handle, or "" (docs/wire.md).
 
-        A row that was loaded and not yet looked at holds: nothing says that its session is over.
+        A loaded row that has not been polled yet counts as a holder, because its session may still be running.
         """
-        for kept in self._rows.values():
-            if kept.row.phase not in LATCHED and handle and self.handle_of(kept.row) == handle:
-                return kept.row.id
+        for managed in self._rows.values():
+            if managed.row.phase not in LATCHED and handle and self.handle_of(managed.row) == handle:
+                return managed.row.id
         return ""
 
     async def live_handles(self) -> tuple[str, ...]:
-        """Return the handles of the rows that run, their slots read afresh (docs/wire.md)."""
+        """Return the handles of the running rows, after rereading their self files (docs/wire.md)."""
         await self._read_slots()
-        running = [kept.row for kept in self._rows.values() if kept.row.phase in RUNS]
+        running = [managed.row for managed in self._rows.values() if managed.row.phase in RUNS]
         return tuple(sorted({handle for row in running if (handle := self.handle_of(row))}))
 
-    # -- making and ending -------------------------------------------------------------------------------------------
+    # -- creating and stopping -----------------------------------------------------------------------------------------
 
-    async def create(self, wanted: Wanted) -> Row | Refused:
-        """Make a row and start its agent; a refusal leaves everything as it was (docs/wire.md)."""
-        environ = await self._environment(wanted.asker)
+    async def create(self, spec: Wanted) -> Row | Refused:
+        """Create a row and start its agent. A refusal changes nothing (docs/wire.md)."""
+        environ = await self._environment(spec.asker)
         async with self._makes:
             present = self.listed()
-            checked = await self._blocking(lambda: start_checks.check(self._home, environ, self.here, present, wanted))
+            checked = await self._blocking(lambda: start_checks.check(self._home, environ, self.here, present, spec))
             if isinstance(checked, Refused):
                 return checked
-            ended = await self._blocking(lambda: start_checks.ended_row(present, wanted.root))
-            if wanted.replaces_ended and ended and (refused := await self._make_room(ended)):
+            ended = await self._blocking(lambda: start_checks.ended_row(present, spec.root))
+            if spec.replaces_ended and ended and (refused := await self._make_room(ended)):
                 return refused
             before = self._rows.get(checked.id)
-            kept = before or Kept(checked)
-            async with kept.lock:
-                was = kept.row
-                kept.row, kept.environ, kept.size = checked, environ, wanted.size
-                self._rows[checked.id] = kept
-                refused = await self._saved_and_started(kept)
+            managed = before or Kept(checked)
+            async with managed.lock:
+                previous = managed.row
+                managed.row, managed.environ, managed.size = checked, environ, spec.size
+                self._rows[checked.id] = managed
+                refused = await self._saved_and_started(managed)
                 if refused is not None:
-                    await self._roll_back(kept, was if before else None)
+                    await self._roll_back(managed, previous if before else None)
                     return refused
-        self._watch(kept)
-        self._say("created", kept.row)
+        self._watch(managed)
+        self._say("created", managed.row)
         for shell in self.listed():
-            if wanted.replaces_ended and ended and shell.beside == ended.cwd:
+            if spec.replaces_ended and ended and shell.beside == ended.cwd:
                 await self.refit(shell.id, beside=checked.id)
-        return kept.row
+        return managed.row
 
     async def _make_room(self, old: Row) -> Refused | None:
-        """Remove an ended row. Its side shell may hold work, so that stays, as a shell of the folder."""
+        """Remove an ended row. Its side shell may hold unsaved work, so that is kept and attached to the folder."""
         for shell in self.listed():
             if shell.beside == old.id and (refused := await self.refit(shell.id, beside=old.cwd)):
                 return refused
-        gone = await self.destroy(old.id, only_if_ended=True)
-        return gone if isinstance(gone, Refused) else None
+        result = await self.destroy(old.id, only_if_ended=True)
+        return result if isinstance(result, Refused) else None
 
     async def destroy(self, key: str, *, only_if_ended: bool = False) -> Gone | Refused:
-        """End a row's run, prove that it has ended, and remove the row (docs/wire.md)."""
-        if (kept := self._kept(key)) is None:
+        """Stop a row's run, verify that it has ended, and remove the row (docs/wire.md)."""
+        if (managed := self._kept(key)) is None:
             return _unknown(key)
-        async with kept.lock:
-            row = kept.row
+        async with managed.lock:
+            row = managed.row
             if row.id not in self._rows:  # removed while this call waited for the lock
                 return Gone(row)
             if only_if_ended and row.phase not in LATCHED:
                 return Refused("duplicate_root", f"row '{row.slug}' has just been started again")
-            not_ended = await self._ended(kept, f"workspace '{row.slug}' deleted")
-            if not_ended:
-                return Refused("capsule_end_not_reached", f"capsule workspace could not be safely deleted: {not_ended}")
-            pruned = (
+            stop_error = await self._ended(managed, f"workspace '{row.slug}' deleted")
+            if stop_error:
+                return Refused(
+                    "capsule_end_not_reached", f"capsule workspace could not be safely deleted: {stop_error}"
+                )
+            registry_error = (
                 "" if row.beside else await self._blocking(lambda: row_handles.prune(self._home, self.here.host, row))
             )
-            if pruned:
-                self._told(f"row {row.id}: its registry entry stays: {pruned}", False)
+            if registry_error:
+                self._told(f"row {row.id}: its registry entry stays: {registry_error}", False)
             try:
                 await self._blocking(lambda: self._store.remove(row))
             except OSError as error:
                 return Refused("persist_failed", f"the file of row '{row.slug}' could not be removed: {error.strerror}")
             self._rows.pop(row.id, None)
             self._by_slot.pop(row.id, None)
-        if kept.observer:
-            kept.observer.cancel()
+        if managed.observer:
+            managed.observer.cancel()
         self._say("destroyed", row)
         await self._close_shells(row.id)
         return Gone(row)
 
     async def end(self, key: str, reason: str) -> Row | Refused:
-        """End a row's run and keep the row."""
-        if (kept := self._kept(key)) is None:
+        """Stop a row's run but keep the row."""
+        if (managed := self._kept(key)) is None:
             return _unknown(key)
-        async with kept.lock:
-            not_ended = await self._ended(kept, reason)
-            if not_ended:
-                return Refused("capsule_end_not_reached", f"row '{kept.row.slug}' has not ended: {not_ended}")
-        await self._close_shells(kept.row.id)
-        return kept.row
+        async with managed.lock:
+            stop_error = await self._ended(managed, reason)
+            if stop_error:
+                return Refused("capsule_end_not_reached", f"row '{managed.row.slug}' has not ended: {stop_error}")
+        await self._close_shells(managed.row.id)
+        return managed.row
 
     async def _close_shells(self, beside: str) -> None:
         for shell in self.listed():
             if shell.beside == beside:
                 await self.destroy(shell.id)
 
-    async def resume(self, key: str, asker: int = 0, size: tuple[int, int] | None = None) -> Row | Refused:
-        """Start a row's agent again, in the conversation it had, with the environment of process `asker`."""
-        if (kept := self._kept(key)) is None:
+    async def resume(self, key: str, caller_pid: int = 0, size: tuple[int, int] | None = None) -> Row | Refused:
+        """Restart a row's agent in its previous conversation, with the environment of process `caller_pid`."""
+        if (managed := self._kept(key)) is None:
             return _unknown(key)
-        async with kept.lock:
-            phase = kept.row.phase
+        async with managed.lock:
+            phase = managed.row.phase
             if phase not in LATCHED and phase is not Phase.STOPPED:
-                return Refused("capsule_not_ready", f"row '{kept.row.slug}' is not over (phase: {phase.value})")
-            kept.crashes.clear()
-            kept.environ, kept.size = await self._environment(asker), size or kept.size
-            refused = await self._start(kept, resumes=bool(kept.row.run))
-        return refused or kept.row
+                return Refused("capsule_not_ready", f"row '{managed.row.slug}' is not over (phase: {phase.value})")
+            managed.crashes.clear()
+            managed.environ, managed.size = await self._environment(caller_pid), size or managed.size
+            refused = await self._start(managed, resumes=bool(managed.row.run))
+        return refused or managed.row
 
     async def change_account(
-        self, key: str, account: str, asker: int, carry: Callable[[Mapping[str, str]], None]
+        self, key: str, account: str, caller_pid: int, copy_conversation: Callable[[Mapping[str, str]], None]
     ) -> Refused | None:
-        """End a row's run, have `carry` bring its conversation over, and resume it; as it was, if that fails."""
-        kept, refused = self._kept(key), None
-        if kept is None:
+        """Stop a row, copy its conversation to another account, and resume it there.
+
+        If copying or saving fails, the row is resumed under its old account.
+        """
+        managed, refused = self._kept(key), None
+        if managed is None:
             return _unknown(key)
-        async with kept.lock:
-            if kept.row.id not in self._rows:
+        async with managed.lock:
+            if managed.row.id not in self._rows:
                 return _unknown(key)
-            if not_ended := await self._ended(kept, "moved to another account"):
-                return Refused("capsule_end_not_reached", f"row '{kept.row.slug}' has not ended: {not_ended}")
-            kept.environ = await self._environment(asker)
+            if stop_error := await self._ended(managed, "moved to another account"):
+                return Refused("capsule_end_not_reached", f"row '{managed.row.slug}' has not ended: {stop_error}")
+            managed.environ = await self._environment(caller_pid)
             try:
-                await self._blocking(partial(carry, kept.environ))
-                await self._blocking(partial(self._store.save, replace(kept.row, account=account)))
-                kept.row = replace(kept.row, account=account)
+                await self._blocking(partial(copy_conversation, managed.environ))
+                await self._blocking(partial(self._store.save, replace(managed.row, account=account)))
+                managed.row = replace(managed.row, account=account)
             except OSError as error:
-                refused = Refused("persist_failed", f"{kept.row.label} keeps its account: {error.strerror or error}")
-            return await self._start(kept, resumes=True) or refused
+                refused = Refused("persist_failed", f"{managed.row.label} keeps its account: {error.strerror or error}")
+            return await self._start(managed, resumes=True) or refused
 
     async def refit(self, key: str, **changes: Any) -> Refused | None:
-        """Change what a row runs at its next start."""
-        if (kept := self._kept(key)) is None:
+        """Change and save the settings that a row uses at its next start."""
+        if (managed := self._kept(key)) is None:
             return _unknown(key)
-        async with kept.lock:
+        async with managed.lock:
             try:
-                await self._rewrite(kept, **changes)
+                await self._rewrite(managed, **changes)
             except OSError as error:
-                return Refused("persist_failed", f"row '{kept.row.slug}' could not be saved: {error.strerror}")
+                return Refused("persist_failed", f"row '{managed.row.slug}' could not be saved: {error.strerror}")
         return None
 
-    def resume_line(self, key: str, asker: int = 0) -> Line:
-        """Return the command that a resume would run, for a person, or why there is none."""
-        if (kept := self._kept(key)) is None:
+    def resume_line(self, key: str, caller_pid: int = 0) -> Line:
+        """Return the command that resuming a row would run, for display, or an error message."""
+        if (managed := self._kept(key)) is None:
             return Line("", _unknown(key).sentence)
         try:
-            environ = environment_origin.environment(self._home, self._environ, asker)
-            planned = launch.plan(self._home, kept.row, environ, self.here, resumes=bool(kept.row.run))
-        except launch.NotFound as why:
-            return Line("", str(why))
+            environ = environment_origin.environment(self._home, self._environ, caller_pid)
+            planned = launch.plan(self._home, managed.row, environ, self.here, resumes=bool(managed.row.run))
+        except launch.NotFound as error:
+            return Line("", str(error))
         return Line(planned.shown)
 
-    # -- what sessions and screens ask -------------------------------------------------------------------------------
+    # -- requests from sessions and screens ----------------------------------------------------------------------------
 
     async def declare(self, row_id: str, handle: str) -> Refused | None:
-        """Give a handle to a row, and to no other (docs/wire.md)."""
+        """Assign a handle to a row, and remove it from any other row (docs/wire.md)."""
         if not names.is_file_safe(handle):
             return Refused("bad_handle", f'invalid handle: "{handle}"')
-        kept = self._rows.get(row_id)
-        if kept is None:
+        managed = self._rows.get(row_id)
+        if managed is None:
             return Refused("unknown_workspace", f'unknown workspace: "{row_id}"')
-        if kept.row.beside:
+        if managed.row.beside:
             return Refused("bad_handle", NO_HANDLE)
-        async with kept.lock:
-            if kept.row.agent_handle == handle:
+        async with managed.lock:
+            if managed.row.agent_handle == handle:
                 return None
             try:
-                await self._rewrite(kept, agent_handle=handle)
+                await self._rewrite(managed, agent_handle=handle)
                 for other in list(self._rows.values()):
                     # The handle's previous row gets no notice (DEL-07); only its file is updated.
-                    if other is not kept and other.row.agent_handle == handle:
+                    if other is not managed and other.row.agent_handle == handle:
                         await self._rewrite(other, agent_handle="")
             except OSError as error:
                 return Refused("persist_failed", error.strerror or "the row could not be saved")
-        self._say("agent_joined", kept.row)
+        self._say("agent_joined", managed.row)
         return None
 
     async def viewed(self, key: str) -> str:
-        """Clear the `done` of a row that a person looks at (docs/wire.md); return its id, "" when there is none."""
-        if (kept := self._kept(key)) is None:
+        """Clear the `done` state of a row that the user is viewing (docs/wire.md). Return its id, or "" if unknown."""
+        if (managed := self._kept(key)) is None:
             return ""
-        handle, host = self.handle_of(kept.row), self.here.host
+        handle, host = self.handle_of(managed.row), self.here.host
         if handle:
             await self._blocking(lambda: registry.clear_done(self._home, handle, host))
-        if kept.lane is not None:
+        if managed.lane is not None:
             with suppress(LaneGone):
-                await kept.lane.viewed()
-        return kept.row.id
+                await managed.lane.viewed()
+        return managed.row.id
 
     async def type(self, key: str, data: bytes, *, enter: bool) -> Typed | Refused:
-        """Type bytes into a row, and Enter once its screen has come to rest (docs/wire.md)."""
-        if (kept := self._kept(key)) is None:
+        """Type bytes into a row. With `enter`, press Enter once the screen has stopped changing (docs/wire.md)."""
+        if (managed := self._kept(key)) is None:
             return _unknown(key)
-        if kept.row.phase is not Phase.READY or kept.lane is None:
-            return _not_ready(kept.row)
-        lane = kept.lane
+        if managed.row.phase is not Phase.READY or managed.lane is None:
+            return _not_ready(managed.row)
+        client = managed.lane
         try:
-            if data and (refused := await lane.type(data)):
+            if data and (refused := await client.type(data)):
                 return Refused("capsule_input_failed", refused)
-        except LaneGone as gone:
-            phase = (("phase", kept.row.phase.value), ("submitted", False))
-            return Refused("capsule_input_unknown", gone.sentence, phase)
+        except LaneGone as error:
+            phase = (("phase", managed.row.phase.value), ("submitted", False))
+            return Refused("capsule_input_unknown", error.sentence, phase)
         if not enter:
             return Typed(len(data), "not_sent")
         try:
-            await until_still(lane, self._home.clock)
-            refused = await lane.type(b"\r")
+            await until_still(client, self._home.clock)
+            refused = await client.type(b"\r")
         except LaneGone:
             return Typed(len(data), "unknown")
         return Typed(len(data), "not_sent" if refused else "sent")
 
     async def screen(self, key: str) -> Snapshot | Refused:
-        """Return what a row's terminal shows."""
-        if (kept := self._kept(key)) is None:
+        if (managed := self._kept(key)) is None:
             return _unknown(key)
-        if kept.lane is None:
-            return _not_ready(kept.row)
+        if managed.lane is None:
+            return _not_ready(managed.row)
         try:
-            return await kept.lane.snapshot()
-        except LaneGone as gone:
-            return Refused("capsule_screen_failed", gone.sentence)
+            return await managed.lane.snapshot()
+        except LaneGone as error:
+            return Refused("capsule_screen_failed", error.sentence)
 
-    async def type_on(self, key: str, data: bytes, seen: Snapshot) -> str | None:
-        """Type bytes into a row whose screen is still the one that was seen; return why not, "" when they are typed.
+    async def type_on(self, key: str, data: bytes, snapshot: Snapshot) -> str | None:
+        """Type bytes into a row only if its screen still matches a snapshot.
 
-        None: there was no answer, so they may be typed or not.
+        Returns "" on success, an error message on refusal, or None if the capsule did not respond and the outcome is
+        unknown.
         """
-        kept = self._kept(key)
-        if kept is None or kept.row.phase is not Phase.READY or kept.lane is None:
+        managed = self._kept(key)
+        if managed is None or managed.row.phase is not Phase.READY or managed.lane is None:
             return "the row is not ready"
         try:
-            return await kept.lane.type_on(data, seen)
+            return await managed.lane.type_on(data, snapshot)
         except LaneGone:
             return None
 
-    # -- a row's start -----------------------------------------------------------------------------------------------
+    # -- starting ------------------------------------------------------------------------------------------------------
 
-    async def _saved_and_started(self, kept: Kept) -> Refused | None:
-        row = kept.row
+    async def _saved_and_started(self, managed: Kept) -> Refused | None:
+        row = managed.row
         try:
             await self._blocking(lambda: self._store.save(row))
         except OSError as error:
             return Refused("persist_failed", f"row '{row.slug}' could not be saved: {error.strerror}")
-        return await self._start(kept, resumes=False)
+        return await self._start(managed, resumes=False)
 
-    async def _roll_back(self, kept: Kept, was: Row | None) -> None:
-        row = kept.row
+    async def _roll_back(self, managed: Kept, previous: Row | None) -> None:
+        row = managed.row
         with suppress(OSError):
-            if was is None:
+            if previous is None:
                 self._rows.pop(row.id, None)
                 await self._blocking(lambda: self._store.remove(row))
                 await self._blocking(
                     lambda: capsule_start.unmake(self._home.disk, paths.row_folder(self._environ, row.id))
                 )
             else:
-                kept.row = was
-                await self._blocking(lambda: self._store.save(was))
+                managed.row = previous
+                await self._blocking(lambda: self._store.save(previous))
 
-    # -- a row's capsule, watched ------------------------------------------------------------------------------------
+    # -- monitoring ----------------------------------------------------------------------------------------------------
 
-    def _watch(self, kept: Kept) -> None:
-        if kept.observer is None or kept.observer.done():
-            kept.observer = asyncio.create_task(self._observe(kept), name=f"sot-row-{kept.row.slug}")
+    def _watch(self, managed: Kept) -> None:
+        if managed.observer is None or managed.observer.done():
+            managed.observer = asyncio.create_task(self._observe(managed), name=f"sot-row-{managed.row.slug}")
 
-    async def _observe(self, kept: Kept) -> None:
-        """Look at a row's capsule for as long as the row is there; no fault of one look ends it."""
+    async def _observe(self, managed: Kept) -> None:
+        """Poll a row's capsule for as long as the row exists. Errors are reported and polling continues."""
         while True:
-            steady = kept.lane is not None and kept.row.phase is Phase.READY
-            await until(kept.poke, STEADY_SECS if steady else OBSERVE_SECS)
-            kept.poke.clear()
+            steady = managed.lane is not None and managed.row.phase is Phase.READY
+            await until(managed.poke, STEADY_SECS if steady else OBSERVE_SECS)
+            managed.poke.clear()
             try:
-                pause = await self._observed(kept)
-                if kept.row.is_spent_shell(self._rows):
-                    await self.destroy(kept.row.id)
+                pause = await self._observed(managed)
+                if managed.row.is_spent_shell(self._rows):
+                    await self.destroy(managed.row.id)
                 elif pause is not None:
                     await asyncio.sleep(pause)
-                    await self._restart(kept)
-            except SotError as fault:
-                self._tell_of(kept, fault.sentence)
-            except Exception as fault:  # noqa: BLE001  (the top of a row's task: whatever it is, a person is told)
-                said = (fault.strerror if isinstance(fault, OSError) else "") or f"{type(fault).__name__}: {fault}"
-                self._tell_of(kept, said)
+                    await self._restart(managed)
+            except SotError as error:
+                self._tell_of(managed, error.sentence)
+            except Exception as error:  # noqa: BLE001  (top level of the row's task: report any error to the user)
+                message = (error.strerror if isinstance(error, OSError) else "") or f"{type(error).__name__}: {error}"
+                self._tell_of(managed, message)
 
-    # -- what is kept ------------------------------------------------------------------------------------------------
+    # -- row state -----------------------------------------------------------------------------------------------------
 
     def _kept(self, key: str) -> Kept | None:
-        return self._rows.get(key) or next((kept for kept in self._rows.values() if kept.row.slug == key), None)
+        return self._rows.get(key) or next(
+            (managed for managed in self._rows.values() if managed.row.slug == key), None
+        )
 
-    async def _rewrite(self, kept: Kept, **changes: Any) -> None:
-        """Save a row with these changes, and only then count it as such."""
-        after = replace(kept.row, **changes)
-        await self._blocking(lambda: self._store.save(after))
-        kept.row = replace(kept.row, **changes)
+    async def _rewrite(self, managed: Kept, **changes: Any) -> None:
+        """Save a row with these changes, and apply them in memory only if that succeeds."""
+        updated = replace(managed.row, **changes)
+        await self._blocking(lambda: self._store.save(updated))
+        managed.row = replace(managed.row, **changes)
 
     async def _read_slots(self) -> None:
         ids = tuple(self._rows)

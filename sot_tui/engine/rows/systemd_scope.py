@@ -1,7 +1,7 @@
-"""A systemd scope for each row: systemd-oomd kills whole cgroups, so rows that share one would die together.
+"""Puts each row in its own systemd scope, because systemd-oomd kills whole cgroups.
 
-The capsule moves itself by its pid before it starts its agent, so nothing of the row is left outside. If there is no
-user manager, or it refuses or does not answer, the row runs where it was started.
+The capsule moves itself before it starts the agent, so all of the row's processes are in the scope. If there is no user
+manager, or it refuses or does not respond, the row stays in the cgroup where it was started.
 """
 
 from __future__ import annotations
@@ -26,17 +26,17 @@ _CALL = ("--user", "call", "org.freedesktop.systemd1", "/org/freedesktop/systemd
 
 
 def enter(disk: Disk, clock: Clock, environ: Mapping[str, str], row_id: str) -> None:
-    """Move this process into a scope of its own, if systemd manages this account."""
+    """Move this process into a new scope, if the user has a systemd user manager."""
     runtime = environ.get("XDG_RUNTIME_DIR", "")
     if not runtime or not os.path.exists(f"{runtime}/bus"):
         return
     name = f"sot-row-{re.sub(r'[^A-Za-z0-9_.-]', '_', row_id)}-{os.getpid()}.scope"
     # An inherited bus address may be that of an earlier login.
-    given = {key: value for key, value in environ.items() if key != "DBUS_SESSION_BUS_ADDRESS"}
+    bus_env = {key: value for key, value in environ.items() if key != "DBUS_SESSION_BUS_ADDRESS"}
     with suppress(OSError):
         if "/session-" in _cgroup(disk):
             _hold_session()
-        if asked_apart(partial(_requested, name, os.getpid(), given)):
+        if asked_apart(partial(_requested, name, os.getpid(), bus_env)):
             deadline = clock.monotonic() + MOVE_SECS  # the reply only says that the job is queued
             while name not in _cgroup(disk) and clock.monotonic() < deadline:
                 clock.sleep(0.01)
@@ -48,8 +48,8 @@ def _requested(name: str, pid: int, environ: Mapping[str, str]) -> bool:
     with suppress(TimeoutError):
         for properties in ([*basic, "OOMPolicy s continue"], basic):
             call = f"StartTransientUnit ssa(sv)a(sa(sv)) {name} fail {len(properties)} {' '.join(properties)} 0"
-            words = ["busctl", *_CALL, *call.split()]
-            if runner.run(words, CALL_SECS, env=environ).code == 0:
+            argv = ["busctl", *_CALL, *call.split()]
+            if runner.run(argv, CALL_SECS, env=environ).code == 0:
                 return True
     return False
 

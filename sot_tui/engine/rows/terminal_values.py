@@ -1,8 +1,8 @@
-"""A row's terminal as values: what it shows, what a person does at it, and the modes that say what of that is sent.
+"""Value types for a row's terminal: input events, input modes, screen snapshots and scrollback.
 
-Keys and mouse travel as values, a paste as its text, and all are encoded in the capsule, which alone knows the
-terminal's modes. The capsule loads this module, so it stands on the standard library and imports no dataclass; the
-screens load it too, so it loads no terminal model.
+Keys, mouse events and pastes are encoded in the capsule, because only it knows the terminal's modes. The capsule
+imports this module, so it avoids third-party packages and dataclasses. The screens import it too, so it does not import
+the terminal emulator.
 """
 
 from __future__ import annotations
@@ -18,77 +18,73 @@ if TYPE_CHECKING:
 
 
 class Key(NamedTuple):
-    """One key press."""
-
     name: str
-    """A name of `keys.NAMED` (`enter`, `up`, `f5`, `space`), else the text that the key gives (`a`, `A`, `é`)."""
+    """A name in `keys.NAMED_KEYS` (`enter`, `up`, `f5`, `space`), or the text that the key produces (`a`, `A`, `é`)."""
     ctrl: bool = False
     alt: bool = False
     shift: bool = False
-    """Only of a named key: that of a text is in the text."""
+    """Only for named keys. For other keys, Shift is already reflected in the text."""
 
 
 class Mouse(NamedTuple):
-    """One thing that a mouse did."""
-
     what: str
     """`press`, `release` or `move`."""
     column: int
-    """From 0."""
+    """Zero-based."""
     line: int
-    """From 0."""
+    """Zero-based."""
     button: str = "left"
-    """`left`, `middle`, `right`, `none` (of a move alone), or a wheel's `up`, `down`, `wheel-left`, `wheel-right`."""
+    """`left`, `middle`, `right`, `none` (move only), or for the wheel `up`, `down`, `wheel-left`, `wheel-right`."""
     ctrl: bool = False
     alt: bool = False
     shift: bool = False
 
 
 class Modes(NamedTuple):
-    """What a program has asked of its terminal that changes what keys, mouse and pastes are sent as."""
+    """The terminal modes, set by the running program, that affect how keys, mouse events and pastes are encoded."""
 
     application_cursor: bool = False
     """DECCKM: the arrow keys are sent as SS3."""
     newline: bool = False
     """LNM: Enter is sent with a line feed."""
     bracketed_paste: bool = False
-    """2004: a paste is marked at both ends."""
+    """Mode 2004: pastes are wrapped in start and end markers."""
     mouse: int = 0
     """0 (none), 9 (presses), 1000 (releases too), 1002 (moves with a button held too), 1003 (all moves)."""
     mouse_format: int = 0
     """0 (bytes), 1005 (UTF-8), 1006 (SGR), 1015 (decimal)."""
     alternate: bool = False
-    """The alternate screen is shown, where a wheel that no program takes is sent as arrow keys."""
+    """Whether the alternate screen is active. There, wheel events become arrow keys if mouse reporting is off."""
 
 
 class Snapshot(NamedTuple):
-    """What a row's terminal shows, and how far the reader may go by it."""
+    """A terminal's screen, with the state needed to judge whether it is up to date."""
 
     screen: Screen
     phase: str
     """`starting`, `ready`, `ending` or `ended`."""
     lag: int
-    """Bytes that the agent wrote and that are not on the screen yet; a screen that lags is never still."""
+    """Bytes of agent output not yet shown on the screen. While this is non-zero, the screen is not stable."""
     synchronizing: bool
-    """The agent is in the middle of a frame, of which the screen shows nothing yet."""
+    """Whether the agent is in the middle of a synchronized update, which the screen does not show yet."""
     queued: int = 0
     """Bytes of input that the agent has not read."""
     inputs: int = 0
-    """How many times somebody has typed into the row, the wake not counted."""
+    """The number of inputs so far, excluding those typed to wake the agent."""
     person_s: float | None = None
-    """Seconds since the last of them; None when there was none."""
+    """Seconds since the last such input; None if there was none."""
     signs: Signs = NO_SIGNS
 
 
 class History(NamedTuple):
-    """Rows that were scrolled off a terminal."""
+    """A page of a terminal's scrollback."""
 
     first: int
-    """Place of the oldest row that is kept, counted from the start of the run."""
+    """The index of the oldest stored row, counted from the start of the run."""
     total: int
-    """The place behind the newest."""
+    """One more than the index of the newest row."""
     start: int
-    """Place of the first row here."""
+    """The index of the first row in this page."""
     rows: tuple[tuple[Cell, ...], ...]
     wrapped: tuple[int, ...] = ()
-    """For each row what `Screen.wrapped` says of one of the screen; empty where nothing is known of any."""
+    """Soft-wrap information for each row, as in `Screen.wrapped`; empty if unknown."""

@@ -1,1 +1,1 @@
-"""What an agent needs to come back as it was: its conversation, its mode and its arguments."""
+"""Restores an agent's conversation, permission mode and arguments when it is restarted."""

@@ -1,4 +1,4 @@
-"""Two things that a capsule does for the agent in its terminal: undo Ctrl+Z, and note the permission mode."""
+"""Two helpers that run in the capsule: one undoes Ctrl+Z, the other records the agent's permission mode."""
 
 from __future__ import annotations
 
@@ -18,16 +18,16 @@ if TYPE_CHECKING:
     from sot_tui.wake.terminal import Screen
 
 CONTINUE_AFTER_SECS = (0.2, 0.5, 1.0, 2.0, 4.0, 8.0)
-"""When SIGCONT is sent after Ctrl+Z. Nothing shows when an agent has begun to wait for it, so it is repeated."""
+"""Delays after Ctrl+Z at which SIGCONT is sent. It is repeated, because we cannot tell when the agent has stopped."""
 
 _CTRL_Z = re.compile(rb"\x1a|\x1b\[122(?::\d*)*;(?:5|69|133|197)(?::\d)?u|\x1b\[27;5;122~")
 """The plain key, and its forms in the kitty keyboard protocol and with modifyOtherKeys."""
 
 
 class SuspendGuard:
-    """Continues an agent that suspends itself at Ctrl+Z: it has no shell above it in which to type `fg`.
+    """Resumes an agent that suspends itself on Ctrl+Z, since there is no shell in which to type `fg`.
 
-    A job of a shell in the row is left alone, because there `fg` works.
+    A job started from a shell in the row is left alone, because `fg` works there.
     """
 
     def __init__(self, child: Child) -> None:
@@ -36,18 +36,18 @@ class SuspendGuard:
 
     @property
     def due(self) -> float | None:
-        """Return when `turn` has something to do."""
+        """The monotonic time of the next SIGCONT, or None."""
         return self._moments[0] if self._moments else None
 
     def see_input(self, data: bytes, now: float) -> None:
-        """Note what was typed."""
+        """Schedule SIGCONT if the input contains Ctrl+Z and the agent is in the foreground."""
         if _CTRL_Z.search(data):
             with suppress(OSError):
                 if os.tcgetpgrp(self._child.fd) == self._child.pid:
                     self._moments = [now + secs for secs in CONTINUE_AFTER_SECS]
 
     def turn(self, now: float) -> None:
-        """Send the signal if it is due."""
+        """Send SIGCONT if it is due."""
         if self._moments and now >= self._moments[0]:
             del self._moments[0]
             if self._child.ended is None:
@@ -56,7 +56,7 @@ class SuspendGuard:
 
 
 class ModeRecorder:
-    """Stores the permission mode that the agent shows, whenever it changes."""
+    """Saves the permission mode shown on the agent's screen whenever it changes."""
 
     def __init__(self, disk: Disk, row_folder: str) -> None:
         self._disk, self._row_folder = disk, row_folder
@@ -64,7 +64,7 @@ class ModeRecorder:
         self._revision = -1
 
     def look(self, program: str, screen: Callable[[], Screen]) -> None:
-        """Read the footer of `program`, if it is an agent that shows a mode."""
+        """Read the permission mode from the screen's footer, if `program` is an agent that shows one."""
         table = catalog.running(program)
         if table is None or not table.modes or (shown := screen()).revision == self._revision:
             return
@@ -75,7 +75,7 @@ class ModeRecorder:
             if len(lines) == permission_modes.FOOTER_LINES:
                 break
         mode = permission_modes.on_screen(table, lines)
-        with suppress(OSError):  # the next look tries again
+        with suppress(OSError):  # retried at the next poll
             if mode and (table.key, mode) != self._stored:
                 permission_modes.note(self._disk, self._row_folder, table, mode)
                 self._stored = (table.key, mode)

@@ -1,4 +1,4 @@
-"""Works out what a row resumes: its conversation, and the permission mode that this was last in."""
+"""Determines which conversation a row resumes, and that conversation's last permission mode."""
 
 from __future__ import annotations
 
@@ -17,40 +17,40 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row import Row
 
 _UNFLUSHED_SECS = 60.0
-"""How much of the end of a recording a power cut may take."""
+"""How many seconds at the end of a recording a power failure may lose."""
 
 
-def own_conversation(home: Home, row: Row, table: Table, given: dict[str, str], row_folder: str) -> str:
-    """Return the row's newest conversation, or "" if it has none; raises OSError.
+def own_conversation(home: Home, row: Row, table: Table, agent_env: dict[str, str], row_folder: str) -> str:
+    """Return the id of the row's newest conversation, or "" if it has none. Raises OSError.
 
-    `given` is the agent's environment. It is changed to point at the folder that holds the conversation.
+    `agent_env` is modified to point at the folder that stores the conversation.
     """
-    folder = table.folder_in(given)
-    kept = conversations.of_row(home, row_folder, row.agent)
-    moved = conversations.folder_of_row(home, row_folder, row.agent) or folder
-    if table.farewell and (newest := _of_last_run(home, row, table, given, row_folder)) is not None:
+    folder = table.folder_in(agent_env)
+    stored_id = conversations.of_row(home, row_folder, row.agent)
+    moved_folder = conversations.folder_of_row(home, row_folder, row.agent) or folder
+    if table.farewell and (newest := _of_last_run(home, row, table, agent_env, row_folder)) is not None:
         return newest if table.resume else ""
-    if kept is None:
+    if stored_id is None:
         return conversations.of_older_row(table, folder, row.root, row.created)
-    if conversations.can_resume(table, folder, kept):
-        return kept
-    if not conversations.can_resume(table, moved, kept):
+    if conversations.can_resume(table, folder, stored_id):
+        return stored_id
+    if not conversations.can_resume(table, moved_folder, stored_id):
         return ""
-    conversations.point_at(table, given, moved)
-    return kept
+    conversations.point_at(table, agent_env, moved_folder)
+    return stored_id
 
 
-def last_mode(home: Home, table: Table, given: Mapping[str, str], conversation: str, row_folder: str) -> str | None:
-    """Return a conversation's last permission mode. `row_folder` is empty for one that did not run in this row."""
+def last_mode(home: Home, table: Table, agent_env: Mapping[str, str], conversation: str, row_folder: str) -> str | None:
+    """Return a conversation's last permission mode. `row_folder` is empty if it did not run in this row."""
     if not table.modes:
         return None
-    transcripts = conversations.files_of(table, table.folder_in(given), conversation)
+    transcripts = conversations.files_of(table, table.folder_in(agent_env), conversation)
     return permission_modes.last(home.disk, table, transcripts, row_folder)
 
 
-def _of_last_run(home: Home, row: Row, table: Table, given: Mapping[str, str], row_folder: str) -> str | None:
+def _of_last_run(home: Home, row: Row, table: Table, agent_env: Mapping[str, str], row_folder: str) -> str | None:
     record = screen = None
-    with suppress(Unreadable):  # then the stored id is all that is known
+    with suppress(Unreadable):  # fall back to the stored conversation id
         if run := run_folder.pointer(home.disk, row_folder):
             record = run_folder.record(home.disk, row_folder, run)
             screen = last_screen.read(home.disk, run_folder.folder(row_folder, run))
@@ -60,4 +60,4 @@ def _of_last_run(home: Home, row: Row, table: Table, given: Mapping[str, str], r
     ended = record.ended or home.clock.now()
     with suppress(OSError):
         ended = min(ended, home.disk.stat(run_folder.cast_file(row_folder, record.run)).st_mtime + _UNFLUSHED_SECS)
-    return unreported_conversations.last_of_run(table, given, row.cwd, (record.began, ended), lines)
+    return unreported_conversations.last_of_run(table, agent_env, row.cwd, (record.began, ended), lines)
