@@ -1,1 +1,1 @@
-"""Mail in the engine: filing it for others, the links between machines, the person's own."""
+"""The engine's mail handling: delivery to inboxes, links between machines, and the user's own messages."""

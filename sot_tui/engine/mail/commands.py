@@ -40,22 +40,22 @@ async def _open_mail(context: Context, command: mail.OpenMail) -> mail.Page:
         command = replace(command, poll=False)
     page = await context.core.run("inbox", lambda: context.mailroom.opened(command))
     if (wakes := context.running.wakes()) is not None:
-        page = replace(page, letters=tuple(replace(letter, rung=wakes.rung(letter)) for letter in page.letters))
+        page = replace(page, letters=tuple(replace(message, rung=wakes.rung(message)) for message in page.letters))
     return await _mark_announced(context, page)
 
 
 async def _mark_announced(context: Context, page: mail.Page) -> mail.Page:
-    """Mark the messages that a door or a hook, rather than a wake, has announced to the agent."""
+    """Mark the messages that were announced to the agent through an answer channel or a hook, rather than a wake."""
     agent = context.core.fleet.agents.get(page.handle)
     if agent is None or (session := rules.session_of(context.core.fleet, agent)) is None:
         return page
     mark = await context.core.run("inbox", lambda: scratch.read(context.home, announced_mail.mark_of(session.id))[:18])
     last = int(mark) if mark.isdecimal() and int(mark) <= page.total else 0
-    letters = (
-        replace(letter, rung=mail.Known.YES) if letter.line <= last and not letter.read and letter.to else letter
-        for letter in page.letters
+    messages = (
+        replace(message, rung=mail.Known.YES) if message.line <= last and not message.read and message.to else message
+        for message in page.letters
     )
-    return replace(page, letters=tuple(letters))
+    return replace(page, letters=tuple(messages))
 
 
 @handles(mail.ReadLetter, rescan=False)
@@ -95,8 +95,8 @@ async def _drop_draft(context: Context, command: mail.DropDraft) -> Outcome:
 
 @handles(mail.LayOut, rescan=False)
 async def _write_editor_file(context: Context, command: mail.LayOut) -> mail.Sheet:
-    if (letter := command.letter) is not None:
-        return await context.core.run("desk", lambda: context.mailroom.sheet(letter))
+    if (message := command.letter) is not None:
+        return await context.core.run("desk", lambda: context.mailroom.sheet(message))
     return await context.core.run("desk", lambda: context.store.lay_out(command.text.encode("utf-8", "replace")))
 
 

@@ -1,12 +1,14 @@
-"""Filing a message that a client hands over: `comm.file`, with the checks in the order of docs/wire.md.
+"""Implements `comm.file`, which appends a client's message to an inbox. Checks follow the order in docs/wire.md.
 
 The lock record is reread for each filing, and we append only if its first line names our lock manager, which bare
-`none` never does (RT1-22). Otherwise a hub refuses and says how to recover, while a guest asks the hub once and relays
-the reply (RT1-23). What the hub offered over the link is filed only for a handle of this very box, and goes no further.
-`ok` means that the line is flushed. Every step that can block runs in a thread of its own, so one held inbox lock
-delays no other answer. What comes for an inbox while lines are being filed there waits, and then goes in together: one
-lock, one write, one flush, and each is answered after it (decision 0035). A filing that comes to its turn too
-late for its sender to hear of it appends nothing.
+`none` never does (RT1-22). Otherwise a hub refuses and explains how to recover, while a guest forwards the message to
+the hub once and relays the reply (RT1-23). A message that the hub offered over the link is filed only for a handle on
+this machine, and is never forwarded.
+
+`ok` means that the line has been flushed to disk. Each blocking step runs in its own thread, so one held inbox lock
+delays no other request. Messages that arrive for an inbox during a write are batched into one lock, write and flush,
+and are answered afterwards (decision 0035). A message is not appended if its sender would time out before getting the
+response.
 """
 
 from __future__ import annotations
@@ -31,68 +33,68 @@ if TYPE_CHECKING:
     from sot_tui.engine.executors import InThread
 
     Offers = Callable[["Request"], Awaitable["Filed | NotFiled"]]
-    """Asks every box that holds a link to this hub whether it files a message, for their one answer (RT2-03)."""
+    """Offers a message to every machine linked to this hub, and returns their combined result (RT2-03)."""
 
 REPO = "daemon"
-"""What stands as the project of a line that a daemon filed (docs/wire.md)."""
+"""The project name written in messages that a daemon files (docs/wire.md)."""
 LATE_SECS = 2.5
-"""Seconds after which no append begins: with the lock wait, its sender would not hear of it."""
+"""No append starts after this delay: adding the lock wait, the sender would time out before the response."""
 LATE_PASSED_ON_SECS = PASSED_ON_SECS
-"""The same for what came from another daemon, or is to go to one: that wait is the lock wait and no more than this."""
+"""The same deadline for messages forwarded from or to another daemon, which waits this long plus the lock wait."""
 
 
 class Request(NamedTuple):
-    """One message to be filed."""
+    """A message to append to an inbox."""
 
     sender: str
     to: str
     text: str
     broadcast: bool = False
     forwarded: bool = False
-    """Another daemon handed it on: it goes no further."""
+    """Whether another daemon forwarded it. If so, it is not forwarded again."""
     offered: bool = False
-    """The hub offered it over the link: it is only for a handle of this very box."""
+    """Whether the hub offered it over the link. If so, it is filed only for a handle on this machine."""
 
     def passed_on(self) -> dict[str, object]:
-        """Return the payload with which it is handed to another daemon."""
+        """Return the payload for forwarding this message to another daemon."""
         return {"from": self.sender, "to": self.to, "text": self.text, "broadcast": self.broadcast, "forwarded": True}
 
 
 @dataclass(frozen=True, slots=True)
 class Filed:
-    """The line is in the inbox, flushed."""
+    """The message was appended to the inbox and flushed to disk."""
 
 
 @dataclass(frozen=True, slots=True)
 class NotFiled:
-    """Nothing was added."""
+    """The message was not appended to any inbox."""
 
     code: str
     sentence: str
 
 
 async def no_links(request: Request) -> Filed | NotFiled:
-    """Answer for a daemon that no box is linked to."""
+    """Refuse to offer a message to other machines. The default for a daemon without links."""
     return _not_here(request.to)
 
 
 @dataclass(frozen=True, slots=True)
 class _Elsewhere:
-    """This folder does not list the handle."""
+    """Routing result: the recipient is not in this comm home's registry."""
 
     may_offer: bool
 
 
 @dataclass(frozen=True, slots=True)
 class _Hub:
-    """The hub of this folder has to be asked."""
+    """Routing result: the message must be forwarded to this comm home's hub."""
 
     wait_s: float
 
 
 @dataclass(frozen=True, slots=True)
 class _Here:
-    """This daemon appends itself, under this lock manager."""
+    """Routing result: this daemon appends the message itself, under the given lock manager."""
 
     manager: str
     wait_s: float
@@ -102,7 +104,7 @@ _Outcome = Filed | NotFiled | _Elsewhere | _Hub
 
 
 class _Waiting(NamedTuple):
-    """A message that waits for its turn."""
+    """A message waiting for the next batch."""
 
     request: Request
     begun: float
@@ -110,7 +112,7 @@ class _Waiting(NamedTuple):
 
 
 class Filer:
-    """The filing of one daemon."""
+    """Routes messages and appends them to inboxes, batching concurrent messages to the same recipient."""
 
     def __init__(
         self,
@@ -121,44 +123,44 @@ class Filer:
         told: Callable[[str, bool], None],
         offers: Offers = no_links,
     ) -> None:
-        """`in_thread` runs each filing in a thread of its own; `told` logs a line, and whether all is well."""
+        """`in_thread` runs each batch in its own thread. `log` takes a message and whether it is good news."""
         self._home, self._environ, self._host = home, environ, host
         self._in_thread, self._told = in_thread, told
         self.offers = offers
         self._waiting: dict[Request, list[_Waiting]] = {}
-        """What waits for each route that a thread is busy with; the key is a request without its words."""
+        """The queued messages for each route with a batch in progress. The key is the request without its content."""
         self._turns: set[asyncio.Task[None]] = set()
 
     async def file(self, request: Request) -> Filed | NotFiled:
-        """File a message, or say why nothing was added."""
+        """Deliver a message to its recipient's inbox, directly or through another daemon."""
         if not names.is_file_safe(request.to):
             return NotFiled("bad_handle", names.not_a_handle(request.to))
-        begun = self._home.clock.monotonic()
-        outcome = await self._in_turn(request, begun)
+        started_at = self._home.clock.monotonic()
+        outcome = await self._in_turn(request, started_at)
         if isinstance(outcome, _Hub):
-            outcome = await self._in_thread(partial(self._forwarded, request, begun, outcome.wait_s))
+            outcome = await self._in_thread(partial(self._forwarded, request, started_at, outcome.wait_s))
         if isinstance(outcome, _Elsewhere):
             if not outcome.may_offer or request.forwarded:
                 outcome = _not_here(request.to)
             else:
-                late = self._late(LATE_PASSED_ON_SECS, begun)
+                late = self._late(LATE_PASSED_ON_SECS, started_at)
                 outcome = late or await self.offers(request)
         if isinstance(outcome, NotFiled) and outcome.code == "file_failed":
             self._told(f"mail to @{request.to} was not filed: {outcome.sentence}", False)
         return outcome
 
-    async def _in_turn(self, request: Request, begun: float) -> _Outcome:
-        """Let a message go with all that wait for the same route; begin at once when none is under way there."""
+    async def _in_turn(self, request: Request, started_at: float) -> _Outcome:
+        """Add a message to the next batch for its route and await the result. An idle route starts immediately."""
         route = request._replace(sender="", text="", broadcast=False)
-        one = _Waiting(request, begun, asyncio.get_running_loop().create_future())
+        pending = _Waiting(request, started_at, asyncio.get_running_loop().create_future())
         if route in self._waiting:
-            self._waiting[route].append(one)
+            self._waiting[route].append(pending)
         else:
-            self._waiting[route] = [one]
-            turn = asyncio.create_task(self._take_turns(route), name=f"sot-file-{request.to}")
-            self._turns.add(turn)  # not the task of any request: one that is given up must not take the others with it
-            turn.add_done_callback(self._turns.discard)
-        return await one.answer
+            self._waiting[route] = [pending]
+            task = asyncio.create_task(self._take_turns(route), name=f"sot-file-{request.to}")
+            self._turns.add(task)  # a separate task, so cancelling one request does not cancel the batch
+            task.add_done_callback(self._turns.discard)
+        return await pending.answer
 
     async def _take_turns(self, route: Request) -> None:
         while waiting := self._waiting[route]:
@@ -166,57 +168,57 @@ class Filer:
             notes: list[str] = []
             try:
                 outcomes = await self._in_thread(partial(self._filed, waiting, notes))
-            except Exception as fault:  # noqa: BLE001  (it is raised where each message was handed over)
-                for one in waiting:
-                    if not one.answer.done():
-                        one.answer.set_exception(fault)
+            except Exception as error:  # noqa: BLE001  (re-raised in each waiting request)
+                for pending in waiting:
+                    if not pending.answer.done():
+                        pending.answer.set_exception(error)
                 continue
             for note in notes:
                 self._told(note, True)
-            for one, outcome in zip(waiting, outcomes, strict=True):
-                if not one.answer.done():
-                    one.answer.set_result(outcome)
+            for pending, outcome in zip(waiting, outcomes, strict=True):
+                if not pending.answer.done():
+                    pending.answer.set_result(outcome)
         del self._waiting[route]
 
-    # -- in a thread -------------------------------------------------------------------------------------------------
+    # -- blocking steps, run in a thread -------------------------------------------------------------------------------
 
     def _filed(self, waiting: Sequence[_Waiting], notes: list[str]) -> list[_Outcome]:
-        """File the messages of one route together, or say what is to be done with them."""
+        """Append a batch of messages with the same route, or return the routing result if they go elsewhere."""
         route = self._route(waiting[0].request)
         if not isinstance(route, _Here):
             return [route] * len(waiting)
-        bound_s = LATE_PASSED_ON_SECS if waiting[0].request.forwarded else LATE_SECS
-        late = [self._late(bound_s, one.begun) for one in waiting]
-        in_time = [one.request for one, refused in zip(waiting, late, strict=True) if refused is None]
+        timeout_s = LATE_PASSED_ON_SECS if waiting[0].request.forwarded else LATE_SECS
+        late = [self._late(timeout_s, pending.begun) for pending in waiting]
+        in_time = [pending.request for pending, refused in zip(waiting, late, strict=True) if refused is None]
         outcome = self._appended(in_time, route, notes) if in_time else Filed()
         return [refused or outcome for refused in late]
 
     def _route(self, request: Request) -> NotFiled | _Elsewhere | _Hub | _Here:
         """Choose the route (docs/wire.md, Filing)."""
         home = self._home
-        nowhere = self._nowhere(request)
-        if nowhere is not None:
-            return nowhere
+        unroutable = self._nowhere(request)
+        if unroutable is not None:
+            return unroutable
         try:
             wait_s = inbox_lock.wait_bound(inbox_lock.WRITE_WAIT, self._environ)
         except Misuse as error:
             return _failed(error.sentence)
-        own = mounts.lock_identity(home)
+        own_manager = mounts.lock_identity(home)
         is_hub = topology.names_hub(self._environ, self._host, home.disk) or mounts.is_on_own_disk(home)
         try:
             record = mounts.lock_record(home)
         except OSError as error:
             return _failed(f"the inbox lock record at {home.lock_manager} could not be read: {error.strerror}")
-        if record is None or record.manager != own or own == mounts.NO_MANAGER:
-            return _failed(mounts.not_this_manager(home, record, own)) if is_hub else _Hub(wait_s)
+        if record is None or record.manager != own_manager or own_manager == mounts.NO_MANAGER:
+            return _failed(mounts.not_this_manager(home, record, own_manager)) if is_hub else _Hub(wait_s)
         refused = self._refused_by_registry(request.to)
         if refused == _UNLISTED:
             return _Elsewhere(may_offer=is_hub)
-        return refused if isinstance(refused, NotFiled) else _Here(own, wait_s)
+        return refused if isinstance(refused, NotFiled) else _Here(own_manager, wait_s)
 
     def _nowhere(self, request: Request) -> NotFiled | None:
-        """Return why there is nothing to route: no comm home, or an offer of what is not for a session of this box."""
-        with suppress(OSError):  # what cannot be looked at is told by the next step
+        """Refuse a message if there is no comm home, or if the hub offered it for a handle on another machine."""
+        with suppress(OSError):  # the next step reports the error
             if not self._home.disk.exists(self._home.path):
                 return _not_here(request.to)
         refused = self._refused_by_registry(request.to, own=True) if request.offered else ""
@@ -224,20 +226,23 @@ class Filer:
             return _not_here(request.to)
         return refused if isinstance(refused, NotFiled) else None
 
-    def _late(self, bound_s: float, begun: float) -> NotFiled | None:
-        """Return the refusal of what comes to its turn too late for whoever waits for its answer."""
-        if self._home.clock.monotonic() - begun <= bound_s:
+    def _late(self, timeout_s: float, started_at: float) -> NotFiled | None:
+        """Return a failure if more than `timeout_s` has passed, since the sender would miss the response."""
+        if self._home.clock.monotonic() - started_at <= timeout_s:
             return None
-        return _failed(f"this daemon was busy for {bound_s:g}s — nothing was appended")
+        return _failed(f"this daemon was busy for {timeout_s:g}s — nothing was appended")
 
     def _refused_by_registry(self, to: str, *, own: bool = False) -> NotFiled | str:
-        """Return why the registry speaks against a handle; "" when it does not. `own` asks for one of this very box."""
-        book = registry.read(self._home)
-        if isinstance(book, registry.Unread):
-            if book.missing:
+        """Check that the recipient is registered and live. Return "" if so, else `_UNLISTED` or a failure.
+
+        With `local_only`, a handle on another machine counts as unlisted.
+        """
+        entries = registry.read(self._home)
+        if isinstance(entries, registry.Unread):
+            if entries.missing:
                 return _not_here(to)
             return _failed(f"the registry could not be read, so @{to} is unverified; nothing was filed")
-        entry = book.entry(to)
+        entry = entries.entry(to)
         host = entry.get("host") if entry is not None else None
         if not isinstance(host, str) or not host or (own and host.lower() != self._host.lower()):
             return _UNLISTED
@@ -246,19 +251,22 @@ class Filer:
         return ""
 
     def _appended(self, requests: Sequence[Request], route: _Here, notes: list[str]) -> Filed | NotFiled:
-        """Append the lines of messages to one handle: all of them are kept, or none."""
+        """Append messages to one inbox, either all of them or none."""
         home, to = self._home, requests[0].to
         now = stamp(home.clock.now())
-        lines = [frames.frame(one.sender, "" if one.broadcast else to, REPO, one.text, now) for one in requests]
+        lines = [
+            frames.frame(request.sender, "" if request.broadcast else to, REPO, request.text, now)
+            for request in requests
+        ]
         outcome = inbox.file_lines(home, to, b"".join(lines), route.manager, route.wait_s)
         if outcome.cut_bytes:
             path = home.inbox(to)
             notes.append(f"cut {outcome.cut_bytes} bytes of an unterminated line a dead writer left in {path}")
         return _failed(outcome.reason) if isinstance(outcome, inbox.NotFiled) else Filed()
 
-    def _forwarded(self, request: Request, begun: float, wait_s: float) -> Filed | NotFiled:
-        """Hand a message to the hub of this folder, once, and pass its verdict on."""
-        late = self._late(LATE_PASSED_ON_SECS, begun)
+    def _forwarded(self, request: Request, started_at: float, wait_s: float) -> Filed | NotFiled:
+        """Forward a message to this comm home's hub, without retrying, and return the hub's result."""
+        late = self._late(LATE_PASSED_ON_SECS, started_at)
         if late is not None:
             return late
         if request.forwarded:
@@ -266,9 +274,9 @@ class Filer:
         endpoint = endpoints.way_to_hub(self._home, self._environ, self._host)
         if isinstance(endpoint, Unlisted):
             return _failed(f"this box's hosts.toml cannot be read, so it names no hub: {endpoint.why}")
-        asker = wire.Caller(self._host, f"sotd-{self._host}", "cli")
+        caller = wire.Caller(self._host, f"sotd-{self._host}", "cli")
         seconds = wait_s + PASSED_ON_SECS
-        answer = wire.ask(self._home.clock, endpoint, asker, "comm.file", request.passed_on(), seconds, who="the hub")
+        answer = wire.ask(self._home.clock, endpoint, caller, "comm.file", request.passed_on(), seconds, who="the hub")
         if isinstance(answer, wire.NoAnswer):
             return _failed(answer.why)
         if answer.error:
@@ -285,5 +293,5 @@ def _not_here(to: str) -> NotFiled:
     return NotFiled(NOT_HERE, f"no box knows that handle: {to}")
 
 
-def _failed(sentence: str) -> NotFiled:
-    return NotFiled("file_failed", sentence)
+def _failed(message: str) -> NotFiled:
+    return NotFiled("file_failed", message)

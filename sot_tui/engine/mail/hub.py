@@ -1,8 +1,8 @@
-"""The boxes linked to this daemon, and what is offered to them (RT2-03).
+"""The hub's side of the links from other machines: offers them messages for unknown handles (RT2-03).
 
-A message for a handle that the hub's own folder does not list goes to every link at once, marked forwarded, and the
-answers make the one result. Each answer counts once, from the link that was asked, while it is waited for; whatever
-else comes is passed over. A link that goes away is waited for no more. Nothing is kept, and nothing is offered twice.
+A message for a handle that is not in the hub's registry is sent to all links at once, marked as forwarded, and their
+responses are combined into one result. A response counts only once, from the link that was asked, and before the
+timeout. The hub stops waiting for a link that disconnects. Messages are never stored or offered twice.
 """
 
 from __future__ import annotations
@@ -28,15 +28,15 @@ if TYPE_CHECKING:
     from sot_tui.wire.client import Frame
 
 OFFERS_LIMIT = 64
-"""Offers to one link that may be under way; one more waits its turn, as long as it is waited for itself."""
+"""Maximum concurrent offers per link. Further offers wait for a slot until their own timeout."""
 OP = "comm.file"
 _ANY_NUMBER = (1 << 53) - 1
-"""As long as any number that an offer will have."""
+"""The longest possible request id, used to compute a frame's maximum size."""
 
 
 @dataclass(eq=False, slots=True)
 class _Link:
-    """One box that holds a link to this daemon."""
+    """A machine that is linked to this hub."""
 
     connection: PeerConnection
     turns: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(OFFERS_LIMIT))
@@ -48,15 +48,15 @@ class _Link:
 
 @dataclass(eq=False, slots=True)
 class _Waited:
-    """One offer to one link that is not answered yet."""
+    """A message offered to one linked machine that has not responded yet."""
 
     link: _Link
     answer: asyncio.Future[Ok | Refusal | None]
-    """None: its link is gone."""
+    """Resolves to None if the link disconnects."""
 
 
 class Hub:
-    """The links to one daemon; it is what the filer offers to."""
+    """Tracks the machines linked to this daemon. Call it to offer a message to all of them."""
 
     def __init__(
         self,
@@ -66,17 +66,17 @@ class Hub:
         in_thread: InThread,
         told: Callable[[str, bool], None],
     ) -> None:
-        """`host` is the declared host; `told` logs a line, and whether all is well."""
+        """`host` is the declared host name. `log` takes a message and whether it is good news."""
         self._home, self._environ, self._host = home, environ, host
         self._in_thread, self._told = in_thread, told
         self._links: dict[str, _Link] = {}
         self._waited: dict[int, _Waited] = {}
         self._numbers = count(1)
 
-    # -- who is linked -----------------------------------------------------------------------------------------------
+    # -- links ---------------------------------------------------------------------------------------------------------
 
     def joined(self, connection: PeerConnection) -> None:
-        """Count a connection among the links; of two links of one box the newer counts, and the older is dropped."""
+        """Register a machine's link. An older link from the same machine is closed."""
         link = _Link(connection)
         older, self._links[link.host.lower()] = self._links.get(link.host.lower()), link
         if older is not None:
@@ -85,7 +85,7 @@ class Hub:
         self._told(f"{_shown(link)} is linked", True)
 
     def left(self, connection: PeerConnection) -> None:
-        """Count a connection no more, and wait for none of its answers."""
+        """Unregister a link and stop waiting for its responses."""
         host = connection.hello.host.lower()
         link = self._links.get(host)
         if link is None or link.connection is not connection:
@@ -95,65 +95,65 @@ class Hub:
         self._told(f"{_shown(link)} is not linked any more", False)
 
     def _give_up(self, link: _Link) -> None:
-        for waited in self._waited.values():
-            if waited.link is link and not waited.answer.done():
-                waited.answer.set_result(None)
+        for offer in self._waited.values():
+            if offer.link is link and not offer.answer.done():
+                offer.answer.set_result(None)
 
     def linked(self) -> tuple[str, ...]:
-        """Return the boxes that hold a link, the oldest first."""
+        """Return the host names of the linked machines, oldest link first."""
         return tuple(link.host for link in self._links.values())
 
     async def missing(self, linked: Sequence[str]) -> tuple[str, ...]:
-        """Return the boxes that should hold a link to this one and are not among those that do."""
-        found = await self._in_thread(lambda: topology.read(self._environ, self._home.disk))
-        return links.not_linked(found, self._host, linked)
+        """Return the machines that are configured to link to this hub but are not in `linked`."""
+        hosts_config = await self._in_thread(lambda: topology.read(self._environ, self._home.disk))
+        return links.not_linked(hosts_config, self._host, linked)
 
     # -- offers ------------------------------------------------------------------------------------------------------
 
     async def __call__(self, request: Request) -> Filed | NotFiled:
-        """Offer a message to every link at once; return what the answers come to, as soon as one of them is ok."""
+        """Offer a message to all links at once. Return at the first success, or else with the combined failure."""
         seconds = inbox_lock.wait_bound(inbox_lock.WRITE_WAIT, self._environ) + links.PASSED_ON_SECS
         payload = request.passed_on()
         size = len(wire.encode(_ANY_NUMBER, "req", OP, payload)) - 1 if self._links else 0
         if size > wire.FRAME_LIMIT:
             return NotFiled("file_failed", f"frame envelope is {size} bytes; cap is {wire.FRAME_LIMIT}")
-        asked = [
+        tasks = [
             asyncio.create_task(self._asked(link, payload, seconds), name="sot-offer") for link in self._links.values()
         ]
         answers: list[Ok | Refusal | Silent] = []
-        heard: list[str] = []
+        responded: list[str] = []
         try:
-            for coming in asyncio.as_completed(asked):
-                host, answer = await coming
+            for completed in asyncio.as_completed(tasks):
+                host, answer = await completed
                 if answer is None:
                     continue
                 if isinstance(answer, Ok):
                     return Filed()
                 answers.append(answer)
-                heard.append(host)
+                responded.append(host)
         finally:
-            for task in asked:
+            for task in tasks:
                 task.cancel()
-        result = links.combined(request.to, answers, seconds, await self.missing(heard))
+        result = links.combined(request.to, answers, seconds, await self.missing(responded))
         return Filed() if isinstance(result, Ok) else NotFiled(result.code, result.sentence)
 
     async def _asked(
         self, link: _Link, payload: Mapping[str, object], seconds: float
     ) -> tuple[str, Ok | Refusal | Silent | None]:
-        """Offer to one link; return its box and what it said, None when it was gone before any of the offer was sent.
+        """Offer a message to one link. Return its host and response, or None if it closed before anything was sent.
 
-        A link that goes away with an offer may have filed it: no answer will come in time, and none of it is known.
+        A link that closes after receiving the offer may have filed it, so that counts as a timeout.
         """
         number = next(self._numbers)
         loop = asyncio.get_running_loop()
-        waited = self._waited[number] = _Waited(link, loop.create_future())
+        offer = self._waited[number] = _Waited(link, loop.create_future())
         sent: asyncio.Future[bool] | None = None
         unsent = True
         try:
             async with asyncio.timeout(seconds), link.turns:
-                if not waited.answer.done():
+                if not offer.answer.done():
                     sent = link.connection.send(wire.encode(number, "req", OP, payload))
-                answer: Ok | Refusal | Silent | None = await waited.answer
+                answer: Ok | Refusal | Silent | None = await offer.answer
         except TimeoutError:
             return link.host, Silent(link.host)
         finally:
@@ -165,13 +165,13 @@ class Hub:
         return link.host, answer
 
     def heard(self, connection: PeerConnection, frame: Frame) -> None:
-        """Take an answer of a link; one that is late, another's, or no answer at all is passed over."""
-        waited = self._waited.get(frame.number)
-        if waited is None or waited.link.connection is not connection or frame.op != OP or waited.answer.done():
+        """Resolve a pending offer with a link's response. Late, mismatched and malformed responses are ignored."""
+        offer = self._waited.get(frame.number)
+        if offer is None or offer.link.connection is not connection or frame.op != OP or offer.answer.done():
             return
         answer = links.read(frame.payload)
         if answer is not None:
-            waited.answer.set_result(answer)
+            offer.answer.set_result(answer)
 
 
 def _shown(link: _Link) -> str:

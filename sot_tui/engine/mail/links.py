@@ -1,9 +1,9 @@
-"""This box's link to its hub: one ssh that stands, over which the hub offers what is for sessions here.
+"""This machine's link to its hub: a persistent ssh connection over which the hub offers mail for local sessions.
 
-A box that does not share the hub's comm folder keeps a link to it (DEL-02); this is decided once, at startup. Every
-offer gets its own task on arrival, so a locked inbox holds up only its own mail (RT2-07); nothing is offered or
-forwarded again. A link that is lost is tried again, after a pause that grows; why it was lost is said in ssh's own last
-words. The bridge ends with the engine, and whatever ssh started with it.
+A machine keeps a link if it does not share the hub's comm home (DEL-02); this is decided once, at startup. Each offer
+is handled in its own task, so a locked inbox delays only its own mail (RT2-07). Offers are never forwarded. A lost link
+is reconnected with backoff, and ssh's last error line is reported as the reason. The ssh process and its children end
+with the engine.
 """
 
 from __future__ import annotations
@@ -33,23 +33,23 @@ if TYPE_CHECKING:
     from sot_tui.wire.endpoints import Remote
 
 GREETING_SECS = 30.0
-"""Seconds in which ssh has to reach the hub, and the hub to answer the hello."""
+"""Timeout for ssh to connect and for the hub to answer the hello."""
 PING_SECS = 30.0
-"""Seconds between two pings; one that is not answered before the next ends the link. The hub waits for three."""
+"""Ping interval. The link is closed if a ping is unanswered when the next is due. The hub allows three intervals."""
 LAST_WORDS_SECS = 1.0
-"""Seconds for which a bridge that has ended is listened to for why."""
+"""How long to keep reading ssh's stderr after the connection has ended."""
 LEAVE_SECS = 3.0
-"""Seconds that offers under way are given when the engine ends; a filing takes no longer than its lock wait."""
+"""Grace period for offers in progress at shutdown. A filing takes no longer than its lock wait."""
 END_SECS = 1.0
-"""Seconds that ssh is given to end by itself, then to end when it is told to, then when it is made to."""
+"""How long to wait for ssh to exit: on its own, after SIGTERM, and after SIGKILL."""
 WORDS_BYTES = 4096
-"""Bytes of ssh's words that are kept: the last ones."""
+"""How many trailing bytes of ssh's stderr are kept."""
 _HELLO = 1
-"""The number of the hello; the pings have the next ones."""
+"""The request id of the hello. Pings use the following ids."""
 
 
 class Link:
-    """The link of one daemon, or that it holds none."""
+    """Maintains this daemon's ssh link to its hub. It stays idle if this machine needs no link."""
 
     def __init__(
         self,
@@ -57,11 +57,11 @@ class Link:
         environ: Mapping[str, str],
         host: str,
         told: Callable[[str, bool], None],
-        failed: Callable[[str], None],
+        on_failure: Callable[[str], None],
     ) -> None:
-        """`told` logs a line, and whether all is well; `failed` is told why the link does not stand."""
+        """`log` takes a message and whether it is good news. `on_failure` gets the reason whenever the link is lost."""
         self._home, self._environ, self._host = home, environ, host
-        self._told, self._failed = told, failed
+        self._told, self._failed = told, on_failure
         self._pool = Pool("link", PENDING_LIMIT)
         self._filer = Filer(home, environ, host, self._pool.run, told)
         self._where: Remote | None = None
@@ -72,53 +72,52 @@ class Link:
         self._turns = asyncio.Semaphore(PENDING_LIMIT)
 
     def standing(self) -> LinkStanding:
-        """Return how the link stands now."""
         if self._where is None:
             return LinkStanding()
         now = self._home.clock.monotonic()
-        left = 0 if self._up else max(0, round(self._next_try - now))
-        return LinkStanding(self._where.target, self._up, int(now - self._since), self._why, left)
+        retry_in = 0 if self._up else max(0, round(self._next_try - now))
+        return LinkStanding(self._where.target, self._up, int(now - self._since), self._why, retry_in)
 
-    async def keep(self, well: Callable[[], None]) -> None:
-        """Hold the link for ever, where this box holds one; `well` is called whenever it stands."""
+    async def keep(self, mark_healthy: Callable[[], None]) -> None:
+        """Keep the link connected until cancelled. `mark_healthy` is called after each successful connection."""
         if not self._decided:
-            found = await self._pool.run(lambda: topology.read(self._environ, self._home.disk))
-            self._where, self._decided = links.to_hub(found, self._host), True
+            hosts_config = await self._pool.run(lambda: topology.read(self._environ, self._home.disk))
+            self._where, self._decided = links.to_hub(hosts_config, self._host), True
         if self._where is None:
             await asyncio.Event().wait()
         pause = 0.0
         while True:
-            why = await self._held(well)
+            reason = await self._held(mark_healthy)
             lasted = self._home.clock.monotonic() - self._since if self._up else 0.0
             pause = links.next_pause(pause, lasted)
-            self._lost(why, pause)
+            self._lost(reason, pause)
             await asyncio.sleep(pause)
 
     def close(self) -> None:
-        """Let the threads go once they have done what they are at."""
+        """Shut down the thread pool once its current work is done."""
         self._pool.close()
 
-    def _lost(self, why: str, pause: float) -> None:
+    def _lost(self, reason: str, pause: float) -> None:
         now = self._home.clock.monotonic()
         if self._up or not self._why:
             self._since = now
-        self._up, self._why = False, visible(why, links.WHY_LIMIT)
+        self._up, self._why = False, visible(reason, links.WHY_LIMIT)
         self._next_try = now + pause
         hub = self._where.target if self._where is not None else ""
         self._failed(f"the link to {hub} failed: {self._why}")
 
-    def _stands(self, well: Callable[[], None]) -> None:
+    def _stands(self, mark_healthy: Callable[[], None]) -> None:
         self._up, self._why = True, ""
         self._since = self._home.clock.monotonic()
         hub = self._where.target if self._where is not None else ""
-        well()
+        mark_healthy()
         self._told(f"the link to {hub} stands", True)
 
     # -- one connection ----------------------------------------------------------------------------------------------
 
-    async def _held(self, well: Callable[[], None]) -> str:
-        """Hold the link once, until it is lost; return why it was."""
-        assert self._where is not None  # noqa: S101  (for the type checker: who holds none does not come here)
+    async def _held(self, mark_healthy: Callable[[], None]) -> str:
+        """Start ssh and serve the link until it is lost. Return the reason."""
+        assert self._where is not None  # noqa: S101  (for the type checker: only called when there is a hub)
         try:
             process = await asyncio.create_subprocess_exec(
                 *wire.bridge_command(self._where, shared=wire.OWN_CONNECTION),
@@ -128,36 +127,36 @@ class Link:
                 limit=wire.FRAME_LIMIT,
                 env=dict(self._environ),
                 cwd="/",
-                start_new_session=True,  # no terminal to ask on, and a group of its own to be ended
+                start_new_session=True,  # no terminal for ssh to prompt on, and a process group to kill
             )
         except OSError as error:
             return f"ssh could not be started: {error.strerror or error}"
-        words = _LastWords(process.stderr)
+        stderr_tail = _LastWords(process.stderr)
         try:
-            why = await self._spoken(process, well)
-            return why or await words.heard() or "it ended without a word"
+            reason = await self._spoken(process, mark_healthy)
+            return reason or await stderr_tail.heard() or "it ended without a word"
         finally:
-            words.stop()
+            stderr_tail.stop()
             try:
                 await _ended(process)
             finally:
-                if process.returncode is None:  # the engine ends while a lost bridge is still given its time
+                if process.returncode is None:  # the engine is shutting down while we wait for ssh to exit
                     with suppress(ProcessLookupError):
                         os.killpg(process.pid, signal.SIGKILL)
-                # Its pipes are open while something unread is in them, or while what it started lives on; nothing
-                # public closes them, and one that outlives the loop ends in a traceback.
+                # The pipes stay open while they hold unread data or a child of ssh lives. No public API closes them,
+                # and a transport that outlives the event loop prints a traceback.
                 process._transport.close()  # type: ignore[attr-defined]  # noqa: SLF001
-                with suppress(TimeoutError):  # its end is collected while the loop still runs
+                with suppress(TimeoutError):  # reap the process while the event loop still runs
                     async with asyncio.timeout(END_SECS):
                         await process.wait()
 
-    async def _spoken(self, process: Process, well: Callable[[], None]) -> str:
-        """Speak to the hub until one side ends; return why, "" when the bridge just ended."""
+    async def _spoken(self, process: Process, mark_healthy: Callable[[], None]) -> str:
+        """Exchange frames with the hub until either side closes. Return the reason, or "" if ssh simply exited."""
         if process.stdin is None or process.stdout is None:
             return "ssh has no pipes"
         connection = PeerConnection(process.stdout, process.stdin, process.pid)
         pings = _Pings(connection)
-        serving = asyncio.create_task(self._serve(connection, pings, well), name="sot-link")
+        serving = asyncio.create_task(self._serve(connection, pings, mark_healthy), name="sot-link")
         pinging = asyncio.create_task(pings.send(), name="sot-link-pings")
         writing = asyncio.create_task(connection.write(), name="sot-link-out")
         try:
@@ -174,15 +173,15 @@ class Link:
             connection.drop("")
 
     async def _answered(self, connection: PeerConnection) -> None:
-        """Let the offers under way be filed and answered, for a while: the engine ends."""
+        """At shutdown, wait briefly for offers in progress to be filed and answered."""
         if self._filing:
             await asyncio.wait(self._filing, timeout=LEAVE_SECS)
         with suppress(TimeoutError):
             async with asyncio.timeout(END_SECS):
                 await connection.flushed()
 
-    async def _serve(self, connection: PeerConnection, pings: _Pings, well: Callable[[], None]) -> str:
-        """Say hello, and serve what the hub asks, until it ends; return why it does, "" for an end without a word."""
+    async def _serve(self, connection: PeerConnection, pings: _Pings, mark_healthy: Callable[[], None]) -> str:
+        """Send the hello, then serve the hub's requests until the connection ends. Return the reason, or "" at EOF."""
         hello = wire.hello(
             wire.Caller(self._host, f"sotd-{self._host}", "link"), f"sotd-hub-link-{self._home.procs.pid()}"
         )
@@ -192,7 +191,7 @@ class Link:
                 refused = await _greeted(connection)
             if refused is not None:
                 return refused
-            self._stands(well)
+            self._stands(mark_healthy)
             pings.begin()
             while (frame := await connection.frame()) is not None:
                 await connection.skip(frame.blob_bytes)
@@ -207,7 +206,7 @@ class Link:
         return ""
 
     async def _begin(self, connection: PeerConnection, frame: Frame) -> None:
-        """Begin to answer a request; while too many are under way, none is read."""
+        """Start a task that handles a request. This blocks further reads while too many are in progress."""
         await self._turns.acquire()
         task = asyncio.create_task(self._answer(connection, frame), name="sot-link-offer")
         self._filing.add(task)
@@ -227,20 +226,20 @@ class Link:
             return {"error": f"unknown op: {frame.op}"}
         try:
             request = mail.request_in(frame.payload)
-            # However it is marked: what comes over the link goes no further.
+            # Whatever its flags, a message that arrives over the link is never forwarded.
             outcome = await self._filer.file(request._replace(forwarded=True, offered=True))
         except BadPayload as error:
-            words = str(error)
-        except Exception as fault:  # noqa: BLE001  (the top of a request: whatever it is, its asker is told)
-            words = f"{type(fault).__name__}: {fault}"
-            self._told(f"an offer of the hub failed: {words}", False)
+            message = str(error)
+        except Exception as unexpected:  # noqa: BLE001  (top level of a request: report any error to the hub)
+            message = f"{type(unexpected).__name__}: {unexpected}"
+            self._told(f"an offer of the hub failed: {message}", False)
         else:
             return mail.replied(outcome).payload
-        return {"error": f"{frame.op} payload: {words}", "code": "handler_error"}
+        return {"error": f"{frame.op} payload: {message}", "code": "handler_error"}
 
 
 async def _greeted(connection: PeerConnection) -> str | None:
-    """Wait for the answer to the hello; return why there is no link then, None when there is one."""
+    """Wait for the hub's response to the hello. Return None if it accepted, else the reason ("" at EOF)."""
     while True:
         frame = await connection.frame(greeting=True)
         if frame is None:
@@ -255,7 +254,7 @@ async def _greeted(connection: PeerConnection) -> str | None:
 
 
 class _Pings:
-    """The pings of one connection, by which each side knows that the other is still there."""
+    """Sends periodic pings to the hub, so that both sides can detect a dead connection."""
 
     def __init__(self, connection: PeerConnection) -> None:
         self._connection = connection
@@ -263,16 +262,16 @@ class _Pings:
         self._sent = self._answered = _HELLO
 
     def begin(self) -> None:
-        """Begin to ping: the hub has let this box in."""
+        """Start pinging. Called once the hub has accepted the hello."""
         self._began.set()
 
     def heard(self, frame: Frame) -> None:
-        """Take an answer; one that is to no ping of ours is passed over."""
+        """Record the response to the latest ping, and ignore any other frame."""
         if frame.op == "ping" and frame.number == self._sent:
             self._answered = self._sent
 
     async def send(self) -> str:
-        """Ping for ever; return why no more, once the hub answers none."""
+        """Send pings until one goes unanswered, then return an error message."""
         await self._began.wait()
         while True:
             self._sent += 1
@@ -283,7 +282,7 @@ class _Pings:
 
 
 class _LastWords:
-    """What a program says on its standard error: the last of it."""
+    """Collects the last few kilobytes of a process's stderr."""
 
     def __init__(self, stream: asyncio.StreamReader | None) -> None:
         self._kept = b""
@@ -294,27 +293,26 @@ class _LastWords:
             self._kept = (self._kept + part)[-WORDS_BYTES:]
 
     async def heard(self) -> str:
-        """Return the last line that is not empty, once the program has said all, or a moment later."""
+        """Return the last non-empty line of stderr, after waiting briefly for EOF."""
         await asyncio.wait([self._reading], timeout=LAST_WORDS_SECS)
         lines = self._kept.decode("utf-8", "replace").splitlines()
         return next((line.strip() for line in reversed(lines) if line.strip()), "")
 
     def stop(self) -> None:
-        """Listen no more."""
         self._reading.cancel()
 
 
 async def _ended(process: Process) -> None:
-    """End a bridge and what it started, which is a group of its own.
+    """Stop ssh and its process group, escalating from waiting to SIGTERM to SIGKILL.
 
-    Its input has ended, by which it ends itself once it has carried what was said; then it is told to, then made to.
+    Its stdin is already closed, so it normally exits by itself once it has sent the remaining data.
     """
-    for number in (None, signal.SIGTERM, signal.SIGKILL):
+    for signum in (None, signal.SIGTERM, signal.SIGKILL):
         if process.returncode is not None:
             return
-        if number is not None:
+        if signum is not None:
             with suppress(ProcessLookupError):
-                os.killpg(process.pid, number)
+                os.killpg(process.pid, signum)
         with suppress(TimeoutError):
             async with asyncio.timeout(END_SECS):
                 await process.wait()

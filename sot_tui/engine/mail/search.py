@@ -1,8 +1,8 @@
-"""A search over all inboxes, in parts: the newest lines of each inbox first, a bounded number of bytes at a time.
+"""Searches all inboxes incrementally, newest lines first, scanning a limited number of bytes per call.
 
-A part says where the next one goes on, so nothing of a search is held here, results show as they come, and whoever asks
-no further has ended it. It takes no lock and moves no cursor. What it finds are the lines that the inboxes hold, and
-nothing is ever left out in silence: an inbox that could not be read, or that holds more hits than are shown, is named.
+Each result includes the position at which to continue, so the engine keeps no search state, hits appear as they are
+found, and a caller cancels by not asking again. The search takes no lock and moves no cursor. An inbox that is
+unreadable, or has more hits than are shown, is reported in a note.
 """
 
 from __future__ import annotations
@@ -22,47 +22,47 @@ if TYPE_CHECKING:
     from sot_tui.engine.desk_store import DeskStore
 
 PART_BYTES = 1 << 20
-"""Bytes that one part looks through, about; some milliseconds of a core, some tens when every line is a hit."""
+"""Approximate bytes scanned per call: a few milliseconds of CPU, or tens if every line is a hit."""
 PART_INBOXES = 64
-"""Inboxes that one part looks into at most."""
+"""Maximum inboxes scanned per call."""
 HITS_OF_ONE = 500
-"""Hits in one inbox that are shown; a search with more of them wants more words."""
+"""Maximum hits shown per inbox."""
 _ENDING = ".jsonl"
 
 
 def look(home: Home, store: DeskStore, command: Search) -> Found:
-    """Look through the next part."""
-    spot = command.spot
-    if spot is None:
+    """Scan the next chunk of the inboxes, and return its hits and the position at which to continue."""
+    position = command.spot
+    if position is None:
         try:
-            spot = Spot(tuple(inboxes(home, command.owner)))
+            position = Spot(tuple(inboxes(home, command.owner)))
         except OSError as error:
             return Found(notes=(f"the folder of the inboxes could not be read: {error.strerror}",))
-    found: list[Letter] = []
+    hits: list[Letter] = []
     notes: list[str] = []
     bytes_left, inboxes_left = PART_BYTES, PART_INBOXES
-    while spot.left and bytes_left > 0 and inboxes_left:
-        handle, rest = spot.left[0], Spot(spot.left[1:], seen=spot.seen + 1)
-        got = inbox_pages.look_back(home, handle, spot.end, bytes_left, _wanted(command, handle))
-        if isinstance(got, Failed):
-            notes.append(f"the inbox of @{handle} could not be read: {got.why}")
-            spot, inboxes_left = rest, inboxes_left - 1
+    while position.left and bytes_left > 0 and inboxes_left:
+        handle, rest = position.left[0], Spot(position.left[1:], seen=position.seen + 1)
+        scanned = inbox_pages.look_back(home, handle, position.end, bytes_left, _wanted(command, handle))
+        if isinstance(scanned, Failed):
+            notes.append(f"the inbox of @{handle} could not be read: {scanned.why}")
+            position, inboxes_left = rest, inboxes_left - 1
             continue
-        lines = got.lines[max(0, len(got.lines) - (HITS_OF_ONE - spot.hits)) :]
-        found += [letter_of(store, handle, line.number, line.line, read=line.read) for line in reversed(lines)]
-        if spot.hits + len(got.lines) >= HITS_OF_ONE and (got.start or len(lines) < len(got.lines)):
+        lines = scanned.lines[max(0, len(scanned.lines) - (HITS_OF_ONE - position.hits)) :]
+        hits += [letter_of(store, handle, line.number, line.line, read=line.read) for line in reversed(lines)]
+        if position.hits + len(scanned.lines) >= HITS_OF_ONE and (scanned.start or len(lines) < len(scanned.lines)):
             notes.append(f"@{handle}: only the newest {HITS_OF_ONE} are shown")
-            spot, inboxes_left = rest, inboxes_left - 1
-        elif got.start:
-            spot, bytes_left = Spot(spot.left, got.start, spot.seen, spot.hits + len(lines)), 0
+            position, inboxes_left = rest, inboxes_left - 1
+        elif scanned.start:
+            position, bytes_left = Spot(position.left, scanned.start, position.seen, position.hits + len(lines)), 0
         else:
-            spot, inboxes_left = rest, inboxes_left - 1
-            bytes_left -= _size(home, handle) if spot.left else 0
-    return Found(tuple(found), spot if spot.left else None, tuple(notes))
+            position, inboxes_left = rest, inboxes_left - 1
+            bytes_left -= _size(home, handle) if position.left else 0
+    return Found(tuple(hits), position if position.left else None, tuple(notes))
 
 
 def inboxes(home: Home, first: str) -> list[str]:
-    """Return the handles that have an inbox: `first`, then where something came in last."""
+    """Return the handles that have an inbox: `first`, then the others by most recent modification."""
     handles = [name.removesuffix(_ENDING) for name in home.disk.listdir(home.inboxes) if name.endswith(_ENDING)]
     return sorted(
         filter(names.is_file_safe, handles), key=lambda handle: (handle != first, -_moment(home, handle), handle)
@@ -70,13 +70,14 @@ def inboxes(home: Home, first: str) -> list[str]:
 
 
 def _wanted(command: Search, inbox: str) -> Callable[[bytes], bool]:
-    """Return what tells whether a line of an inbox is a hit."""
+    """Return a predicate that tests whether an inbox line matches the search."""
     words = [word.lower() for word in command.words]
     sender = command.sender or (command.owner if command.owner != inbox else "")
     needles = [word.encode() for word in words if _stands_as_it_is(word)]
 
     def wanted(line: bytes) -> bool:
-        # Most lines end here, before the parser; an escape may spell any sign, and a NUL byte stands for none.
+        # Reject most lines without parsing them. Lines with a \u escape or a NUL byte may match only after parsing, so
+        # they skip this test.
         if b"\\u" not in line and b"\0" not in line:
             lowered = line.lower()
             if any(needle not in lowered for needle in needles) or (sender and sender.encode() not in line):
@@ -101,7 +102,7 @@ def _matches(word: str, frame: frames.Frame, inbox: str, text: str) -> bool:
 
 
 def _stands_as_it_is(word: str) -> bool:
-    """Tell whether a line that is a hit holds the bytes of the word, whatever its writer escapes."""
+    """Return whether a word always appears literally in a JSON line, because no encoder escapes its characters."""
     return word.isalnum() and word.isascii()
 
 
@@ -109,7 +110,7 @@ def _moment(home: Home, handle: str) -> float:
     try:
         return home.disk.stat(home.inbox(handle)).st_mtime
     except OSError:
-        return 0.0  # it comes last, and is named when it cannot be read
+        return 0.0  # sorts last; the read error is reported later
 
 
 def _size(home: Home, handle: str) -> int:
