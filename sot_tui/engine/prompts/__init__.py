@@ -1,1 +1,1 @@
-"""The user's prompts: their queues, and the ways in which they reach each agent."""
+"""Queues the user's prompts and delivers them to each kind of agent."""

@@ -1,4 +1,4 @@
-"""The result of one attempt to hand a prompt to an agent, whichever way it took."""
+"""The result of one attempt to deliver a prompt to an agent, by any route."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from enum import Enum
 
 
 class Status(Enum):
-    """What the queue does next depends on this alone."""
+    """The outcome of a delivery attempt, which alone decides what the queue does next."""
 
     DELIVERED = "the agent has taken it"
     NOT_NOW = "nothing was sent, and a later attempt may work"
@@ -17,8 +17,6 @@ class Status(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Delivery:
-    """One attempt."""
-
     status: Status
     reason: str = ""
-    """For the user, as the end of a sentence: "there is a draft in its input box"."""
+    """A clause that completes a message to the user, such as "there is a draft in its input box"."""

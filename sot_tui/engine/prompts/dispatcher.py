@@ -1,4 +1,4 @@
-"""The service behind the prompt commands: it keeps a worker on each queue, and turns an orphaned queue into drafts."""
+"""The service behind the prompt commands. It runs a worker per queue, and turns orphaned queues into drafts."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Agent
 
 REPLY_SECS = 3.0
-"""How long a sender waits to hear whether an idle agent took the prompt."""
+"""How long a sender waits to learn whether an idle agent accepted the prompt."""
 START_SECS = 10.0
 GONE_SECS = 15.0
 """How long an agent may be missing from the list before its queue becomes drafts."""
@@ -50,24 +50,24 @@ SCAN_SECS = 0.05
 
 @dataclass(slots=True)
 class _Lane:
-    """A worker, and the events around its steps."""
+    """A queue's worker, with its task and the events that synchronize with its steps."""
 
     worker: Worker
     task: asyncio.Task[None] | None = None
     wake: asyncio.Event = field(default_factory=asyncio.Event)
     stepped: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set after the next step that begins."""
+    """Set when the next step to start has finished."""
     agent: Agent | None = None
     evidence: object = None
 
 
 class Dispatcher:
-    """The prompts of one engine."""
+    """Accepts prompts, queues them per agent, and runs the workers that deliver them."""
 
     def __init__(
         self, core: Core, sessions: SessionWatch, drafts: DeskStore, work: InThread, forget_turn: Callable[[str], None]
     ) -> None:
-        """`forget_turn` is given a row whose agent has taken a prompt: a turn that was cut off is then settled."""
+        """`forget_turn` is called with a row's id when its agent accepts a prompt, to clear any interrupted turn."""
         self._forget_turn = forget_turn
         self._core, self._clock, self._sessions, self._drafts, self._work = (
             core,
@@ -83,7 +83,7 @@ class Dispatcher:
         self._rows: Rows
         self._routes: Routes
 
-    async def run(self, rows: Rows, well: Callable[[], None]) -> None:
+    async def run(self, rows: Rows, mark_healthy: Callable[[], None]) -> None:
         """Serve the queues until cancelled."""
         await self._queues.load()
         self._rows, self._routes = rows, Routes(self._core, rows, self._sessions, self.plugins, self._work)
@@ -93,19 +93,19 @@ class Dispatcher:
             while True:
                 self._changed.clear()
                 self._scan()
-                well()
+                mark_healthy()
                 await asyncio.sleep(SCAN_SECS)
                 await self._changed.wait()
         finally:
             self._running.clear()
             stop_listening()
-            lanes, self._lanes = self._lanes, {}
-            await give_up(*(lane.task for lane in lanes.values() if lane.task))
+            runners, self._lanes = self._lanes, {}
+            await give_up(*(runner.task for runner in runners.values() if runner.task))
 
     # -- commands ----------------------------------------------------------------------------------------------------
 
     async def send(self, command: SendPrompt, *, wait: bool = True, first: bool = False) -> PromptOutcome:
-        """Queue a prompt. With `first`, it also passes a paused queue."""
+        """Queue a prompt. With `first`, it is delivered even if the queue is paused."""
         try:
             await self._require_running()
             return await self._send(command, wait=wait, first=first)
@@ -114,7 +114,7 @@ class Dispatcher:
 
     @asynccontextmanager
     async def editing(self) -> AsyncIterator[Queues]:
-        """Provide the queues for a change; raises Refused if they are not available, or the change is refused."""
+        """Yield the queues for editing. Raises Refused if they are unavailable or the edit is refused."""
         try:
             await self._require_running()
             yield self._queues
@@ -126,7 +126,7 @@ class Dispatcher:
             raise Refused("the queues are not available; sot-tui doctor says why")
 
     async def _send(self, command: SendPrompt, *, wait: bool, first: bool) -> PromptOutcome:
-        """Queue a prompt, and wait a moment for an idle agent to take it; raises Refused."""
+        """Queue a prompt, and wait briefly for an idle agent to accept it. Raises Refused."""
         if not re.fullmatch(r"[\w-]{0,64}", command.id, re.ASCII):
             raise Refused("a prompt's id has up to 64 letters, digits, dashes and underscores")
         text, (agent, key) = validate_text(command.text), await self._target(command.to)
@@ -134,41 +134,41 @@ class Dispatcher:
         if rules.end_of(rules.row_of(self._core.fleet, agent)):
             raise Refused(f"{name} has ended; run it again first")
         await self._release_if_replaced(key, owner)
-        lane, before = self._lane(key), self._queues.all.get(key, Queue())
-        skips_pause = first or (bool(before.paused) and not await self._is_busy(lane))
+        runner, before = self._lane(key), self._queues.all.get(key, Queue())
+        skips_pause = first or (bool(before.paused) and not await self._is_busy(runner))
         prompt = Prompt(
             command.id or os.urandom(16).hex(), text, self._clock.now(), "", skips_pause, command.first_task
         )
         if wait:
-            lane.worker.refusals[prompt.id] = ""
+            runner.worker.refusals[prompt.id] = ""
         try:
             await self._queues.add(key, prompt, name, owner)
             self._scan()
             if wait:
-                await self._await_delivery(key, lane, prompt.id)
+                await self._await_delivery(key, runner, prompt.id)
         finally:
-            refusal = lane.worker.refusals.pop(prompt.id, "")
+            refusal = runner.worker.refusals.pop(prompt.id, "")
         if refusal:
             raise Refused(refusal)
         delivered = self._queues.was_delivered(prompt.id)
         return PromptOutcome(True, self._summary(key, name, delivered=delivered), prompt.id, delivered)
 
-    async def _keep_as_draft(self, text: str, name: str, why: str, prompt_id: str) -> str:
-        """Save a prompt among the drafts; return what went wrong, or nothing."""
-        draft = KeptDraft(UNSENT_PROMPT + prompt_id, "", text, f"Prompt for {name}", why)
+    async def _keep_as_draft(self, text: str, name: str, reason: str, prompt_id: str) -> str:
+        """Save a prompt as a draft. Return an error message, or "" on success."""
+        draft = KeptDraft(UNSENT_PROMPT + prompt_id, "", text, f"Prompt for {name}", reason)
         return await self._core.run("desk", lambda: self._drafts.keep(draft))
 
-    async def _is_busy(self, lane: _Lane) -> bool:
-        lane.wake.set()
-        await until(lane.stepped, REPLY_SECS)
-        return lane.worker.readiness.busy
+    async def _is_busy(self, runner: _Lane) -> bool:
+        runner.wake.set()
+        await until(runner.stepped, REPLY_SECS)
+        return runner.worker.readiness.busy
 
-    async def _await_delivery(self, key: str, lane: _Lane, prompt_id: str) -> None:
+    async def _await_delivery(self, key: str, runner: _Lane, prompt_id: str) -> None:
         deadline = self._clock.monotonic() + REPLY_SECS
-        lane.wake.set()
-        while await until(lane.stepped, deadline - self._clock.monotonic()):
-            queue, seen = self._queues.all.get(key), lane.worker.readiness
-            if queue is None or queue.prompts[0].id != prompt_id or seen.busy:
+        runner.wake.set()
+        while await until(runner.stepped, deadline - self._clock.monotonic()):
+            queue, readiness = self._queues.all.get(key), runner.worker.readiness
+            if queue is None or queue.prompts[0].id != prompt_id or readiness.busy:
                 return
             if queue.paused and not queue.prompts[0].skips_pause:
                 return
@@ -178,11 +178,11 @@ class Dispatcher:
         count = len(queue.prompts)
         if delivered:
             return f"Sent to {name}" + (f", ahead of {count} queued" if count else "")
-        why = queue.waiting or (queue.paused and f"paused: {queue.paused}")
-        return f"Queued for {name} ({count} waiting{f'; {why}' if why else ''})"
+        reason = queue.waiting or (queue.paused and f"paused: {queue.paused}")
+        return f"Queued for {name} ({count} waiting{f'; {reason}' if reason else ''})"
 
     async def pause(self, to: str, *, paused: bool) -> Outcome:
-        """Pause or resume a queue, inside `editing`; raises Refused."""
+        """Pause or resume a queue. Call this inside `editing`. Raises Refused."""
         agent, key = await self._target(to)
         name = labels.name_of(self._core.fleet, agent)
         if key not in self._queues.all:
@@ -201,10 +201,10 @@ class Dispatcher:
         return Outcome(good=True, sentence=f"{'Paused' if paused else 'Resumed'} the queue of {name}")
 
     async def _target(self, to: str) -> tuple[Agent, str]:
-        """Return the line that a command names, and the key of its queue; raises Refused."""
+        """Return the agent that a command addresses, and the key of its queue. Raises Refused."""
         agent = rules.line_of(self._core.fleet, to)
         if agent is None or not prompts.takes_prompts(self._core.fleet, agent):
-            await self._sessions.look_again()  # it may be newer than the last look
+            await self._sessions.look_again()  # the agent may have started since the last scan
             agent = rules.line_of(self._core.fleet, to)
         if agent is None:
             raise Refused("that agent is no longer listed")
@@ -221,36 +221,38 @@ class Dispatcher:
         return self._lanes[key]
 
     def _scan(self) -> None:
-        """Start a task for each queue, and wake those whose agent or queue has changed."""
+        """Start a task for each queue that lacks one, and wake the workers whose agent or queue has changed."""
         fleet = self._core.fleet
-        agents = {prompts.target_of(fleet, one): one for one in rules.lines(fleet)} if self._queues.all else {}
+        agents = {prompts.target_of(fleet, entry): entry for entry in rules.lines(fleet)} if self._queues.all else {}
         if self._queues.all:
-            self._lanes = {key: lane for key, lane in self._lanes.items() if key in agents or key in self._queues.all}
+            self._lanes = {
+                key: runner for key, runner in self._lanes.items() if key in agents or key in self._queues.all
+            }
         for key, queue in self._queues.all.items():
-            lane, agent = self._lane(key), agents.get(key)
+            runner, agent = self._lane(key), agents.get(key)
             session = agent and rules.session_of(fleet, agent)
             plugin = self.plugins.of(session.pid) if session else None
             evidence = (queue, agent and rules.evidence_of(fleet, agent), session, plugin and plugin.state)
-            lane.agent = agent
-            if evidence != lane.evidence:
-                lane.evidence = evidence
-                lane.wake.set()
-            if lane.task is None or lane.task.done():
-                if lane.task:
-                    lane.task.result()  # the supervisor reports a failure
-                lane.task = asyncio.create_task(self._drive(key, lane), name="sot-prompts")
-                lane.task.add_done_callback(lambda _: self._changed.set())
+            runner.agent = agent
+            if evidence != runner.evidence:
+                runner.evidence = evidence
+                runner.wake.set()
+            if runner.task is None or runner.task.done():
+                if runner.task:
+                    runner.task.result()  # re-raise a failure for the supervisor to report
+                runner.task = asyncio.create_task(self._drive(key, runner), name="sot-prompts")
+                runner.task.add_done_callback(lambda _: self._changed.set())
 
-    async def _drive(self, key: str, lane: _Lane) -> None:
+    async def _drive(self, key: str, runner: _Lane) -> None:
         last_seen = self._clock.monotonic()
         while key in self._queues.all:
-            lane.wake.clear()
-            stepped, lane.stepped, pause = lane.stepped, asyncio.Event(), RETRY_SECS
+            runner.wake.clear()
+            stepped, runner.stepped, pause = runner.stepped, asyncio.Event(), RETRY_SECS
             try:
-                if lane.agent and self._rows.began:
+                if runner.agent and self._rows.began:
                     last_seen = self._clock.monotonic()
-                    await self._release_if_replaced(key, await self._owner(lane.agent))
-                    pause = await lane.worker.step(lane.agent)
+                    await self._release_if_replaced(key, await self._owner(runner.agent))
+                    pause = await runner.worker.step(runner.agent)
                 elif self._rows.began and (self._is_removed(key) or self._clock.monotonic() > last_seen + GONE_SECS):
                     await self._release(key)
             except Refused as refused:
@@ -258,9 +260,9 @@ class Dispatcher:
                 pause = TICK_SECS
             finally:
                 stepped.set()
-            await until(lane.wake, pause)
-        lane.stepped.set()
-        lane.stepped = asyncio.Event()
+            await until(runner.wake, pause)
+        runner.stepped.set()
+        runner.stepped = asyncio.Event()
 
     # -- queues without an agent -------------------------------------------------------------------------------------
 
@@ -268,13 +270,13 @@ class Dispatcher:
         return key.startswith(rules.row_key("")) and self._rows.find(key.removeprefix(rules.row_key(""))) is None
 
     async def _owner(self, agent: Agent) -> str:
-        """Identify an agent: one that we started by its row, any other by its process."""
-        seen, session = rules.row_of(self._core.fleet, agent), rules.session_of(self._core.fleet, agent)
-        if seen and seen.is_agent:
-            row = self._rows.find(seen.id)
+        """Return an identity that changes when an agent is replaced: its row's creation time, or else its process."""
+        row_view, session = rules.row_of(self._core.fleet, agent), rules.session_of(self._core.fleet, agent)
+        if row_view and row_view.is_agent:
+            row = self._rows.find(row_view.id)
             return f"created {row.created}" if row else ""
-        if session is None or not session.pid or (seen is None and session.door in {BY_SERVER, BY_QUEUE}):
-            return ""  # a thread's id is its own
+        if session is None or not session.pid or (row_view is None and session.door in {BY_SERVER, BY_QUEUE}):
+            return ""  # a thread id is already unique
         start = await self._work(lambda: self._core.home.procs.start_of(session.pid))
         return f"{session.pid} {start}" if start else ""
 
@@ -283,20 +285,24 @@ class Dispatcher:
             await self._release(key)
 
     async def _release(self, key: str) -> None:
-        """Turn a queue into drafts. They are saved first, under the prompts' ids, so that a crash loses nothing."""
+        """Turn a queue into drafts. The drafts are saved first, under the prompts' ids, so a crash loses nothing."""
         queue = self._queues.all[key]
         for prompt in queue.prompts:
-            why = "It may have been sent" if prompt.attempt else "Not sent"
-            if fault := await self._keep_as_draft(prompt.text, queue.name, f"{why}: {queue.name} is gone", prompt.id):
-                raise Refused(fault)
+            reason = "It may have been sent" if prompt.attempt else "Not sent"
+            if error := await self._keep_as_draft(
+                prompt.text, queue.name, f"{reason}: {queue.name} is gone", prompt.id
+            ):
+                raise Refused(error)
         saved = {prompt.id for prompt in queue.prompts}
-        await self._queues.update(key, lambda now: Queue(tuple(one for one in now.prompts if one.id not in saved)))
+        await self._queues.update(
+            key, lambda current: Queue(tuple(queued for queued in current.prompts if queued.id not in saved))
+        )
         count = "queued prompt is now a draft" if len(saved) == 1 else f"{len(saved)} queued prompts are now drafts"
         self._core.tell(Happened(What.NOTICE, f"{queue.name} is gone. Its {count}; u shows them"))
 
 
 def validate_text(text: str) -> str:
-    """Return a prompt with plain line ends; raises Refused."""
+    """Check a prompt's length and return it with normalized line endings. Raises Refused."""
     if not text.strip():
         raise Refused("the prompt is empty")
     if len(text) > PROMPT_CHARS:

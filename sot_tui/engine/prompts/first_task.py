@@ -1,4 +1,4 @@
-"""Gives a new agent its first task, whose text the user no longer holds: as a prompt, or else as mail."""
+"""Sends a new agent its first task, as a prompt or else as mail. The user has no other copy of the text."""
 
 from __future__ import annotations
 
@@ -31,37 +31,37 @@ if TYPE_CHECKING:
 
 JOIN_SECS, POLL_SECS = 90.0, 0.2
 SESSION_SECS = 5.0
-"""How long an agent from the user's own file gets to turn out to be one that takes prompts."""
+"""How long to wait for a user-defined agent to show that it accepts prompts, before falling back to mail."""
 
 
 class FirstTasks:
-    """The first tasks of one engine. One that cannot be queued at once is a draft until it has been sent."""
+    """Sends new agents their first task. A task that cannot be queued at once is stored as a draft until it is sent."""
 
     def __init__(self, core: Core, do: Callable[[Command[Any]], Awaitable[Any]], dispatcher: Dispatcher) -> None:
         self._core, self._do, self._dispatcher = core, do, dispatcher
         self._waiting: dict[str, asyncio.Task[None]] = {}
 
     def close(self) -> None:
-        """Stop waiting; the drafts stay."""
+        """Cancel the pending sends. Their drafts are kept."""
         for task in self._waiting.values():
             task.cancel()
 
     async def give(self, command: SendPrompt) -> PromptOutcome:
-        """Queue the task, or keep it until the agent has joined."""
+        """Queue the task as a prompt, or store it as a draft until the agent has joined."""
         prompt = replace(command, id=command.id or os.urandom(16).hex())
         outcome = await self._dispatcher.send(prompt, wait=False)
         if outcome.good:
             return PromptOutcome(good=True, sentence=outcome.sentence, id=prompt.id)
         row = self._core.fleet.rows.get(command.to.removeprefix(rules.row_key("")))
         draft = KeptDraft(UNSENT_PROMPT + prompt.id, "", prompt.text, "First task", outcome.sentence)
-        kept = await self._do(KeepDraft(draft))
+        draft_outcome = await self._do(KeepDraft(draft))
         if row is None or not row.is_agent or self._takes_prompts(prompt.to):
-            return self._failed(outcome.sentence, kept)
+            return self._failed(outcome.sentence, draft_outcome)
         if prompt.id not in self._waiting:
-            self._waiting[prompt.id] = asyncio.create_task(self._after_join(row.id, prompt, draft.slot, kept))
+            self._waiting[prompt.id] = asyncio.create_task(self._after_join(row.id, prompt, draft.slot, draft_outcome))
         return PromptOutcome(good=True, sentence="It takes no prompts, so the task goes as a message", id=prompt.id)
 
-    async def _after_join(self, row: str, prompt: SendPrompt, slot: str, kept: Outcome) -> None:
+    async def _after_join(self, row: str, prompt: SendPrompt, slot: str, draft_outcome: Outcome) -> None:
         clock = self._core.home.clock
         began, handle = clock.monotonic(), ""
         while not self._takes_prompts(prompt.to) and (waited := clock.monotonic() - began) < JOIN_SECS:
@@ -72,13 +72,15 @@ class FirstTasks:
         if outcome.good:
             await self._do(DropDraft(slot))
         else:
-            self._failed(outcome.sentence, kept)
+            self._failed(outcome.sentence, draft_outcome)
 
     def _takes_prompts(self, key: str) -> bool:
         agent = rules.line_of(self._core.fleet, key)
         return agent is not None and prompts.takes_prompts(self._core.fleet, agent)
 
-    def _failed(self, why: str, kept: Outcome) -> PromptOutcome:
-        sentence = f"{why}. {'The task is kept as a draft; u shows it' if kept.good else kept.sentence}"
-        self._core.tell(Happened(What.NOTICE, sentence, good=False))
-        return PromptOutcome(good=False, sentence=sentence)
+    def _failed(self, reason: str, draft_outcome: Outcome) -> PromptOutcome:
+        message = (
+            f"{reason}. {'The task is kept as a draft; u shows it' if draft_outcome.good else draft_outcome.sentence}"
+        )
+        self._core.tell(Happened(What.NOTICE, message, good=False))
+        return PromptOutcome(good=False, sentence=message)

@@ -1,8 +1,8 @@
-"""Types a prompt into an agent in one of our terminals: paste, check the box, Enter, check that it was taken.
+"""Types a prompt into an agent's terminal: paste it, check the input box, press Enter, and confirm the submission.
 
-Text goes only into an input box that is known to be empty, and only as a bracketed paste. Every write names the screen
-that it was decided on, and the capsule refuses it if that screen has changed or the user has pressed a key since.
-Nothing is ever deleted from a box: text that could not be sent stays there for the user.
+Text goes only into an input box that is known to be empty, and only as a bracketed paste. Every write refers to the
+snapshot that it was based on, and the capsule refuses it if the screen has changed or the user has pressed a key since.
+Nothing is ever deleted from an input box: text that could not be sent stays there for the user.
 """
 
 from __future__ import annotations
@@ -33,18 +33,20 @@ if TYPE_CHECKING:
 
 LOOK_SECS = 0.05
 SETTLE_SECS = 0.2
-"""How long a box must look right before we act. To some agents, an Enter sooner after a paste is a line break."""
+"""How long the input box must look right before we type. Some agents treat an earlier Enter as part of the paste."""
 START_SECS = 4.0
-"""The same for the first prompt to an agent that has not reported its state. Agents draw their box before they are
-ready, and a question about trusting the folder may still replace it."""
+"""The longer settle time for the first prompt to an agent that has not reported its state.
+
+Agents draw their input box before they are ready, and a question about trusting the folder may still replace it.
+"""
 READY_SECS = 3.0
-"""How long to wait for a moment at which the screen is not being redrawn."""
+"""How long to wait for the screen to stop being redrawn."""
 MENU_SECS = 2.0
 """How long a command menu may take to open."""
 STALLED_SECS = 10.0
 """How long a screen may stay unchanged before we stop waiting for the agent to react."""
 LONGEST_SECS = 90.0
-"""The same for a screen that keeps changing."""
+"""The maximum wait if the screen keeps changing."""
 
 UNKNOWN_BOX = "sot-tui does not know this agent's input box, so type the prompt in its terminal"
 NOT_RUNNING = "it is not running"
@@ -58,7 +60,7 @@ _started: WeakSet[Lane] = WeakSet()
 
 
 class _Stopped(Exception):
-    """Ends an attempt early."""
+    """Aborts an attempt to type a prompt, and carries the resulting delivery status."""
 
     def __init__(self, status: Status, reason: str) -> None:
         super().__init__(reason)
@@ -66,19 +68,19 @@ class _Stopped(Exception):
 
 
 async def why_not_ready(rows: Rows, row_id: str, agent: str) -> str:
-    """Look once, and return "" if the agent's input box is empty and takes keys now.
+    """Return why a prompt cannot be typed now, or "" if the agent's input box is empty and accepts keys.
 
-    An agent whose box we do not know is not worth waiting for: it gets "" too, and `type_prompt` then fails.
+    An agent with an unknown input box also returns "", because waiting would not help; `type_prompt` then fails.
     """
-    seen = await rows.screen(row_id)
-    if isinstance(seen, Refused):
+    snapshot = await rows.screen(row_id)
+    if isinstance(snapshot, Refused):
         return NOT_RUNNING
-    obstacle = _obstacle(seen, agent)
+    obstacle = _obstacle(snapshot, agent)
     return "" if obstacle == UNKNOWN_BOX else obstacle
 
 
 async def type_prompt(rows: Rows, row_id: str, agent: str, text: str) -> Delivery:
-    """Submit a text as the user's prompt. `agent` is the key of the agent's table."""
+    """Type and submit a prompt in a row's terminal. `agent` is the agent's key in the catalog."""
     try:
         style = await _style_of(rows, row_id, agent)
         await _Attempt(rows, row_id, agent, style, pastes.plain_text(text)).run()
@@ -90,33 +92,33 @@ async def type_prompt(rows: Rows, row_id: str, agent: str, text: str) -> Deliver
 
 
 async def close_limit_dialog(rows: Rows, row_id: str) -> None:
-    """Press Esc once if the screen shows the dialog about a usage limit, and wait until it has closed."""
+    """Press Esc once if the screen shows the usage limit dialog, and wait until it has closed."""
     pressed = False
-    async for seen in _watch(rows, row_id, STALLED_SECS):
-        asked = dialog.read(seen.screen)
-        if asked is None or asked.kind is not dialog.Kind.LIMIT:
+    async for snapshot in _watch(rows, row_id, STALLED_SECS):
+        shown_dialog = dialog.read(snapshot.screen)
+        if shown_dialog is None or shown_dialog.kind is not dialog.Kind.LIMIT:
             return
-        if not pressed and not _is_user_typing(seen):
-            pressed = await rows.type_on(row_id, _ESC, seen) in {"", None}
+        if not pressed and not _is_user_typing(snapshot):
+            pressed = await rows.type_on(row_id, _ESC, snapshot) in {"", None}
 
 
 async def _style_of(rows: Rows, row_id: str, agent: str) -> BoxStyle:
-    """Return the style of a row's agent. A script of the user's may need a moment to start an agent that we know."""
+    """Return the input box style of a row's agent, waiting briefly in case a user's script starts a known agent."""
     if style := input_boxes.style_of(agent):
         return style
-    async for seen in _watch(rows, row_id, START_SECS, START_SECS):
-        if style := input_boxes.style_of(agent, seen.signs.program):
+    async for snapshot in _watch(rows, row_id, START_SECS, START_SECS):
+        if style := input_boxes.style_of(agent, snapshot.signs.program):
             return style
     raise _Stopped(Status.FAILED, UNKNOWN_BOX)
 
 
-def _obstacle(seen: Snapshot, agent: str) -> str:
+def _obstacle(snapshot: Snapshot, agent: str) -> str:
     """Return why nothing may be typed on this screen, or ""."""
-    style = input_boxes.style_of(agent, seen.signs.program)
-    state = _reported_state(seen, agent)
+    style = input_boxes.style_of(agent, snapshot.signs.program)
+    state = _reported_state(snapshot, agent)
     checks = (
-        (seen.phase == "starting", input_box.STARTING),
-        (seen.phase != "ready" or seen.signs.at_prompt, NOT_RUNNING),
+        (snapshot.phase == "starting", input_box.STARTING),
+        (snapshot.phase != "ready" or snapshot.signs.at_prompt, NOT_RUNNING),
         (state == BLOCKED, input_box.DIALOG),
         (state == WORKING, input_box.WORKING),
     )
@@ -124,48 +126,48 @@ def _obstacle(seen: Snapshot, agent: str) -> str:
         return reason
     if style is None:
         return UNKNOWN_BOX
-    if reason := input_box.why_not_empty(seen.screen, style):
+    if reason := input_box.why_not_empty(snapshot.screen, style):
         return reason
-    if not modes_of(seen.screen).bracketed_paste:
+    if not modes_of(snapshot.screen).bracketed_paste:
         return input_box.STARTING
-    return USER_TYPES if _is_user_typing(seen) else ""
+    return USER_TYPES if _is_user_typing(snapshot) else ""
 
 
-def _reported_state(seen: Snapshot, agent: str) -> str:
-    return terminal_signs.meaning(seen.signs, catalog.table_of(agent)).state
+def _reported_state(snapshot: Snapshot, agent: str) -> str:
+    return terminal_signs.meaning(snapshot.signs, catalog.table_of(agent)).state
 
 
-def _is_user_typing(seen: Snapshot) -> bool:
-    return seen.person_s is not None and seen.person_s < PERSON_SECS
+def _is_user_typing(snapshot: Snapshot) -> bool:
+    return snapshot.person_s is not None and snapshot.person_s < PERSON_SECS
 
 
 async def _watch(rows: Rows, row_id: str, stalled_secs: float, secs: float = LONGEST_SECS) -> AsyncIterator[Snapshot]:
-    """Yield complete screens until the terminal is gone, has not changed for `stalled_secs`, or `secs` are over."""
+    """Yield complete screens until the terminal closes, is unchanged for `stalled_secs`, or `secs` have passed."""
     now = asyncio.get_running_loop().time
     began = changed = now()
     last = None
-    while not isinstance(seen := await rows.screen(row_id), Refused):
-        if last != (seen.screen.revision, seen.queued):
-            last, changed = (seen.screen.revision, seen.queued), now()
-        if not (seen.lag or seen.synchronizing or seen.queued):
-            yield seen
+    while not isinstance(snapshot := await rows.screen(row_id), Refused):
+        if last != (snapshot.screen.revision, snapshot.queued):
+            last, changed = (snapshot.screen.revision, snapshot.queued), now()
+        if not (snapshot.lag or snapshot.synchronizing or snapshot.queued):
+            yield snapshot
         if now() - changed > stalled_secs or now() - began > secs:
             return
         await asyncio.sleep(LOOK_SECS)
 
 
 class _Attempt:
-    """One prompt on its way into one terminal. Each step raises `_Stopped` if it cannot go on."""
+    """One attempt to type a prompt into a terminal. Each step raises `_TypingAborted` if it cannot continue."""
 
     def __init__(self, rows: Rows, row_id: str, agent: str, style: BoxStyle, text: str) -> None:
         self._rows, self._row_id, self._agent, self._style, self._text = rows, row_id, agent, style, text
         self._before: Screen
-        """The screen that took the first paste."""
+        """The screen just before the first paste."""
         self._inputs = 0
-        """The count of the user's inputs. Any further one ends the attempt."""
+        """The user's input count at that time. Any further user input aborts the attempt."""
 
     async def run(self) -> None:
-        """Return once the agent has taken the prompt."""
+        """Paste and submit the prompt, and return once the agent has accepted it."""
         first, *more = self._writes()
         await self._paste_into_empty_box(first)
         for data in more:
@@ -177,7 +179,7 @@ class _Attempt:
         await self._wait_until_taken()
 
     def _writes(self) -> list[bytes]:
-        """Return the pastes, joined into writes that a capsule takes. A single longer paste stays whole."""
+        """Group the pastes into writes that fit a capsule's input buffer. A single longer paste is not split."""
         writes = [b""]
         for paste in pastes.pastes_for(self._text, self._style):
             data = _bracketed(paste)
@@ -189,33 +191,33 @@ class _Attempt:
     async def _paste_into_empty_box(self, data: bytes) -> None:
         is_long = len(data) > QUEUE_LIMIT
         now = asyncio.get_running_loop().time
-        began, lane, longest = now(), self._rows.lane(self._row_id), START_SECS + READY_SECS
-        if lane is None:
+        began, client, longest = now(), self._rows.lane(self._row_id), START_SECS + READY_SECS
+        if client is None:
             raise _Stopped(Status.NOT_NOW, NOT_RUNNING)
-        async for seen in _watch(self._rows, self._row_id, longest, longest):
-            if reason := _obstacle(seen, self._agent):
+        async for snapshot in _watch(self._rows, self._row_id, longest, longest):
+            if reason := _obstacle(snapshot, self._agent):
                 raise _Stopped(Status.NOT_NOW, reason)
-            if now() - began < (SETTLE_SECS if lane in _started or seen.signs.report.state else START_SECS):
+            if now() - began < (SETTLE_SECS if client in _started or snapshot.signs.report.state else START_SECS):
                 continue
-            _started.add(lane)
-            self._before, self._inputs = seen.screen, seen.inputs
-            refused = await self._rows.type_on(self._row_id, b"" if is_long else data, seen)
+            _started.add(client)
+            self._before, self._inputs = snapshot.screen, snapshot.inputs
+            refused = await self._rows.type_on(self._row_id, b"" if is_long else data, snapshot)
             if refused is None:
                 raise _Stopped(Status.FAILED, "its terminal did not answer: check its input box")
             if not refused:
                 if is_long:
-                    await self._stream_paste(lane)
+                    await self._stream_paste(client)
                 return
         raise _Stopped(Status.NOT_NOW, CHANGING)
 
-    async def _stream_paste(self, lane: Lane) -> None:
-        """Paste more than one write holds. The capsule keeps other input out meanwhile, and always ends the paste."""
+    async def _stream_paste(self, client: Lane) -> None:
+        """Send a paste too long for one write. The capsule blocks other input meanwhile, and always terminates it."""
         try:
-            if await lane.paste("".join(pastes.pastes_for(self._text, self._style))):
+            if await client.paste("".join(pastes.pastes_for(self._text, self._style))):
                 raise _Stopped(Status.FAILED, "it did not read the whole prompt: check its input box")
-            self._inputs = (await lane.snapshot()).inputs  # the capsule counts this kind of paste as the user's
-        except LaneGone as gone:
-            raise _Stopped(Status.FAILED, "its terminal did not answer: check its input box") from gone
+            self._inputs = (await client.snapshot()).inputs  # the capsule counts a streamed paste as user input
+        except LaneGone as error:
+            raise _Stopped(Status.FAILED, "its terminal did not answer: check its input box") from error
 
     async def _run_command(self, names: set[str]) -> None:
         """Press Enter on a slash command, unless that would pick another entry of the agent's menu."""
@@ -226,60 +228,64 @@ class _Attempt:
             choice, names = await self._menu_choice(set()), set()
         if choice and choice not in names:
             raise _Stopped(Status.FAILED, f"its menu offers {choice} instead; {_LEFT_IN_BOX}")
-        listed = await self._write_when(_ENTER, lambda seen: self._holds_text(seen) and self._choice(seen) == choice)
+        listed = await self._write_when(
+            _ENTER, lambda snapshot: self._holds_text(snapshot) and self._choice(snapshot) == choice
+        )
         if not choice:
             return
         # For a command that takes arguments, Enter only completes the name and adds a space.
-        async for seen in _watch(self._rows, self._row_id, STALLED_SECS):
-            if not self._holds_text(seen):
+        async for snapshot in _watch(self._rows, self._row_id, STALLED_SECS):
+            if not self._holds_text(snapshot):
                 return
-            if seen.screen.cursor_x > listed.screen.cursor_x:
+            if snapshot.screen.cursor_x > listed.screen.cursor_x:
                 if await self._menu_choice(set()):
                     raise _Stopped(Status.FAILED, f"the command needs an argument; {_LEFT_IN_BOX}")
-                await self._write_when(_ENTER, lambda seen: self._holds_text(seen) and not self._choice(seen))
+                await self._write_when(
+                    _ENTER, lambda snapshot: self._holds_text(snapshot) and not self._choice(snapshot)
+                )
                 return
 
     async def _menu_choice(self, names: set[str]) -> str:
-        """Return the menu's choice once it is one of `names`, or else after the menu has had time to open."""
+        """Return the highlighted menu entry once it is in `names`, or else after the menu has had time to open."""
         choice = ""
-        async for seen in _watch(self._rows, self._row_id, MENU_SECS, STALLED_SECS):
-            if (choice := self._choice(seen)) in names:
+        async for snapshot in _watch(self._rows, self._row_id, MENU_SECS, STALLED_SECS):
+            if (choice := self._choice(snapshot)) in names:
                 break
         return choice
 
-    def _choice(self, seen: Snapshot) -> str:
-        return input_box.menu_choice(seen.screen, self._style, self._before)
+    def _choice(self, snapshot: Snapshot) -> str:
+        return input_box.menu_choice(snapshot.screen, self._style, self._before)
 
-    def _holds_text(self, seen: Snapshot) -> bool:
-        return input_box.holds(seen.screen, self._style, self._text)
+    def _holds_text(self, snapshot: Snapshot) -> bool:
+        return input_box.holds(snapshot.screen, self._style, self._text)
 
-    async def _write_when(self, data: bytes, is_right: Callable[[Snapshot], bool]) -> Snapshot:
-        """Write once the screen has looked right for a moment, and return that screen."""
+    async def _write_when(self, data: bytes, condition: Callable[[Snapshot], bool]) -> Snapshot:
+        """Write once the screen has satisfied `condition` for `SETTLE_SECS`, and return that snapshot."""
         now = asyncio.get_running_loop().time
         since = None
-        async for seen in _watch(self._rows, self._row_id, STALLED_SECS):
-            if seen.inputs != self._inputs:  # the user may have sent it, too
+        async for snapshot in _watch(self._rows, self._row_id, STALLED_SECS):
+            if snapshot.inputs != self._inputs:  # the user may even have submitted the prompt
                 raise _Stopped(Status.UNKNOWN, "you typed in its terminal while the prompt was pasted")
-            if seen.signs.at_prompt:
+            if snapshot.signs.at_prompt:
                 break
-            since = (since or now()) if is_right(seen) else None
+            since = (since or now()) if condition(snapshot) else None
             if since is None or now() - since < SETTLE_SECS:
                 continue
-            refused = await self._rows.type_on(self._row_id, data, seen)
+            refused = await self._rows.type_on(self._row_id, data, snapshot)
             if refused is None:
                 raise _Stopped(Status.UNKNOWN if data == _ENTER else Status.FAILED, "its terminal did not answer")
             if not refused:
-                return seen
+                return snapshot
         raise _Stopped(Status.FAILED, _LEFT_IN_BOX)
 
     async def _wait_until_taken(self) -> None:
-        async for seen in _watch(self._rows, self._row_id, STALLED_SECS):
-            if _reported_state(seen, self._agent) in {WORKING, BLOCKED}:
+        async for snapshot in _watch(self._rows, self._row_id, STALLED_SECS):
+            if _reported_state(snapshot, self._agent) in {WORKING, BLOCKED}:
                 return
-            if input_box.has_gone(seen.screen, self._style, self._text):
+            if input_box.has_gone(snapshot.screen, self._style, self._text):
                 return
         if isinstance(await self._rows.screen(self._row_id), Refused):
-            if not self._text.startswith("/"):  # /exit ends it
+            if not self._text.startswith("/"):  # /exit closes the terminal, which is expected
                 raise _Stopped(Status.UNKNOWN, "its terminal closed as the prompt was sent")
             return
         raise _Stopped(Status.UNKNOWN, "it is still in its input box; if you send it there, remove it here")

@@ -1,7 +1,7 @@
-"""Prompts for Claude Code, through the module of our plugin (`agents/files/bridge.ts`).
+"""Delivers prompts to Claude Code through our plugin's module (`agents/files/bridge.ts`).
 
-Prompts only travel outwards here. A connection speaks for its own parent process and for no other, so a command that
-an agent runs can neither send a prompt nor receive another agent's.
+Prompts travel only from the engine to the plugin. A connection represents only its own parent process, so a command
+that an agent runs can neither send a prompt nor receive another agent's.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 ATTEMPT = "plugin:"
 RESULT_SECS = 60.0
-"""The user's own hooks run before a turn begins, and may be slow."""
+"""Generous, because the user's own hooks run before a turn begins and may be slow."""
 
 _STOPS = {"aborted": route.ESC, "error": route.ERROR, "refusal": route.ERROR}
 _AFTER_ESC = "after Esc, Claude Code takes the next prompt only in its own terminal"
@@ -33,26 +33,26 @@ _STATUSES = {status.name.lower(): status for status in Status}
 
 
 class PluginRoute:
-    """The connection of one session."""
+    """Delivers prompts to one Claude Code session over its plugin's connection."""
 
     def __init__(self, writer: asyncio.StreamWriter) -> None:
         self._writer = writer
         self.state: dict[str, Any] = {}
-        """The module's newest report; empty before the first."""
+        """The plugin's latest state report; empty before the first."""
         self._results: dict[str, asyncio.Future[Delivery]] = {}
 
     @property
     def attempt(self) -> str:
-        """Name this load of the module, which remembers the prompts that it has taken."""
+        """Identifies this instance of the plugin, which remembers the prompts that it has accepted."""
         return ATTEMPT + text(self.state, "instance")
 
     @property
     def is_refusing(self) -> bool:
-        """After Esc, Claude Code takes nothing from a plugin until the user has sent something in its terminal."""
+        """Whether Claude Code rejects plugin prompts, as it does after Esc until the user submits in its terminal."""
         return self.state.get("refusing") is True
 
     async def look(self) -> Readiness:
-        """Return what the module reported last."""
+        """Return the agent's readiness according to the plugin's latest report."""
         status = text(self.state, "status")
         if status != "idle":
             return Readiness(status != "waiting", "a dialog is open in its terminal" * (status == "waiting"))
@@ -67,7 +67,7 @@ class PluginRoute:
         return await self._request({"type": "prompt", "id": prompt.id, "text": prompt.text})
 
     async def recover(self, prompt: Prompt) -> Delivery:
-        """Ask how an earlier attempt ended."""
+        """Ask the plugin for the result of an earlier delivery attempt."""
         return await self._request({"type": "result", "id": prompt.id})
 
     async def _request(self, message: dict[str, str]) -> Delivery:
@@ -81,7 +81,7 @@ class PluginRoute:
             del self._results[message["id"]]
 
     async def listen(self, reader: asyncio.StreamReader, changed: Callable[[], None]) -> None:
-        """Read the module's messages until the connection ends."""
+        """Read the plugin's messages until the connection ends."""
         try:
             with suppress(OSError, ValueError):
                 while line := await reader.readline():
@@ -108,19 +108,19 @@ def _reason(message: str) -> str:
 
 
 class PluginChannels:
-    """The connected sessions, by the pid of their process."""
+    """The plugin connections of Claude Code sessions, by the session's pid."""
 
     def __init__(self, changed: Callable[[], None]) -> None:
         self._changed = changed
         self._routes: dict[int, PluginRoute] = {}
 
     def of(self, pid: int) -> PluginRoute | None:
-        """Return the route to a session whose module has reported."""
-        found = self._routes.get(pid)
-        return found if found and found.state else None
+        """Return the route to a session, or None until its plugin has reported its state."""
+        plugin = self._routes.get(pid)
+        return plugin if plugin and plugin.state else None
 
     async def serve(self, parent: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Keep a connection until it ends. A process has one at most: the first, which its module opens at start."""
+        """Serve a plugin connection until it ends. Only the first connection of each process is accepted."""
         if not parent or parent in self._routes:
             return
         self._routes[parent] = PluginRoute(writer)

@@ -1,4 +1,4 @@
-"""The prompt queues of one engine. A change is on disk before it is shown or acted on."""
+"""The engine's prompt queues. Every change is saved to disk before it is shown or acted on."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import Core
 
 MOST_PROMPTS = 200
-"""In one queue."""
+"""Per queue."""
 MOST_CHARS = 2_000_000
-"""In all queues together: they are one file, which is rewritten at each change."""
+"""For all queues together, because they share one file that is rewritten on each change."""
 REMEMBERED_IDS = 200
 
 
 class Queues:
-    """All queues, by `fleet.prompts.target_of`. A method that changes one raises Refused if it cannot."""
+    """All prompt queues, keyed by `fleet.prompts.target_of`. Methods that change a queue raise Refused on failure."""
 
     def __init__(self, core: Core) -> None:
         self._core = core
@@ -36,84 +36,90 @@ class Queues:
 
     @property
     def all(self) -> Mapping[str, Queue]:
-        """Return the queues that are not empty."""
+        """The non-empty queues."""
         return self._stored.queues
 
     async def load(self) -> None:
-        """Read the file; raises Unreadable. A damaged one is set aside for the user, never overwritten."""
+        """Read the queue file. Raises Unreadable. A corrupt file is renamed and reported, never overwritten."""
         home, path = self._core.home, queue_file.path(self._core.environ)
         try:
             self._stored = await self._core.run("prompts", partial(queue_file.read, home, self._core.environ))
         except OSError as error:
             if error.errno != errno.EBADMSG:
                 raise Unreadable(f"the queued prompts in {path} could not be read: {error.strerror}") from error
-            aside = f"{path}.damaged-{int(home.clock.now())}"
-            await self._core.run("prompts", partial(home.disk.rename, path, aside))
-            self._core.tell(Happened(What.NOTICE, f"The queued prompts were damaged; they are in {aside}", good=False))
+            backup_path = f"{path}.damaged-{int(home.clock.now())}"
+            await self._core.run("prompts", partial(home.disk.rename, path, backup_path))
+            self._core.tell(
+                Happened(What.NOTICE, f"The queued prompts were damaged; they are in {backup_path}", good=False)
+            )
         self._publish()
 
     def was_delivered(self, prompt_id: str) -> bool:
-        """Tell whether a prompt is among the latest that reached their agent."""
+        """Return whether a prompt is among the most recently delivered ones."""
         return prompt_id in self._stored.delivered
 
     def key_of(self, prompt_id: str) -> str:
         """Return the key of the queue that holds a prompt, or an empty string."""
-        return next((key for key, queue in self.all.items() if any(one.id == prompt_id for one in queue.prompts)), "")
+        return next(
+            (key for key, queue in self.all.items() if any(queued.id == prompt_id for queued in queue.prompts)), ""
+        )
 
-    def note(self, key: str, waiting: str, line: str, *, stuck: bool = False) -> None:
-        """Show what delays a queue, and which line it belongs to."""
-        if self._notes.get(key) != (waiting, line, stuck):
-            self._notes[key] = (waiting, line, stuck)
+    def note(self, key: str, waiting: str, handle: str, *, stuck: bool = False) -> None:
+        """Publish why a queue is waiting, and the handle of the list entry that it belongs to."""
+        if self._notes.get(key) != (waiting, handle, stuck):
+            self._notes[key] = (waiting, handle, stuck)
             self._publish()
 
     async def update(self, key: str, change: Callable[[Queue], Queue], delivered: str = "") -> None:
-        """Replace a queue by `change` of it, which may raise Refused. A queue that becomes empty is dropped."""
+        """Apply `change`, which may raise Refused, to a queue and save the result. An empty queue is removed."""
         async with self._changing:
             queues = {**self.all, key: change(self.all.get(key, Queue()))}
             ids = (*self._stored.delivered, delivered)[-REMEMBERED_IDS:] if delivered else self._stored.delivered
-            after = Stored({name: queue for name, queue in queues.items() if queue.prompts}, ids)
-            if after == self._stored:
+            updated = Stored({name: queue for name, queue in queues.items() if queue.prompts}, ids)
+            if updated == self._stored:
                 return
             try:
-                await self._core.run("prompts", partial(queue_file.write, self._core.home, self._core.environ, after))
+                await self._core.run("prompts", partial(queue_file.write, self._core.home, self._core.environ, updated))
             except OSError as error:
                 raise Refused(f"the queue could not be saved: {error.strerror}") from error
-            self._stored = after
+            self._stored = updated
             self._publish()
 
     async def add(self, key: str, prompt: Prompt, name: str, owner: str) -> None:
-        """Append a prompt, or put it first if it skips a pause. One with a known id is not added again."""
+        """Append a prompt, or put it first if it skips a pause. A prompt with a known id is not added again."""
 
         def change(queue: Queue) -> Queue:
             if self.key_of(prompt.id) or self.was_delivered(prompt.id):
                 return queue
-            size = sum(len(one.text) for other in self.all.values() for one in other.prompts) + len(prompt.text)
+            size = sum(len(queued.text) for other in self.all.values() for queued in other.prompts) + len(prompt.text)
             if len(queue.prompts) >= MOST_PROMPTS or size > MOST_CHARS:
                 raise Refused("the queue is full; remove some queued prompts first")
-            place = len(queue.prompts)
+            position = len(queue.prompts)
             if prompt.skips_pause:
-                place = next((at for at, one in enumerate(queue.prompts) if not one.skips_pause), place)
-            prompts = (*queue.prompts[:place], prompt, *queue.prompts[place:])
+                position = next(
+                    (index for index, queued in enumerate(queue.prompts) if not queued.skips_pause), position
+                )
+            prompts = (*queue.prompts[:position], prompt, *queue.prompts[position:])
             return queue._replace(prompts=prompts, name=name, owner=queue.owner or owner)
 
         await self.update(key, change)
 
     async def rearrange(self, prompt_id: str, *, text: str = "", position: int | None = None) -> None:
-        """Give a prompt another text or position; with neither, remove it."""
+        """Change a queued prompt's text or position. If neither is given, remove the prompt."""
 
         def change(queue: Queue) -> Queue:
             prompts = list(queue.prompts)
-            at = next((at for at, one in enumerate(prompts) if one.id == prompt_id), None)
-            if at is None or prompts[at].attempt:
-                sent = at is not None or self.was_delivered(prompt_id)
+            index = next((index for index, queued in enumerate(prompts) if queued.id == prompt_id), None)
+            if index is None or prompts[index].attempt:
+                sent = index is not None or self.was_delivered(prompt_id)
                 raise Refused("that prompt has already been sent" if sent else "that prompt is no longer queued")
-            prompt = prompts.pop(at)
+            prompt = prompts.pop(index)
             if text or position is not None:
                 first_free = int(bool(prompts and prompts[0].attempt))
                 prompts.insert(
-                    at if position is None else max(first_free, position), prompt._replace(text=text or prompt.text)
+                    index if position is None else max(first_free, position), prompt._replace(text=text or prompt.text)
                 )
-            if queue.hold == queue_file.UNDELIVERED and at == 0 and position is None:
+            if queue.hold == queue_file.UNDELIVERED and index == 0 and position is None:
                 queue = queue._replace(hold=queue_file.BY_USER, paused="a prompt could not be delivered")
             return queue._replace(prompts=tuple(prompts))
 
@@ -121,4 +127,4 @@ class Queues:
 
     def _publish(self) -> None:
         self._notes = {key: note for key, note in self._notes.items() if key in self.all}
-        self._core.update(queues={key: one.shown(*self._notes.get(key, ())) for key, one in self.all.items()})
+        self._core.update(queues={key: queue.shown(*self._notes.get(key, ())) for key, queue in self.all.items()})

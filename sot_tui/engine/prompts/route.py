@@ -1,4 +1,4 @@
-"""What every way to an agent has to offer, and how an agent's last turn ended."""
+"""The interface of a route that delivers prompts to an agent, and the reasons for which a turn pauses a queue."""
 
 from __future__ import annotations
 
@@ -21,39 +21,37 @@ CUT_OFF = "its turn was cut off"
 
 @dataclass(frozen=True, slots=True)
 class Readiness:
-    """Whether an agent can take a prompt now."""
+    """Whether an agent can accept a prompt now."""
 
     busy: bool = False
     obstacle: str = ""
-    """What is in the way although no turn runs, such as a draft."""
+    """What blocks a prompt although the agent is idle, such as a draft in its input box."""
     stop: str = ""
-    """Why its last turn pauses the queue; empty if it finished normally."""
+    """Why the agent's last turn pauses the queue; empty if it finished normally."""
     turn: str = ""
-    """Identifies that turn; empty if the route cannot."""
+    """An id for that turn; empty if the route has none."""
 
 
 class Route(Protocol):
-    """One way to one agent."""
+    """A way to deliver prompts to one agent, such as its plugin, its server or its terminal."""
 
     @property
     def attempt(self) -> str:
-        """Return what is saved with a prompt before it takes this way."""
+        """The route's id, saved with a prompt before delivery so that an interrupted attempt can be recovered."""
         ...
 
     async def look(self) -> Readiness:
-        """Return the agent's state now, without changing anything."""
+        """Return the agent's current readiness, without side effects."""
         ...
 
-    async def deliver(self, prompt: Prompt) -> Delivery:
-        """Hand a prompt over."""
-        ...
+    async def deliver(self, prompt: Prompt) -> Delivery: ...
 
 
 def after(turns: Iterable[tuple[str, str, str]]) -> Readiness:
-    """Judge an idle agent by the id, the stop and the answer of its last turn, and of the last that the user began.
+    """Return an idle agent's readiness from its last turn and the last turn that the user started.
 
-    A turn that mail or a background task has begun does not end a pause. An answer that ends with a question is a
-    stop too, because the agent would take the next prompt as the reply.
+    Each turn is (id, stop reason, answer). A turn started by mail or a background task does not end a pause. An answer
+    that ends with a question also pauses the queue, because the agent would take the next prompt as the reply.
     """
     for turn, stop, answer in turns:
         if stop or answer.rstrip("*_`\"')” \n").endswith(("?", "？", "؟")):

@@ -1,4 +1,4 @@
-"""Chooses the way to an agent: its plugin or its server where that is there, else the keys of a terminal of ours."""
+"""Chooses how to deliver a prompt: through the agent's plugin or server if available, else by typing it."""
 
 from __future__ import annotations
 
@@ -28,38 +28,38 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Agent, RowSeen
 
 CONNECT_SECS = 4.0
-"""How long a plugin or a server is waited for, after the engine's start or the agent's last change of state."""
+"""How long to wait for a plugin or server to connect, after the engine's start or the agent's last state change."""
 RECOVER_SECS = 30.0
-"""How long the way that a prompt has taken is waited for, before its fate counts as unknown."""
+"""How long to wait for an interrupted delivery's route to reconnect, before its result counts as unknown."""
 BY_KEYS = "keys"
 SETTLE_SECS = {BY_KEYS: 2.0, "command": 8.0, "server": 0.3}
-"""How long after a delivery the agent may still look idle, by the start of `Route.attempt`."""
+"""How long an agent may still appear idle after a delivery, by the prefix of `PromptRoute.attempt`."""
 
 _NO_PLUGIN = "this Claude Code runs without the sot-tui plugin: run sot-tui setup, then restart it"
 
 
 @dataclass(frozen=True, slots=True)
 class KeyRoute:
-    """Types into a terminal of ours."""
+    """Delivers prompts by typing them into a row's terminal."""
 
     rows: Rows
     row: str
     agent: str
     report: Report
-    """What the agent says of its state, by the best way there is."""
+    """The agent's reported state, from the best available source."""
     plugin: PluginRoute | None = None
-    """It knows the session's state better than the screen does."""
+    """If present, a more reliable source for the session's state than the screen."""
     attempt: str = BY_KEYS
 
     async def look(self) -> Readiness:
-        """Read the screen."""
+        """Judge the agent's readiness from its reported state and its screen."""
         if self.report.state == WORKING:
             return Readiness(busy=True)
         obstacle = await keyboard.why_not_ready(self.rows, self.row, self.agent)
         if self.plugin:
             return replace(await self.plugin.look(), obstacle=obstacle)
-        seen = await self.rows.screen(self.row)
-        stop = "" if isinstance(seen, Refused) else input_box.stopped_by(seen.screen, self.agent)
+        snapshot = await self.rows.screen(self.row)
+        stop = "" if isinstance(snapshot, Refused) else input_box.stopped_by(snapshot.screen, self.agent)
         stop = stop or "esc" * (self.report.kind == INTERRUPTED)
         return Readiness(obstacle=obstacle, stop={"esc": route.ESC, "error": route.ERROR}.get(stop, ""))
 
@@ -70,53 +70,53 @@ class KeyRoute:
 
 @dataclass(frozen=True, slots=True)
 class NoRoute:
-    """There is no way yet, or none at all."""
+    """A placeholder route for an agent that cannot receive prompts, either yet (`obstacle`) or at all (`failure`)."""
 
     obstacle: str = ""
     failure: str = ""
     attempt: str = "none"
 
     async def look(self) -> Readiness:
-        """Report the obstacle."""
         return Readiness(obstacle=self.obstacle)
 
     async def deliver(self, prompt: Prompt) -> Delivery:  # noqa: ARG002
-        """Refuse."""
         return Delivery(Status.FAILED, self.failure)
 
 
 class Routes:
-    """The ways of one engine."""
+    """Chooses the route for each prompt, and recovers the results of interrupted deliveries."""
 
     def __init__(self, core: Core, rows: Rows, sessions: SessionWatch, plugins: PluginChannels, work: InThread) -> None:
         self._core, self._rows, self._sessions, self._plugins, self._work = core, rows, sessions, plugins, work
         self._began = core.home.clock.now()
 
     def choose(self, agent: Agent, prompt: Prompt) -> Route:
-        """Return the way for an agent's next prompt."""
         fleet = self._core.fleet
         row, session = rules.row_of(fleet, agent), rules.session_of(fleet, agent)
         key = session.agent if session else prompts.agent_in(row)
-        way = catalog.table_of(key).prompts_by
+        channel = catalog.table_of(key).prompts_by
         if plugin := session and self._plugins.of(session.pid):
             return KeyRoute(self._rows, row.id, key, NOTHING, plugin) if row and plugin.is_refusing else plugin
-        if session and way == prompts.SERVER and (direct := self._to_codex(session, row, prompt)):
+        if session and channel == prompts.SERVER and (direct := self._to_codex(session, row, prompt)):
             return direct
-        spoken = rules.evidence_of(fleet, agent).spoken
-        is_expected = way == prompts.PLUGIN or (way == prompts.SERVER and session is None)
-        is_contained = session is not None and session.elsewhere  # no plugin of ours runs in a container
+        report = rules.evidence_of(fleet, agent).spoken
+        is_expected = channel == prompts.PLUGIN or (channel == prompts.SERVER and session is None)
+        in_container = session is not None and session.elsewhere  # no plugin of ours runs in a container
         if (
             is_expected
-            and not is_contained
-            and self._core.home.clock.now() < max(self._began, spoken.since) + CONNECT_SECS
+            and not in_container
+            and self._core.home.clock.now() < max(self._began, report.since) + CONNECT_SECS
         ):
             return NoRoute(obstacle="it is not ready yet")
         if row is None:
             return NoRoute(failure=_NO_PLUGIN)
-        return KeyRoute(self._rows, row.id, key, spoken._replace(kind=session.report.kind) if session else spoken)
+        return KeyRoute(self._rows, row.id, key, report._replace(kind=session.report.kind) if session else report)
 
     def _to_codex(self, session: Session, row: RowSeen | None, prompt: Prompt) -> Route | None:
-        """Return None where typing is better: it runs every slash command, and reaches the thread that is on screen."""
+        """Return a direct route to Codex, or None if typing is better.
+
+        Typing supports every slash command, and always reaches the thread that is on screen.
+        """
         if row and (session.door != BY_SERVER or session.maybe_left or codex_turns.slash_command(prompt.text)):
             return None
         if session.maybe_left and not session.pid:
@@ -126,12 +126,14 @@ class Routes:
         return server_route.CommandRoute(session, self._work)
 
     async def recover(self, agent: Agent, prompt: Prompt, waited: float) -> Delivery | None:
-        """Find out how a delivery ended that an earlier engine began; None means to ask again later."""
-        session, found = rules.session_of(self._core.fleet, agent), None
-        may_come = prompt.attempt.startswith((plugin_route.ATTEMPT, server_route.ATTEMPT)) and waited < RECOVER_SECS
+        """Return the result of a delivery that an earlier engine started, or None if it should be retried later."""
+        session, result = rules.session_of(self._core.fleet, agent), None
+        may_reconnect = (
+            prompt.attempt.startswith((plugin_route.ATTEMPT, server_route.ATTEMPT)) and waited < RECOVER_SECS
+        )
         if prompt.attempt.startswith(server_route.ATTEMPT):
             thread = prompt.attempt.removeprefix(server_route.ATTEMPT)
-            found = await server_route.ServerRoute(self._sessions, thread).recover(prompt)
+            result = await server_route.ServerRoute(self._sessions, thread).recover(prompt)
         elif plugin := session and self._plugins.of(session.pid):
-            found, may_come = await plugin.recover(prompt) if plugin.attempt == prompt.attempt else None, False
-        return found or (None if may_come else Delivery(Status.UNKNOWN, "its delivery was cut off"))
+            result, may_reconnect = await plugin.recover(prompt) if plugin.attempt == prompt.attempt else None, False
+        return result or (None if may_reconnect else Delivery(Status.UNKNOWN, "its delivery was cut off"))

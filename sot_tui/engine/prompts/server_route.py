@@ -1,4 +1,4 @@
-"""Prompts for Codex: through its server, or through `codex queue` where it runs without one."""
+"""Delivers prompts to Codex through its server, or through `codex queue` if it runs without one."""
 
 from __future__ import annotations
 
@@ -35,14 +35,14 @@ _NO_SERVER = "its server does not answer"
 
 
 class ServerRoute:
-    """One thread on a server."""
+    """Delivers prompts to one thread on a Codex server."""
 
     def __init__(self, sessions: SessionWatch, thread: str) -> None:
         self._sessions, self._thread = sessions, thread
         self.attempt = ATTEMPT + thread
 
     async def look(self) -> Readiness:
-        """Ask the server, whose answer is newer than the fleet."""
+        """Query the server, which is more up to date than the fleet."""
         try:
             turns = await self._call(codex_turns.latest_turns)
         except OSError:
@@ -55,7 +55,7 @@ class ServerRoute:
         return route.after((turn.id, _STOPS.get(turn.status, ""), turn.answer) for turn in turns[:1] + by_user[:1])
 
     async def deliver(self, prompt: Prompt) -> Delivery:
-        """Start a turn."""
+        """Start a turn with the prompt."""
         try:
             started = await self._call(partial(codex_turns.start, text=prompt.text, message_id=prompt.id))
         except Refused as refused:
@@ -65,14 +65,14 @@ class ServerRoute:
         return Delivery(Status.DELIVERED if started else Status.NOT_NOW)
 
     async def recover(self, prompt: Prompt) -> Delivery | None:
-        """Look for the prompt in the thread's turns; None if the server cannot tell yet."""
+        """Look for the prompt in the thread's turns. Return None if the server cannot tell yet."""
         if codex_turns.slash_command(prompt.text):
             return Delivery(Status.UNKNOWN, "Codex did not confirm it")
         try:
-            found = await self._call(partial(codex_turns.has_message, message_id=prompt.id))
+            has_message = await self._call(partial(codex_turns.has_message, message_id=prompt.id))
         except (OSError, Refused):
             return None
-        return None if found is None else Delivery(Status.DELIVERED if found else Status.NOT_NOW)
+        return None if has_message is None else Delivery(Status.DELIVERED if has_message else Status.NOT_NOW)
 
     async def _call(self, function: Callable[[Server, str], T]) -> T:
         def call() -> T:
@@ -85,7 +85,7 @@ class ServerRoute:
 
 
 class CommandRoute:
-    """A session in another terminal that was started with `--no-daemon`."""
+    """Delivers prompts with `codex queue`, to a session started with `--no-daemon` in another terminal."""
 
     attempt = "command"
 
@@ -93,7 +93,7 @@ class CommandRoute:
         self._session, self._blocking = session, blocking
 
     async def look(self) -> Readiness:
-        """Go by the session's log."""
+        """Judge readiness from the state in the session's log."""
         report = self._session.report
         if (report.state, report.kind) == (IDLE, INTERRUPTED):
             return Readiness(obstacle="without a server, Codex takes the first prompt after Esc only in its terminal")

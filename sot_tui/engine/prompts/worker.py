@@ -1,4 +1,4 @@
-"""Hands the prompts of one queue to its agent: one after each finished turn, and each at most once."""
+"""Delivers the prompts of one queue to its agent: one after each finished turn, and each at most once."""
 
 from __future__ import annotations
 
@@ -28,30 +28,31 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Agent
 
 TURN_END_SECS = 0.4
-"""Wait after a turn's end, so that an error or a question that its hooks record has reached the fleet."""
+"""Delay after a turn ends, so that an error or question recorded by the agent's hooks can reach the fleet."""
 RETRY_SECS, TICK_SECS, STUCK_SECS = 0.5, 3.0, 60.0
 
 _STOPS = {State.ERROR: route.ERROR, State.LIMITED: route.LIMIT, State.INTERRUPTED: route.CUT_OFF}
 
 
 class Worker:
-    """Drives one queue. It outlives the queue's emptiness, because it knows when the last prompt was sent."""
+    """Delivers one queue's prompts. It is kept while the queue is empty, to remember when the last prompt was sent."""
 
-    def __init__(self, core: Core, queues: Queues, routes: Routes, key: str, delivered: Callable[[], None]) -> None:
-        self._delivered = delivered
+    def __init__(self, core: Core, queues: Queues, routes: Routes, key: str, on_delivered: Callable[[], None]) -> None:
+        self._delivered = on_delivered
         self._core, self._clock, self._queues, self._routes, self._key = core, core.home.clock, queues, routes, key
         self.readiness = Readiness(busy=True)
-        """As of the last step."""
+        """The agent's readiness at the last step."""
         self.refusals: dict[str, str] = {}
-        """The prompts whose sender still waits. One that fails is taken out of the queue, with the reason put here."""
+        """The ids of prompts whose sender is still waiting. A failed one leaves the queue, and its error is put here.
+        """
         self._not_before = 0.0
         self._left_in_box = ""
-        """The id of a typed prompt that may still stand in the agent's input box, where the user can send it."""
+        """The id of a typed prompt that may still be in the agent's input box, where the user could submit it."""
         self._blocked_since: float | None = None
         self._recovering_since: float | None = None
 
     async def step(self, agent: Agent) -> float:
-        """Do what can be done now, and return the seconds after which to look again unasked."""
+        """Deliver the next prompt if the agent is ready. Return the seconds until the next step."""
         queue = self._queues.all.get(self._key)
         if queue is None:
             return TICK_SECS
@@ -60,11 +61,11 @@ class Worker:
             return await self._recover(agent, prompt)
         if rules.end_of(rules.row_of(self._core.fleet, agent)):
             self.readiness = Readiness(busy=True)
-            if not prompt.first_task:  # that one is what the agent is run again for
+            if not prompt.first_task:  # a first task waits for the agent's restart
                 await self._queues.update(self._key, _held_for_end)
             return TICK_SECS
-        way = self._routes.choose(agent, prompt)
-        was_busy, self.readiness = self.readiness.busy, await self._look(agent, way)
+        prompt_route = self._routes.choose(agent, prompt)
+        was_busy, self.readiness = self.readiness.busy, await self._look(agent, prompt_route)
         if was_busy and not self.readiness.busy and queue.acknowledged is not None:
             self._not_before = max(self._not_before, self._clock.monotonic() + TURN_END_SECS)
         await self._queues.update(self._key, self._with_pause)
@@ -75,48 +76,50 @@ class Worker:
             return TICK_SECS
         if self.readiness.obstacle:
             return RETRY_SECS
-        if (left := self._not_before - self._clock.monotonic()) > 0:
-            return left
-        return await self._deliver(way, prompt)
+        if (remaining := self._not_before - self._clock.monotonic()) > 0:
+            return remaining
+        return await self._deliver(prompt_route, prompt)
 
     def _show_obstacle(self, obstacle: str, agent: Agent) -> None:
-        """Say what delays the queue. If an idle agent stays out of reach, that needs the user."""
+        """Publish what delays the queue, and flag it for the user if an idle agent stays unreachable."""
         now = self._clock.monotonic()
         self._blocked_since = (self._blocked_since or now) if obstacle and not self.readiness.busy else None
         self._queues.note(self._key, obstacle, agent.handle, stuck=now - (self._blocked_since or now) > STUCK_SECS)
 
-    async def _look(self, agent: Agent, way: Route) -> Readiness:
-        """Add what the list knows to what the route says."""
+    async def _look(self, agent: Agent, prompt_route: Route) -> Readiness:
+        """Combine the route's readiness with the agent's state in the fleet."""
         verdict = rules.verdict(self._core.fleet, agent, self._clock.now())
-        in_words = verdict.fact == "question" or verdict.source == MAIL
-        # Outside our terminals, a No to Codex's plan leaves no trace. The next prompt is what settles it.
+        is_text_question = verdict.fact == "question" or verdict.source == MAIL
+        # Outside our terminals, rejecting Codex's plan leaves no trace. Only the next prompt clears the request.
         requests = rules.requests_of(self._core.fleet, agent)
-        in_words |= bool(requests) and all(request.door == KEYS and not request.options for request in requests)
-        if verdict.state is State.BLOCKED and not in_words:
+        is_text_question |= bool(requests) and all(request.door == KEYS and not request.options for request in requests)
+        if verdict.state is State.BLOCKED and not is_text_question:
             return Readiness(busy=True, obstacle="a question is open")
-        seen = await way.look()
-        if seen.busy:
+        readiness = await prompt_route.look()
+        if readiness.busy:
             return Readiness(busy=True)
-        stop = _STOPS.get(verdict.state) or seen.stop or (route.QUESTION if verdict.state is State.BLOCKED else "")
-        return replace(seen, stop=stop, turn=(seen.turn or f"{stop} at {verdict.since}") if stop else "")
+        stop = _STOPS.get(verdict.state) or readiness.stop or (route.QUESTION if verdict.state is State.BLOCKED else "")
+        return replace(readiness, stop=stop, turn=(readiness.turn or f"{stop} at {verdict.since}") if stop else "")
 
     def _with_pause(self, queue: Queue) -> Queue:
-        """Pause after a stopped turn, unless the user knew of it when they queued the first prompt or resumed."""
-        seen = self.readiness
-        if seen.busy and not queue.hold and any(prompt.id == self._left_in_box for prompt in queue.prompts):
+        """Pause the queue after a stopped turn, unless the user knew of the stop when queueing or resuming."""
+        readiness = self.readiness
+        if readiness.busy and not queue.hold and any(prompt.id == self._left_in_box for prompt in queue.prompts):
             self._left_in_box = ""
             return _held_undelivered(queue, Delivery(Status.UNKNOWN, "a turn began while it stood in the input box"))
         if queue.acknowledged is None:
-            if seen.obstacle and not (seen.busy or seen.stop):  # how its last turn ended may not be known yet
+            if readiness.obstacle and not (
+                readiness.busy or readiness.stop
+            ):  # the result of the last turn may not be known yet
                 return queue
-            queue = queue._replace(acknowledged=seen.turn)
+            queue = queue._replace(acknowledged=readiness.turn)
         if queue.hold:
             return queue
-        stop = seen.stop if seen.turn != queue.acknowledged else ""
+        stop = readiness.stop if readiness.turn != queue.acknowledged else ""
         return queue._replace(paused=stop, hold=AGENT_ENDED if stop == route.CUT_OFF else "")
 
-    async def _deliver(self, way: Route, prompt: Prompt) -> float:
-        begun = prompt._replace(attempt=way.attempt)
+    async def _deliver(self, prompt_route: Route, prompt: Prompt) -> float:
+        begun = prompt._replace(attempt=prompt_route.attempt)
 
         def begin(queue: Queue) -> Queue:
             is_next = queue.prompts[:1] == (prompt,) and (prompt.skips_pause or not queue.paused)
@@ -124,10 +127,10 @@ class Worker:
 
         await self._queues.update(self._key, begin)
         if self._key not in self._queues.all or self._queues.all[self._key].prompts[0] != begun:
-            return 0.0  # the user has changed the queue meanwhile
-        delivery = await way.deliver(begun)
-        if delivery.status is Status.UNKNOWN and ":" in way.attempt:
-            return 0.0  # the next step asks the plugin or the server
+            return 0.0  # the user changed the queue in the meantime
+        delivery = await prompt_route.deliver(begun)
+        if delivery.status is Status.UNKNOWN and ":" in prompt_route.attempt:
+            return 0.0  # the next step asks the plugin or the server for the result
         await self._finish(begun, delivery)
         return RETRY_SECS if delivery.status is Status.NOT_NOW else 0.0
 
@@ -140,13 +143,13 @@ class Worker:
         return 0.0
 
     async def _finish(self, prompt: Prompt, delivery: Delivery) -> None:
-        """Record how an attempt ended."""
+        """Update the queue with the result of a delivery attempt, and log it."""
         status, name = delivery.status, self._queues.all[self._key].name
         self._recovering_since = None
         handed_back = status is Status.FAILED and prompt.id in self.refusals
 
         def change(queue: Queue) -> Queue:
-            rest = tuple(one for one in queue.prompts if one.id != prompt.id)
+            rest = tuple(queued for queued in queue.prompts if queued.id != prompt.id)
             if status is Status.DELIVERED:
                 return _after_delivery(queue._replace(prompts=rest), prompt, self.readiness.turn)
             if handed_back:
@@ -186,5 +189,5 @@ def _held_undelivered(queue: Queue, delivery: Delivery) -> Queue:
 
 
 def _undelivered(delivery: Delivery) -> str:
-    what = "may or may not have arrived" if delivery.status is Status.UNKNOWN else "was not delivered"
-    return f"a prompt {what}: {delivery.reason or 'the agent gave no reason'}"
+    outcome = "may or may not have arrived" if delivery.status is Status.UNKNOWN else "was not delivered"
+    return f"a prompt {outcome}: {delivery.reason or 'the agent gave no reason'}"
