@@ -1,1 +1,1 @@
-"""What a person does about a plan's limit: let the agents continue, or move them to another account."""
+"""Handles usage limits: prompts stopped agents to continue, or moves them to another account."""

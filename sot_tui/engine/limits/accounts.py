@@ -1,4 +1,4 @@
-"""Takes a row's conversation along to another account: it is copied, and no other version of it is ever lost."""
+"""Copies a row's conversation to another account. A differing copy that is already there is backed up first."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 def refusal(row: Row, account: str, environ: Mapping[str, str]) -> str:
-    """Return why a row cannot go to an account."""
+    """Return why a row cannot switch to an account, or "" if it can."""
     if not catalog.table_of(row.agent).accounts:
         return f"Only {catalog.DEFAULT.name} can change its account here"
     if account not in dict(launch.accounts(environ)):
@@ -28,36 +28,40 @@ def refusal(row: Row, account: str, environ: Mapping[str, str]) -> str:
 
 
 def take_along(home: Home, row: Row, account: str, environ: Mapping[str, str]) -> None:
-    """Copy the conversation of a row whose agent has ended, with its sub-agents and checkpoints; raises OSError."""
-    table, own = catalog.table_of(row.agent), paths.row_folder(environ, row.id)
+    """Copy a stopped row's conversation, with its sub-agents and checkpoints, to another account. Raises OSError."""
+    table, row_folder = catalog.table_of(row.agent), paths.row_folder(environ, row.id)
     folders = dict(launch.accounts(environ))
     if account not in folders:
         raise FileNotFoundError(errno.ENOENT, "that account is gone")
-    usual = launch.account_folder(environ, row.account) if row.account else table.folder_in(environ)
-    source, target = conversations.folder_of_row(home, own, row.agent) or usual, folders[account]
-    talk = conversations.of_row(home, own, row.agent)
-    if talk is None:
-        talk = conversations.of_older_row(table, source, row.root, row.created)
-    files = conversations.files_of(table, source, talk) if talk else []
-    if not files and conversations.can_resume(table, source, talk):
+    default_folder = launch.account_folder(environ, row.account) if row.account else table.folder_in(environ)
+    source, target = conversations.folder_of_row(home, row_folder, row.agent) or default_folder, folders[account]
+    conversation_id = conversations.of_row(home, row_folder, row.agent)
+    if conversation_id is None:
+        conversation_id = conversations.of_older_row(table, source, row.root, row.created)
+    files = conversations.files_of(table, source, conversation_id) if conversation_id else []
+    if not files and conversations.can_resume(table, source, conversation_id):
         raise PermissionError(errno.EACCES, f"{source} cannot be read")
-    beside = [below for file in files for below in (os.path.splitext(file)[0], f"{source}/file-history/{talk}")]
-    more = [f"{folder}/{name}" for below in beside for folder, _, names in os.walk(below) for name in names]
-    for file in (*filter(os.path.isfile, more), *files):
+    related_folders = [
+        related for file in files for related in (os.path.splitext(file)[0], f"{source}/file-history/{conversation_id}")
+    ]
+    related_files = [
+        f"{folder}/{name}" for related in related_folders for folder, _, names in os.walk(related) for name in names
+    ]
+    for file in (*filter(os.path.isfile, related_files), *files):
         _copy(home, file, os.path.join(target, os.path.relpath(file, source)))
-    conversations.follow(home, own, row.agent, talk, target)
+    conversations.follow(home, row_folder, row.agent, conversation_id, target)
 
 
 def _copy(home: Home, source: str, target: str) -> None:
-    if os.path.exists(target) and os.path.samefile(source, target):  # accounts may share a folder by a link
+    if os.path.exists(target) and os.path.samefile(source, target):  # accounts may share a folder through a symlink
         return
     paths.make_folder(home.disk, os.path.dirname(target))
-    shutil.copy2(source, draft := f"{target}.sot-tui.tmp")
+    shutil.copy2(source, temp_path := f"{target}.sot-tui.tmp")
     if os.path.exists(target) and not _begins_with(source, target):
         home.disk.rename(target, f"{target}.{home.clock.now():.6f}.bak")
-    home.disk.rename(draft, target)
+    home.disk.rename(temp_path, target)
 
 
-def _begins_with(path: str, beginning: str) -> bool:
-    with open(path, "rb") as whole, open(beginning, "rb") as part:
-        return all(whole.read(len(piece)) == piece for piece in iter(lambda: part.read(1 << 20), b""))
+def _begins_with(path: str, prefix_path: str) -> bool:
+    with open(path, "rb") as file, open(prefix_path, "rb") as prefix_file:
+        return all(file.read(len(chunk)) == chunk for chunk in iter(lambda: prefix_file.read(1 << 20), b""))

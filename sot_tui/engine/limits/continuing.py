@@ -1,4 +1,4 @@
-"""Prompts the agents that a usage limit, a reboot or a kill has stopped to continue, once for each stop."""
+"""Sends "continue" to agents stopped by a usage limit, a reboot or a kill, at most once per stop."""
 
 from __future__ import annotations
 
@@ -30,35 +30,37 @@ class Limits:
     def __init__(self, core: Core, dispatcher: Dispatcher, blocking: InThread) -> None:
         self._core, self._prompts, self._blocking = core, dispatcher, blocking
         self._answered: dict[str, float | None] = {}
-        """For each line that was told to continue, since when it had been stopped."""
+        """For each handle that was told to continue, the time at which it had stopped."""
 
     async def continue_stopped(self, rows: Rows, command: ContinueLimited) -> Outcome:
         """Prompt the stopped agents that the command selects to continue."""
         fleet, now = self._core.fleet, self._core.home.clock.now()
         due = {
-            one: found.since
-            for one, found in (*rules.limited_here(fleet, now), *rules.interrupted_here(fleet, now))
-            if (command.early or found.until <= now)
-            and command.only in {"", one.handle, glance.identity(fleet, one)}
-            and self._answered.get(one.handle, 0.0) != found.since
-            and not any(prompt.text == WORD for prompt in prompts.queue_of(fleet, one).prompts[:1])
+            agent: verdict.since
+            for agent, verdict in (*rules.limited_here(fleet, now), *rules.interrupted_here(fleet, now))
+            if (command.early or verdict.until <= now)
+            and command.only in {"", agent.handle, glance.identity(fleet, agent)}
+            and self._answered.get(agent.handle, 0.0) != verdict.since
+            and not any(prompt.text == WORD for prompt in prompts.queue_of(fleet, agent).prompts[:1])
         }
         if not due:
             return Outcome(good=False, sentence="No agent is ready to continue")
-        self._answered |= {one.handle: since for one, since in due.items()}
-        outcomes = await asyncio.gather(*(self._continue(rows, one, command.asker) for one in due))
-        left = []
-        for one, outcome in zip(due, outcomes, strict=True):
+        self._answered |= {agent.handle: since for agent, since in due.items()}
+        outcomes = await asyncio.gather(*(self._continue(rows, agent, command.asker) for agent in due))
+        failures = []
+        for agent, outcome in zip(due, outcomes, strict=True):
             if not outcome.good:
-                self._answered.pop(one.handle, None)
-                left.append(f"{labels.name_of(fleet, one)} ({outcome.sentence})")
-        count = f"{len(due) - len(left)} of " * bool(left) + f"{len(due)} agent{'s' * (len(due) > 1)}"
-        return Outcome(not left, f"Told {count} to continue" + f". Not told: {', '.join(left)}" * bool(left))
+                self._answered.pop(agent.handle, None)
+                failures.append(f"{labels.name_of(fleet, agent)} ({outcome.sentence})")
+        count = f"{len(due) - len(failures)} of " * bool(failures) + f"{len(due)} agent{'s' * (len(due) > 1)}"
+        return Outcome(
+            not failures, f"Told {count} to continue" + f". Not told: {', '.join(failures)}" * bool(failures)
+        )
 
-    async def _continue(self, rows: Rows, one: Agent, asker: int) -> Outcome:
-        row, to = rules.row_of(self._core.fleet, one), glance.identity(self._core.fleet, one)
+    async def _continue(self, rows: Rows, agent: Agent, caller_pid: int) -> Outcome:
+        row, to = rules.row_of(self._core.fleet, agent), glance.identity(self._core.fleet, agent)
         if row and rules.end_of(row):
-            resumed = await rows.resume(row.id, asker)
+            resumed = await rows.resume(row.id, caller_pid)
             if isinstance(resumed, Refused):
                 return Outcome(good=False, sentence=resumed.sentence)
         elif row:
@@ -66,21 +68,21 @@ class Limits:
         outcome = await self._prompts.send(SendPrompt(to, WORD), first=True)
         return Outcome(outcome.good, outcome.sentence.removeprefix("Not sent: "))
 
-    async def change_account(self, rows: Rows, asked: ChangeAccount) -> Outcome:
-        """Run a row again under another account, and continue it if a limit had stopped it."""
-        core, row = self._core, rows.find(asked.row)
+    async def change_account(self, rows: Rows, command: ChangeAccount) -> Outcome:
+        """Restart a row under another account, and tell it to continue if a usage limit had stopped it."""
+        core, row = self._core, rows.find(command.row)
         if row is None:
             return Outcome(good=False, sentence="That agent is gone")
-        if why := await self._blocking(partial(accounts.refusal, row, asked.account, core.environ)):
-            return Outcome(good=False, sentence=why)
-        one = rules.line_of(core.fleet, rules.row_key(row.id))
-        was_limited = one and rules.state_of(core.fleet, one, core.home.clock.now()) is State.LIMITED
-        account = "" if asked.account == DEFAULT_ACCOUNT else asked.account
-        carry = partial(accounts.take_along, core.home, row, asked.account)
-        if refused := await rows.change_account(row.id, account, asked.asker, carry):
+        if error := await self._blocking(partial(accounts.refusal, row, command.account, core.environ)):
+            return Outcome(good=False, sentence=error)
+        agent = rules.line_of(core.fleet, rules.row_key(row.id))
+        was_limited = agent and rules.state_of(core.fleet, agent, core.home.clock.now()) is State.LIMITED
+        account = "" if command.account == DEFAULT_ACCOUNT else command.account
+        copy_conversation = partial(accounts.take_along, core.home, row, command.account)
+        if refused := await rows.change_account(row.id, account, command.asker, copy_conversation):
             return Outcome(good=False, sentence=refused.sentence)
         if was_limited:
             outcome = await self._prompts.send(SendPrompt(rules.row_key(row.id), WORD), first=True)
             if not outcome.good:
                 return Outcome(good=False, sentence=f"Moved {row.label}, but did not continue it. {outcome.sentence}")
-        return Outcome(good=True, sentence=f"Moved {row.label} to the account {asked.account}")
+        return Outcome(good=True, sentence=f"Moved {row.label} to the account {command.account}")
