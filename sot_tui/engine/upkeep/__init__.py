@@ -1,1 +1,1 @@
-"""What keeps an engine going: its comm home, stamps and notifier, and recovery after a move or an upgrade."""
+"""The engine's maintenance services: comm home setup, heartbeats, notifications, folder moves and upgrades."""

@@ -1,4 +1,4 @@
-"""The engine's care of its comm home: create what is missing, and pick up what a move left behind."""
+"""Creates the comm home's missing files, and recovers state that was left behind when it moved."""
 
 from __future__ import annotations
 
@@ -20,19 +20,19 @@ if TYPE_CHECKING:
 
 
 class HomeKeeper:
-    """Sets `made` after its first attempt, whether or not that worked."""
+    """Keeps the comm home initialized. Sets the `initialized` event after the first attempt, even a failed one."""
 
-    def __init__(self, core: Core, store: DeskStore, made: asyncio.Event, tick_s: float) -> None:
+    def __init__(self, core: Core, store: DeskStore, initialized: asyncio.Event, tick_s: float) -> None:
         self._core, self._home, self._environ = core, core.home, core.environ
-        self._store, self._made, self._tick_s = store, made, tick_s
+        self._store, self._made, self._tick_s = store, initialized, tick_s
 
     def after_a_move(self) -> list[Updated | Faulted]:
-        """Take over what is known to belong to this comm home, and name the way back to the rest."""
+        """Adopt the drafts and marks that belong to this comm home after a move, and warn about other leftovers."""
         home, environ, now = self._home, self._environ, self._home.clock.now()
         events: list[Updated | Faulted] = []
         try:
-            for number, one in enumerate(former_names.found(home, environ, self._core.fleet.host), 1):
-                events.append(Faulted(f"{former_names.WHAT} {number} (see sot-tui doctor)", ": ".join(one), now))
+            for number, leftover in enumerate(former_names.found(home, environ, self._core.fleet.host), 1):
+                events.append(Faulted(f"{former_names.WHAT} {number} (see sot-tui doctor)", ": ".join(leftover), now))
             self._store.carry_over()
             if former_names.carry_marks(home, environ):
                 events.append(Updated({"aside": set_aside.read(home, environ).by_handle}))
@@ -40,41 +40,41 @@ class HomeKeeper:
             events.append(Faulted(former_names.WHAT, f"earlier drafts and marks stay where they are: {error}", now))
         return events
 
-    async def keep(self, well: Callable[[], None]) -> None:
-        """Make what is missing of the comm home, and record the inbox lock's manager: once for each folder it is.
+    async def keep(self, mark_healthy: Callable[[], None]) -> None:
+        """Initialize the comm home and record its inbox lock manager, and repeat that whenever the folder is replaced.
 
-        A home that was removed stays so until a session makes it anew; then it lacks the record, without which nobody
-        can file, and this box starts on it as on any other.
+        A deleted comm home is not recreated here. When a session recreates it, it lacks the lock record that filing
+        requires, so it is initialized again.
         """
         while True:
             try:
-                fault = await self._core.run("registry", self._made_home)
+                error = await self._core.run("registry", self._made_home)
             finally:
-                self._made.set()  # what cannot be made can be looked at all the same
+                self._made.set()  # the comm home can be scanned even if this failed
                 self._core.look_hint.set()
-            if fault:
-                raise Unreadable(fault)
-            well()
-            made = found = await self._core.run("look", self._standing)
-            while found is None or found == made:
+            if error:
+                raise Unreadable(error)
+            mark_healthy()
+            initial = current = await self._core.run("look", self._standing)
+            while current is None or current == initial:
                 await asyncio.sleep(self._tick_s)
-                found = await self._core.run("look", self._standing)
+                current = await self._core.run("look", self._standing)
 
     def _standing(self) -> tuple[int, int, bool] | None:
-        """Return which folder the comm home is now, and whether it has the record; None when there is none.
+        """Return the comm home's device and inode and whether it has the lock record, or None if it does not exist.
 
-        A new folder may be given the old one's number, so the number alone does not tell it.
+        A new folder may reuse the old inode number, so the inode alone cannot detect a replacement.
         """
         disk = self._home.disk
         try:
-            found = disk.target_stat(self._home.path)
+            info = disk.target_stat(self._home.path)
         except OSError:
             return None
         try:
             disk.stat(self._home.lock_manager)
         except OSError:
-            return (found.st_dev, found.st_ino, False)
-        return (found.st_dev, found.st_ino, True)
+            return (info.st_dev, info.st_ino, False)
+        return (info.st_dev, info.st_ino, True)
 
     def _made_home(self) -> str:
         try:

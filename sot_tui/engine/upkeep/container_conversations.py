@@ -1,4 +1,4 @@
-"""Records the conversation of each row in a container, where no hook of ours runs, so that it resumes the right one."""
+"""Tracks the conversation of each row that runs in a container, where our hooks do not run, for later resuming."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ if TYPE_CHECKING:
 
 
 async def follow(core: Core, mark_healthy: Callable[[], None]) -> None:
-    """Record changes, as by `/clear`, until cancelled. A first match may be a guess, and is not recorded."""
+    """Record conversation changes (as by `/clear`) until cancelled. A first match may be a guess and is skipped."""
     changed = asyncio.Event()
     stop_listening = core.listen(changed.set)
-    seen: dict[str, str] = {}
+    last_ids: dict[str, str] = {}
     try:
         while True:
             changed.clear()
             rows = core.fleet.rows
-            seen = {row: conversation for row, conversation in seen.items() if row in rows}
+            last_ids = {row: conversation for row, conversation in last_ids.items() if row in rows}
             for session in core.fleet.sessions.values():
                 row = rows.get(session.row)
-                if session.elsewhere and row and row.is_agent and seen.setdefault(row.id, session.id) != session.id:
-                    seen[row.id], folder = session.id, paths.row_folder(core.environ, row.id)
+                if session.elsewhere and row and row.is_agent and last_ids.setdefault(row.id, session.id) != session.id:
+                    last_ids[row.id], folder = session.id, paths.row_folder(core.environ, row.id)
                     await core.run("sessions", partial(conversations.follow, core.home, folder, row.agent, session.id))
             mark_healthy()
             await changed.wait()

@@ -1,4 +1,4 @@
-"""Gives memory that was freed back to the system, which glibc by itself does only for the top of a heap."""
+"""Returns freed memory to the operating system. By itself, glibc does that only for the top of a heap."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ if TYPE_CHECKING:
 EVERY_SECS = 60.0
 
 
-async def keep(well: Callable[[], None]) -> None:
-    """Do so for ever. Each thread has a heap of its own, and each heap would stay as large as it ever was."""
+async def keep(mark_healthy: Callable[[], None]) -> None:
+    """Call `malloc_trim` until cancelled. Otherwise each thread's heap would stay at its peak size."""
     libc = ctypes.CDLL(None)
     while True:
         await asyncio.sleep(EVERY_SECS)
-        with suppress(AttributeError):  # another C library
+        with suppress(AttributeError):  # not glibc
             libc.malloc_trim(0)
-        well()
+        mark_healthy()

@@ -1,7 +1,7 @@
-"""`sotd moved`: point everything that names a moved folder at its new place (decision 0046).
+"""`sotd moved`: updates the stored paths after a folder has moved (decision 0046).
 
-Rows, registry entries, self files and the notes of who owns a handle all name a project by its absolute path. Only
-this machine's are changed. Each file is replaced in one step, so an interrupted run can simply be repeated.
+Rows, registry entries, self files and handle ownership files all store a project's absolute path. Only this machine's
+are changed. Each file is replaced atomically, so an interrupted run can simply be repeated.
 """
 
 from __future__ import annotations
@@ -29,7 +29,10 @@ if TYPE_CHECKING:
 
 
 def moved(home: Home, environ: Mapping[str, str], old: str, new: str = "") -> str:
-    """Follow a move to `new`, by default the home folder, and return what to say; raises Refused and OSError."""
+    """Rewrite stored paths from `old` to `new` (default: the home folder), and return a message for the user.
+
+    Raises Refused and OSError.
+    """
     old, new = os.path.abspath(old), os.path.realpath(new or paths.home_folder(environ))
     if not os.path.isdir(new):
         raise Refused(f"{new} is not a folder; nothing was changed")
@@ -55,7 +58,7 @@ def moved(home: Home, environ: Mapping[str, str], old: str, new: str = "") -> st
 
 
 class _Move:
-    """One move, applied to each kind of file."""
+    """Rewrites the paths under a moved folder, with one method per kind of file."""
 
     def __init__(self, home: Home, environ: Mapping[str, str], old: str, new: str) -> None:
         self._home, self._environ, self._old, self._new = home, environ, old, new
@@ -63,23 +66,23 @@ class _Move:
         self.found = False
 
     def _now(self, path: str) -> str:
-        """Return where a path is now; empty if it has not moved."""
+        """Return a path's new location, or "" if it is not under the moved folder."""
         if not f"{path}/".startswith(f"{self._old}/"):
             return ""
         self.found = True
         return self._new + path.removeprefix(self._old)
 
-    def _names(self, folder: str, ending: str) -> list[str]:
+    def _names(self, folder: str, suffix: str) -> list[str]:
         with suppress(FileNotFoundError):
-            return [name for name in self._home.disk.listdir(folder) if name.endswith(ending)]
+            return [name for name in self._home.disk.listdir(folder) if name.endswith(suffix)]
         return []
 
     def entries(self) -> None:
-        def change(book: Registry) -> bool:
-            for handle in book.agents:
-                entry = book.entry(handle) or {}
+        def change(current: Registry) -> bool:
+            for handle in current.agents:
+                entry = current.entry(handle) or {}
                 if registry.is_of_host(entry, self._host) and (root := self._now(text_at(entry, "root"))):
-                    book.agents[handle] = {**entry, "root": root}
+                    current.agents[handle] = {**entry, "root": root}
             return self.found
 
         if self._home.disk.exists(self._home.registry):
@@ -105,7 +108,7 @@ class _Move:
                 store.save(replace(row, root=root))
 
     def drafts(self) -> None:
-        """Leave the link by which the next engine takes over the drafts and marks of a comm home that moved along."""
+        """If the comm home moved too, create the symlink through which the next engine finds its drafts and marks."""
         comm = self._home.disk.real_path(self._home.path)
         if f"{comm}/".startswith(f"{self._new}/"):
             link = former_names.link_for(paths.own_state(self._environ), self._old + comm.removeprefix(self._new))

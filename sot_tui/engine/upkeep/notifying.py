@@ -1,4 +1,4 @@
-"""The engine's notifier duties: take the hooks' events, push its own, hear the buttons, and log every decision."""
+"""The engine's notification services: push hook and engine events, receive phone answers, and log each decision."""
 
 from __future__ import annotations
 
@@ -19,103 +19,111 @@ if TYPE_CHECKING:
     from sot_tui.engine.pushing import Pusher
 
 SENDER_SECS = 30.0
-"""Seconds between two looks at whether pushes can be sent, while they cannot: a secret's file may come later."""
+"""Interval between checks for a usable push sender while there is none. Its secret file may appear later."""
 DECISIONS_SECS = 2.0
-"""Seconds between two looks at what the notifier decided."""
+"""Interval between reads of the notifier's decision log."""
 
 
 class Notifying:
-    """These duties wait until `looked` is set, so that they do not delay the first frame."""
+    """The push notification services. They wait for the first scan, so that they do not delay the first frame."""
 
     def __init__(
-        self, core: Core, looked: asyncio.Event, do: Do, by_phone: Callable[[bool], None], *, window: bool
+        self,
+        core: Core,
+        first_scan_done: asyncio.Event,
+        do: Do,
+        set_phone_enabled: Callable[[bool], None],
+        *,
+        window: bool,
     ) -> None:
-        self._do, self._by_phone = do, by_phone
+        self._do, self._by_phone = do, set_phone_enabled
         self._core, self._home, self._environ = core, core.home, core.environ
-        self._looked, self._window = looked, window
+        self._looked, self._window = first_scan_done, window
         self._pusher: Pusher | None = None
         self._made = asyncio.Event()
         self._decided = asyncio.Event()
-        """Set by each decision: somebody has a topic, so there may be one for this engine now."""
+        """Set on each logged decision, which suggests that a push topic may now be configured."""
         self.decisions = asyncio.Event()
-        """Set once what the notifier decides is followed: what it decides from then on is told."""
+        """Set once the decision log is being followed. Decisions from then on appear in the event log."""
 
     async def close(self) -> None:
-        """Let a push that is under way finish."""
+        """Wait briefly for a push in progress to finish."""
         if self._pusher is not None:
             await self._pusher.close(LEAVE_SECS)
 
     async def _pushes(self) -> Pusher:
-        """Return the notifier of this engine, once there is something on the screen and somebody to send to."""
+        """Return this engine's pusher, waiting until the first scan is done and a push target is configured."""
         await self._looked.wait()
-        from sot_tui.notify import running_senders  # noqa: PLC0415  (behind the first handles on the screen)
+        from sot_tui.notify import running_senders  # noqa: PLC0415  (keeps it out of startup time)
 
-        what = "dashboard" if self._window else "daemon"
-        target = partial(running_senders.engines_target, self._home, self._environ, what)
-        while (found := await self._core.run("desk", target)) is None:
+        engine_kind = "dashboard" if self._window else "daemon"
+        target = partial(running_senders.engines_target, self._home, self._environ, engine_kind)
+        while (push_target := await self._core.run("desk", target)) is None:
             await until(self._decided, SENDER_SECS)
             self._decided.clear()
-        from sot_tui.engine.pushing import Pusher  # noqa: PLC0415  (most people push nothing)
+        from sot_tui.engine.pushing import Pusher  # noqa: PLC0415  (most users have no push notifications)
 
         if self._pusher is None:
             self._pusher = Pusher(
                 self._home,
                 self._environ,
-                found,
-                what=what,
+                push_target,
+                what=engine_kind,
                 fleet=lambda: self._core.fleet,
-                told=lambda words, good: self._core.tell(Happened(What.PUSH, words, good)),
-                stands=lambda words: self._core.tell(Happened(What.ENGINE, words)),
+                told=lambda message, good: self._core.tell(Happened(What.PUSH, message, good)),
+                stands=lambda message: self._core.tell(Happened(What.ENGINE, message)),
             )
         self._made.set()
         return self._pusher
 
-    async def follow(self, well: Callable[[], None]) -> None:
-        """Tell each decision of the notifier from now on: of this engine, a `notifyd`, or a hook that had neither.
+    async def follow(self, mark_healthy: Callable[[], None]) -> None:
+        """Copy new notifier decisions to the event log, whether made by this engine, a `notifyd` or a hook.
 
-        All of them write one log, what the engine pushes by itself too. Every engine follows it, whether it hosts or
-        only looks: the log is a file of this box, and a person reads the window that is open.
+        All of them write to one log file on this machine. Every engine follows it, even a read-only one, because the
+        user reads whichever window is open.
         """
         await self._looked.wait()
-        from sot_tui.notify import decision_feed, settings  # noqa: PLC0415  (behind the first handles on the screen)
+        from sot_tui.notify import decision_feed, settings  # noqa: PLC0415  (keeps it out of startup time)
 
-        following = decision_feed.Following(self._home, settings.state_base(self._environ))
+        feed = decision_feed.Following(self._home, settings.state_base(self._environ))
         try:
             while True:
-                for one in await self._core.run("log", following.news):
+                for decision in await self._core.run("log", feed.news):
                     self._decided.set()
-                    # By its own moment it is known again in the log of another engine.
+                    # Keep the decision's own timestamp, so that it can be matched in another engine's log.
                     now = self._home.clock.now()
-                    at = None if one.at is None or one.at > now else one.at
-                    self._core.tell(Happened(What.PUSH if one.pushed else What.UNPUSHED, one.words, one.good, at))
+                    at = None if decision.at is None or decision.at > now else decision.at
+                    self._core.tell(
+                        Happened(What.PUSH if decision.pushed else What.UNPUSHED, decision.words, decision.good, at)
+                    )
                 self.decisions.set()
-                well()
+                mark_healthy()
                 await asyncio.sleep(DECISIONS_SECS)
         finally:
-            following.close()
+            feed.close()
 
-    async def notify(self, well: Callable[[], None]) -> None:
-        """Take the hooks' events, where a sender is configured and nobody else takes them."""
-        await (await self._pushes()).serve(well)
+    async def notify(self, mark_healthy: Callable[[], None]) -> None:
+        """Receive events from hooks, if a sender is configured and no other process receives them."""
+        await (await self._pushes()).serve(mark_healthy)
 
-    async def answers(self, well: Callable[[], None]) -> None:
-        """Take answers from away while they are switched on."""
+    async def answers(self, mark_healthy: Callable[[], None]) -> None:
+        """Receive answers from the user's phone while that feature is enabled."""
         await self._made.wait()
         while pusher := self._pusher:
             pusher.switched.clear()
             self._by_phone(bool(pusher.switch))
             if pusher.switch:
-                from sot_tui.engine.doors import phone  # noqa: PLC0415  (off for most people)
+                from sot_tui.engine.doors import phone  # noqa: PLC0415  (off for most users)
 
-                await phone.keep(self._core, self._do, pusher, well)
-            well()
+                await phone.keep(self._core, self._do, pusher, mark_healthy)
+            mark_healthy()
             await pusher.switched.wait()
 
-    async def push(self, well: Callable[[], None]) -> None:
-        """Push what concerns the person and no hook tells of."""
+    async def push(self, mark_healthy: Callable[[], None]) -> None:
+        """Push the events that concern the user and that no hook reports."""
         pusher, changed = await self._pushes(), asyncio.Event()
-        unheard = self._core.listen(changed.set)
+        stop_listening = self._core.listen(changed.set)
         try:
-            await pusher.push(changed, well)
+            await pusher.push(changed, mark_healthy)
         finally:
-            unheard()
+            stop_listening()

@@ -1,7 +1,7 @@
-"""Runs the person's own commands (`on_blocked`, `on_done`, ...) for the changes that `fleet.untold_changes` finds.
+"""Runs the user's commands (`on_blocked`, `on_done`, ...) for the state changes that `fleet.untold_changes` finds.
 
-The facts are foreign, so they go into the environment and never into the command. Nothing is tried twice, and no
-command outlives its time or the engine.
+Details of a change are untrusted, so they are passed in the environment and never in the command line. Commands are not
+retried, and are killed at their timeout or when the engine stops.
 """
 
 from __future__ import annotations
@@ -38,18 +38,18 @@ AT_ONCE, MOST_WAITING, FACT_CHARS = 4, 200, 1000
 PAUSE_SECS = 0.05
 
 
-async def keep(core: Core, settings: Config, rows: Collection[str], well: Callable[[], None]) -> None:
-    """Run them for ever; `rows` are those that were there before this engine."""
-    clock, changed, over = core.home.clock, asyncio.Event(), threading.Event()
+async def keep(core: Core, settings: Config, rows: Collection[str], mark_healthy: Callable[[], None]) -> None:
+    """Run the configured command for each state change until cancelled. `rows` are those that predate this engine."""
+    clock, changed, stopping = core.home.clock, asyncio.Event(), threading.Event()
     changes, pool = untold_changes.Changes(core.fleet, clock.now(), rows), Pool("on-change", AT_ONCE)
     running: set[asyncio.Task[None]] = set()
 
-    async def run(key: str, facts: dict[str, str], *, has_room: bool) -> None:
-        work = partial(_run, core, settings.of(key), facts, settings.seconds("command_secs"), over)
-        fault = await pool.run(work) if has_room else f"was skipped: {MOST_WAITING} commands are waiting"
-        core.tell(Happened(What.DUTY, f"{key} for {facts['SOT_NAME']} {fault or 'ran'}", not fault))
+    async def run(key: str, variables: dict[str, str], *, has_room: bool) -> None:
+        work = partial(_run, core, settings.of(key), variables, settings.seconds("command_secs"), stopping)
+        error = await pool.run(work) if has_room else f"was skipped: {MOST_WAITING} commands are waiting"
+        core.tell(Happened(What.DUTY, f"{key} for {variables['SOT_NAME']} {error or 'ran'}", not error))
 
-    unheard = core.listen(changed.set)
+    stop_listening = core.listen(changed.set)
     try:
         while True:
             changed.clear()
@@ -57,49 +57,49 @@ async def keep(core: Core, settings: Config, rows: Collection[str], well: Callab
             for change in changes.new(fleet, clock.now()):
                 if settings.values.get(key := f"on_{change.state.value}"):
                     marks = await core.run("desk", MarksFile(core.home, core.environ).read)
-                    facts = _facts(change.fleet or fleet, marks, change, clock.now())
-                    running.add(task := asyncio.create_task(run(key, facts, has_room=len(running) < MOST_WAITING)))
+                    variables = _facts(change.fleet or fleet, marks, change, clock.now())
+                    running.add(task := asyncio.create_task(run(key, variables, has_room=len(running) < MOST_WAITING)))
                     task.add_done_callback(running.discard)
-            well()
+            mark_healthy()
             await asyncio.sleep(PAUSE_SECS)
             await until(changed, untold_changes.SETTLE_SECS)
     finally:
-        unheard()
-        over.set()
+        stop_listening()
+        stopping.set()
         await asyncio.gather(*running, return_exceptions=True)
         pool.close()
 
 
 def _facts(fleet: Fleet, marks: Marks, change: untold_changes.Change, now: float) -> dict[str, str]:
-    one = change.one
-    row, session, found = rules.row_of(fleet, one), rules.session_of(fleet, one), rules.verdict(fleet, one, now)
-    label = labels.label_of(fleet, one, marks)
-    facts = {
+    agent = change.one
+    row, session, verdict = rules.row_of(fleet, agent), rules.session_of(fleet, agent), rules.verdict(fleet, agent, now)
+    label = labels.label_of(fleet, agent, marks)
+    variables = {
         "STATE": change.state.value,
         "PREVIOUS_STATE": change.was.value if change.was else "",
-        "SUMMARY": SESSION_ENDED if change.fleet else rules.derive(fleet, one, now).summary,
-        "SINCE": stamp(now if change.fleet else found.since or now),
-        "UNTIL": stamp(found.until) if found.until else "",
+        "SUMMARY": SESSION_ENDED if change.fleet else rules.derive(fleet, agent, now).summary,
+        "SINCE": stamp(now if change.fleet else verdict.since or now),
+        "UNTIL": stamp(verdict.until) if verdict.until else "",
         "NAME": label.name,
         "TITLE": label.title,
-        "HANDLE": "" if one.label else one.handle,
+        "HANDLE": "" if agent.label else agent.handle,
         "AGENT": session.agent if session else rules.program_of(row),
-        "FOLDER": session.folder if session else one.root,
+        "FOLDER": session.folder if session else agent.root,
         "ROW": row.id if row else "",
         "SESSION_ID": session.id if session else "",
         "CRASHED": "1" if row and row.crashed else "",
     }
-    return {f"SOT_{name}": visible(value, FACT_CHARS) for name, value in facts.items()}
+    return {f"SOT_{name}": visible(value, FACT_CHARS) for name, value in variables.items()}
 
 
-def _run(core: Core, command: str, facts: dict[str, str], secs: float, over: threading.Event) -> str:
-    """Return what went wrong, as the rest of a sentence."""
-    if over.is_set():
+def _run(core: Core, command: str, variables: dict[str, str], secs: float, stopping: threading.Event) -> str:
+    """Run a shell command with a timeout. Return "" on success, or a phrase such as "failed (exit 1)"."""
+    if stopping.is_set():
         return "was skipped: the engine is ending"
     try:
         process = subprocess.Popen(
             ["/bin/sh", "-c", command],
-            env={**core.environ, **facts},
+            env={**core.environ, **variables},
             cwd=paths.home_folder(core.environ),
             stdin=subprocess.DEVNULL,
             stdout=subprocess.DEVNULL,
@@ -109,10 +109,10 @@ def _run(core: Core, command: str, facts: dict[str, str], secs: float, over: thr
     except (OSError, ValueError) as error:
         return f"could not start: {error}"
     deadline = core.home.clock.monotonic() + secs
-    while core.home.clock.monotonic() < deadline and not over.is_set():
+    while core.home.clock.monotonic() < deadline and not stopping.is_set():
         with suppress(subprocess.TimeoutExpired):
             return f"failed (exit {code})" if (code := process.wait(0.5)) else ""
     with suppress(OSError, subprocess.TimeoutExpired):
         os.killpg(process.pid, signal.SIGKILL)
         process.wait(1)
-    return "was stopped: the engine is ending" if over.is_set() else f"was stopped after {secs:g} s"
+    return "was stopped: the engine is ending" if stopping.is_set() else f"was stopped after {secs:g} s"

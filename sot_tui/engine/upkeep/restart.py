@@ -38,14 +38,14 @@ _REQUESTS_SECS = 8.0
 
 
 def start(
-    home: Home, environ: Mapping[str, str], command: str, words: Sequence[str], folder: str = "/"
+    home: Home, environ: Mapping[str, str], command: str, args: Sequence[str], folder: str = "/"
 ) -> subprocess.Popen[bytes]:
     """Start a detached daemon that writes its errors to its log; raises OSError."""
     paths.make_state_root(home.disk, environ)
     log = home.disk.open(paths.daemon_log(environ), os.O_WRONLY | os.O_APPEND | os.O_CREAT)
     try:
         return subprocess.Popen(
-            [command, "run", *words],
+            [command, "run", *args],
             env=dict(environ),
             cwd=folder,
             stdin=subprocess.DEVNULL,
@@ -58,7 +58,7 @@ def start(
 
 
 def stop(home: Home, environ: Mapping[str, str]) -> str:
-    """Stop the daemon and return what to say; raises Refused if there is none, or it does not exit."""
+    """Stop the daemon and return a message for the user. Raises Refused if there is none, or it does not exit."""
     pid, held = _listener(home, environ), daemon_lock.holder(home, environ)
     if pid is None:
         raise Refused("no daemon is running")
@@ -78,24 +78,24 @@ def stop(home: Home, environ: Mapping[str, str]) -> str:
 
 
 def restart(home: Home, environ: Mapping[str, str]) -> str:
-    """Replace any daemon with one in this environment and return what to say; raises SotError and OSError."""
+    """Replace any running daemon with one in this environment, and return a message. Raises SotError and OSError."""
     command, old = _command(), daemon_lock.holder(home, environ)
     if old.pid and os.path.isdir(old.home) and os.path.realpath(old.home) != os.path.realpath(home.path):
         raise Refused(f"the daemon serves {old.home}: set SOT_COMM_HOME to that, or run `sotd stop` first")
-    if by_manager := _service_restart(old):
-        _run(by_manager)
+    if manager_command := _service_restart(old):
+        _run(manager_command)
         return "The daemon's service was restarted. Your agents keep running"
-    words = _options(home, environ, old)
+    args = _options(home, environ, old)
     if old.pid:
         stop(home, environ)
-    new = _await_engine(home, environ, old, start(home, {**environ, "SOT_COMM_HOME": home.path}, command, words))
+    new = _await_engine(home, environ, old, start(home, {**environ, "SOT_COMM_HOME": home.path}, command, args))
     if new.what == "dashboard":
         return f"The open dashboard (pid {new.pid}) has taken over; if you opened it before an upgrade, reopen it"
     return f"Daemon started (pid {new.pid}). Your agents keep running"
 
 
 def upgrade(home: Home, environ: Mapping[str, str]) -> str | None:
-    """Replace an older daemon if the user runs this process. Returns one line for the user, if there is any news."""
+    """Replace an older daemon, if the user started this process. Return a line for the user, or None."""
     if not versions.is_upgrade_due(home, environ) or person.why_not(home, environ, os.getpid()):
         return None
     try:
@@ -120,29 +120,31 @@ def _replace(home: Home, environ: Mapping[str, str], old: HeldBy) -> HeldBy:
     if pid == 1 or (len(lineage) == 2 and services.NAME in map(os.path.basename, lineage[1])):
         raise Refused("it is this container's main process, so your agents would end with it; restart the container")
     requests = _open_requests(home, environ)
-    if by_manager := _service_restart(old):
+    if manager_command := _service_restart(old):
         service = services.service(environ, command)
         text = services.look(home.disk, service).text
         is_this_install = lineage and os.path.realpath(command) in map(os.path.realpath, lineage[0][:3])
         if not is_this_install or (text and services.lacks(home.disk, service, text)):
             raise Refused(f"its service needs an update: run `sot-tui service install`, then `{versions.RESTART}`")
-        _run(by_manager)
+        _run(manager_command)
     else:
-        # PYTHONPATH and its like decide which code runs, so they are this program's.
-        kept = {name: value for name, value in processes.environment_of(pid).items() if not name.startswith("PYTHON")}
-        own = {name: value for name, value in environ.items() if name.startswith("PYTHON") or not kept}
+        # PYTHONPATH and similar variables decide which code runs, so they come from this process.
+        inherited = {
+            name: value for name, value in processes.environment_of(pid).items() if not name.startswith("PYTHON")
+        }
+        overrides = {name: value for name, value in environ.items() if name.startswith("PYTHON") or not inherited}
         folder = processes.folder_of(pid)
-        words = [*_options(home, environ, old), "--replace"]
-        daemon = start(home, kept | own, command, words, folder if os.path.isdir(folder) else "/")
+        args = [*_options(home, environ, old), "--replace"]
+        daemon = start(home, inherited | overrides, command, args, folder if os.path.isdir(folder) else "/")
     new = _await_engine(home, environ, old, daemon)
-    # The command that follows may be about a request, and those return only once their hooks have reconnected.
+    # The user's command may concern a pending request, and those reappear only once their hooks have reconnected.
     home.clock.sleep(_RECONNECT_SECS)
     _wait(home, lambda: _open_requests(home, environ) >= requests, _REQUESTS_SECS)
     return new
 
 
 def _open_requests(home: Home, environ: Mapping[str, str]) -> int:
-    """Count the requests that wait at a hook or a server; a half-replaced daemon may be unable to say."""
+    """Count the requests waiting at a hook or a server. Return 0 if the daemon cannot be queried."""
     with suppress(SotError, KeyError):
         return sum(need["door"] in {"hook", "server"} for need in OwnEngine(home, environ, _ASK_SECS).needs()["needs"])
     return 0
@@ -189,8 +191,8 @@ def _service_restart(old: HeldBy) -> tuple[str, ...]:
         with suppress(Refused, OSError):
             if f"\tpid = {old.pid}\n" in _run(("launchctl", "print", job)):
                 return ("launchctl", "kickstart", "-k", job)
-    marks = processes.variables_of(int(old.pid), ["SYSTEMD_EXEC_PID", "WATCHDOG_PID"])
-    return ("systemctl", "--user", "restart", "sotd.service") if old.pid in marks.values() else ()
+    variables = processes.variables_of(int(old.pid), ["SYSTEMD_EXEC_PID", "WATCHDOG_PID"])
+    return ("systemctl", "--user", "restart", "sotd.service") if old.pid in variables.values() else ()
 
 
 def _run(command: Sequence[str]) -> str:
@@ -201,7 +203,7 @@ def _run(command: Sequence[str]) -> str:
 
 
 def _listener(home: Home, environ: Mapping[str, str]) -> int | None:
-    """Return the process at the daemon's socket, according to the kernel."""
+    """Return the pid of the process listening on the daemon's socket, according to the kernel."""
     connection = wire.connected(home.clock, endpoints.own_socket(home, environ), home.clock.monotonic() + _ASK_SECS)
     if isinstance(connection, str):
         return None

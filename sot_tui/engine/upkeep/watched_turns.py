@@ -1,4 +1,4 @@
-"""A turn that ends while its tmux pane has focus counts as seen."""
+"""Marks an agent's turn as seen if it ends while its tmux pane has focus."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 JUST_ENDED_SECS = 15.0
-"""For a turn that ended longer ago, where the focus is now says nothing."""
+"""For a turn that ended longer ago, the current focus does not show whether the user saw it."""
 
 
 class WatchedTurns:
-    """Asks tmux once for each turn that has just ended."""
+    """Marks just-finished turns as seen if their tmux pane has focus. It queries tmux once per turn."""
 
     def __init__(self, home: Home, environ: Mapping[str, str]) -> None:
         self._home, self._environ = home, environ
@@ -26,18 +26,24 @@ class WatchedTurns:
         self._has_stored = False
 
     def mark(self, sessions: list[Session], *, away: bool) -> list[Session]:
-        """Store the marks of the turns that the user has watched to their end, and return their sessions."""
-        unseen = {(one.id, one.finished): one for one in sessions if one.unseen and one.tmux_socket}
+        """Mark the turns that ended in a focused pane as seen, and return their sessions."""
+        unseen = {
+            (session.id, session.finished): session for session in sessions if session.unseen and session.tmux_socket
+        }
         now = self._home.clock.now()
-        new = [one for key, one in unseen.items() if key not in self._asked and now - one.finished < JUST_ENDED_SECS]
+        new = [
+            session
+            for key, session in unseen.items()
+            if key not in self._asked and now - session.finished < JUST_ENDED_SECS
+        ]
         self._asked = set(unseen)
-        sockets = set() if away else {one.tmux_socket for one in new}
+        sockets = set() if away else {session.tmux_socket for session in new}
         focused = {(socket, pane) for socket in sockets for pane in tmux_panes.focused(socket, self._environ)}
-        watched = [one for one in new if (one.tmux_socket, one.pane) in focused]
-        # The first write fixes the moment from which turns are news.
+        watched = [session for session in new if (session.tmux_socket, session.pane) in focused]
+        # The first write sets the time from which finished turns count as unseen.
         is_first = sessions and not self._has_stored and not seen_turns.read(self._home, self._environ).is_stored
         self._has_stored = self._has_stored or bool(sessions)
-        with suppress(OSError):  # then they stay unseen
+        with suppress(OSError):  # on failure the turns stay unseen
             if watched or is_first:
                 seen_turns.mark(self._home, self._environ, watched)
             return watched
