@@ -63,7 +63,7 @@ check: $(STAMP) ## lint, format, types, arrows, circles, weight, clauses, depend
 	$(BIN)/python tools/clauses.py
 	$(BIN)/deptry .
 
-bench: $(STAMP) ## take the figures beside their peers, and write docs/bench.md (eight minutes)
+bench: $(STAMP) ## take the figures beside their peers, and write docs/internals/benchmarks.md (eight minutes)
 	-@$(BIN)/python -m pip install --quiet --disable-pip-version-check --group peers
 	@$(BIN)/python -m bench --write
 

@@ -1,6 +1,6 @@
 """`python -m bench [name ...]`: take every figure, or those of the named parts (files here), and print the table.
 
-With `--write` the rows of each part go to docs/bench.md as soon as they are taken, and no other row is touched.
+With `--write`, each part's rows replace their old ones in docs/internals/benchmarks.md as soon as they are measured.
 `--quick` takes three rounds of each, to see that all of them work. A figure that fails loses no other one: its row says
 why it is missing, and the exit code is 1 at the end.
 """
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 _T = TypeVar("_T")
 _PARTS = sorted(path.stem for path in Path(__file__).parent.glob("[a-z]*.py"))
-_DOCUMENT = Path(__file__).parent.parent / "docs" / "bench.md"
+_DOCUMENT = Path(__file__).parent.parent / "docs" / "internals" / "benchmarks.md"
 _QUICK_ROUNDS = 3
 _LATEST_SECS = 150
 """Seconds after which a figure, or what is made for it, counts as hanging."""

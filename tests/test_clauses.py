@@ -14,7 +14,7 @@ LAST_ROW = "| RUL-03 | missing: later |\n"
 LAST_RULE = "- **RUL-03** Nobody\n  waits.\n"
 LAST_SECTION = "## NOT\n\n1 clause\n\n| NOT-01 | out of scope: explains |\n"
 GOOD = {
-    "clauses.md": f"""Here are all 4 ids.
+    "internals/clauses.md": f"""Here are all 4 ids.
 
 ## RUL
 
@@ -26,14 +26,14 @@ GOOD = {
 | RUL-02 | held: tests/test_it.py::test_write[twice] |
 {LAST_ROW}
 {LAST_SECTION}""",
-    "protocol.md": f"[RUL](clauses.md#rul)\n\n**RUL-01, RUL-02** Write first; see RUL-03.\n\n{LAST_RULE}",
-    "notifier.md": "[NOT](clauses.md#not)\n\n| **NOT-01** | One line |\n",
-    "proof.md": "`tests/test_it.py::test_write`\n",
+    "reference/protocol.md": f"[RUL](clauses.md#rul)\n\n**RUL-01, RUL-02** Write first; see RUL-03.\n\n{LAST_RULE}",
+    "reference/notifier.md": "[NOT](clauses.md#not)\n\n| **NOT-01** | One line |\n",
+    "internals/proofs.md": "`tests/test_it.py::test_write`\n",
 }
 
 
 def _check(folder: Path, changes: dict[str, str], *options: str) -> subprocess.CompletedProcess[str]:
-    for name in ("tools", "docs", "tests"):
+    for name in ("tools", "docs", "docs/reference", "docs/internals", "tests"):
         (folder / name).mkdir()
     shutil.copy(CHECKER, folder / "tools")
     (folder / "tests" / "test_it.py").write_text("def test_write(): ...\n")
@@ -57,7 +57,7 @@ def test_check_when_every_id_has_its_row_and_its_rule_then_it_passes(tmp_path: P
         ({LAST_ROW: ""}, "RUL-03: the id has no row"),
         ({LAST_RULE: ""}, "RUL-03: the id has no rule"),
         ({LAST_ROW: "", LAST_RULE: ""}, "RUL-03: the id has no row"),
-        ({LAST_SECTION: "", GOOD["notifier.md"]: ""}, "the sections count 3 ids"),
+        ({LAST_SECTION: "", GOOD["reference/notifier.md"]: ""}, "the sections count 3 ids"),
         ({"RUL-01, ": ""}, "RUL-01: the id has no rule"),
         ({"One line": ""}, "NOT-01: the id has no rule"),
         ({LAST_ROW: LAST_ROW * 2}, "RUL-03: the id stands twice among the rows"),
@@ -65,7 +65,7 @@ def test_check_when_every_id_has_its_row_and_its_rule_then_it_passes(tmp_path: P
         ({"**RUL-03": "**RUL-03, RUL-04"}, "RUL-04: no section counts this rule"),
         ({"#rul": "#other"}, "RUL: no page links to its tests"),
         ({"::test_write |": "::test_other |"}, "RUL-01: there is no test tests/test_it.py::test_other"),
-        ({"::test_write`": "::test_other`"}, "proof.md: there is no test tests/test_it.py::test_other"),
+        ({"::test_write`": "::test_other`"}, "proofs.md: there is no test tests/test_it.py::test_other"),
         ({"missing: later": "missing:"}, "the standing is none of"),
     ],
 )
@@ -87,4 +87,4 @@ def test_hold_when_given_a_test_then_the_clause_stands_as_held(tmp_path: Path) -
 @pytest.mark.parametrize("words", [["RUL-01"], ["RUL-09", "tests/test_it.py::test_write"]])
 def test_hold_when_it_lacks_a_test_or_a_clause_then_the_table_stays(tmp_path: Path, words: list[str]) -> None:
     assert _check(tmp_path, {}, "--hold", *words).returncode == 1
-    assert (tmp_path / "docs" / "clauses.md").read_text() == GOOD["clauses.md"]
+    assert (tmp_path / "docs" / "internals" / "clauses.md").read_text() == GOOD["internals/clauses.md"]

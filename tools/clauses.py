@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Check that every id has one row in docs/clauses.md and one rule on a page, and that the tests named exist.
+"""Check that every id has one row in docs/internals/clauses.md and one rule on a page, and that the tests named exist.
 
     tools/clauses.py                       check, and count
     tools/clauses.py --missing             list what no test holds yet
@@ -7,7 +7,7 @@
 
 A rule is a paragraph, list item or table row that begins with its ids in bold. The table states how many ids each
 section has, and how many there are in all, so an id is missed even when its row and its rule vanish together.
-The tests that docs/proof.md names are looked for, too.
+The tests that docs/internals/proofs.md names are looked for, too.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ from collections import Counter
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-TABLE = ROOT / "docs" / "clauses.md"
-PAGES = (ROOT / "docs" / "protocol.md", ROOT / "docs" / "notifier.md")
-PROOF = ROOT / "docs" / "proof.md"
+TABLE = ROOT / "docs" / "internals" / "clauses.md"
+PAGES = (ROOT / "docs" / "reference" / "protocol.md", ROOT / "docs" / "reference" / "notifier.md")
+PROOF = ROOT / "docs" / "internals" / "proofs.md"
 KINDS = ("held", "missing", "out of scope")
 
 _ID = r"[A-Z0-9]{3}-\d\d"
@@ -62,7 +62,7 @@ def faults_of_ids(table: str, pages: str) -> list[str]:
     sections = _SECTION.findall(table)
     ids = [f"{section}-{number:02}" for section, count in sections for number in range(1, int(count) + 1)]
     wrong = [
-        f"{name}: no page links to its tests" for name, _ in sections if f"({TABLE.name}#{name.lower()})" not in pages
+        f"{name}: no page links to its tests" for name, _ in sections if f"{TABLE.name}#{name.lower()})" not in pages
     ]
     if f"all {len(ids)} ids" not in table:
         wrong.append(f"{TABLE.name}: the sections count {len(ids)} ids, which is not the total at the top")

@@ -2,8 +2,9 @@
 
 `python -m tools.mutants [PATH ...]` takes each file of `ROOMS`, or those named: it drops a call, negates a condition,
 shifts a bound, and runs the quick tests that pass through that line, those of its own file first, until one fails. What
-no test notices has survived; a survivor that is accepted stands with its reason in `docs/mutants/accepted.toml`. With
-`--write` each file's counts and survivors go to `docs/mutants/README.md` as soon as it is done; those of other files
+no test notices has survived; accepted survivors are listed with reasons in `docs/internals/mutants/accepted.toml`.
+With `--write` each file's counts and survivors go to `docs/internals/mutants/README.md` as soon as it is done;
+those of other files
 stay. Nothing else of the tree is touched.
 """
 
@@ -61,8 +62,8 @@ PROCESS = {
     "sot_tui/base/text.py": ("tests/unit/base/test_text.py",),
 }
 """What notices the guards of a file in processes of its own, and is tried on what the quick tests have not noticed."""
-ACCEPTED = ROOT / "docs" / "mutants" / "accepted.toml"
-LISTED = ROOT / "docs" / "mutants" / "README.md"
+ACCEPTED = ROOT / "docs" / "internals" / "mutants" / "accepted.toml"
+LISTED = ROOT / "docs" / "internals" / "mutants" / "README.md"
 
 _BOUNDS = {ast.Lt: ("<", "<="), ast.LtE: ("<=", "<"), ast.Gt: (">", ">="), ast.GtE: (">=", ">")}
 _IGNORED = shutil.ignore_patterns(".venv", ".git", "__pycache__", "snapshots", ".*cache")

@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
-"""Write the pages that are made of the product's own tables, so that the two never disagree.
+"""Generate the pages in docs/reference/ that come from tables in the code, so that the two never disagree.
 
-docs/config.md is made of the settings in sot_tui/base/config.py, docs/keys.md of the actions in
-sot_tui/screens/actions.py, docs/commands.md of what each command says of itself with --help. In docs/wire.md, only the
-table of window commands is generated.
+settings.md comes from sot_tui/base/config.py, keys.md from sot_tui/screens/actions.py, and commands.md from each
+command's --help. In socket.md, only the table of window commands is generated.
 
-tools/pages.py            write them
-tools/pages.py --check    write nothing; fail when one is not what its table says
+tools/pages.py            write the pages
+tools/pages.py --check    write nothing; fail if a page is out of date
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from sot_tui.base.config import KEYS, Key, Kind
 from sot_tui.engine.client import COMMANDS
 from sot_tui.screens import actions
 
-DOCS = Path(__file__).resolve().parents[1] / "docs"
+DOCS = Path(__file__).resolve().parents[1] / "docs" / "reference"
 
 _HEAD = """\
 # Settings
@@ -67,7 +66,7 @@ names what can be done there now, as far as there is room, and each of its words
 everywhere; one that can do nothing now says why.
 
 `F9` goes to the next agent who needs you, even while you type in a terminal. `F12` and `^]` leave a terminal. All three
-are [settings](config.md).
+are [settings](settings.md).
 """
 _KEYS_FOOT = """
 This page is made by `make docs` from the table in `sot_tui/screens/actions.py`.
@@ -76,7 +75,7 @@ This page is made by `make docs` from the table in `sot_tui/screens/actions.py`.
 _COMMANDS_HEAD = """\
 # Commands
 
-What each says with `--help`. `sot-tui` alone opens the [dashboard](dashboard.md).
+What each says with `--help`. `sot-tui` alone opens the [dashboard](../guide/dashboard.md).
 
 | Exit code | Meaning |
 |---|---|
@@ -155,24 +154,24 @@ def commands() -> str:
     return (
         _COMMANDS_HEAD
         + "".join(lines)
-        + "| [`sotd`](#sotd) | the [daemon](daemon.md) |\n"
+        + "| [`sotd`](#sotd) | the [daemon](../guide/daemon.md) |\n"
         + "".join(told)
         + _COMMANDS_FOOT
     )
 
 
 def wire() -> str:
-    """Return docs/wire.md with the current rows in its table of window commands."""
+    """Return docs/reference/socket.md with the current rows in its table of window commands."""
     head, rows = "| Command | Access | Fields |\n|---|---|---|\n", ""
     for name, kind in sorted(COMMANDS.items()):
         sent = (field for field in fields(kind) if field.name != "asker")  # type: ignore[arg-type]
         names = ", ".join(f"`{field.name}`{'' if field.default is MISSING else '?'}" for field in sent)
         rows += f"| `{name}` | {kind.spec.access.value} | {names} |\n"
-    before, after = (DOCS / "wire.md").read_text(encoding="utf-8").split(head)
+    before, after = (DOCS / "socket.md").read_text(encoding="utf-8").split(head)
     return before + head + rows + re.sub(r"\A(\|.*\n)*", "", after)
 
 
-PAGES = {"commands.md": commands, "config.md": settings, "keys.md": keys, "wire.md": wire}
+PAGES = {"commands.md": commands, "settings.md": settings, "keys.md": keys, "socket.md": wire}
 
 
 def main() -> int:
@@ -185,7 +184,7 @@ def main() -> int:
         return 0
     old = [name for name, page in PAGES.items() if (DOCS / name).read_text(encoding="utf-8") != page()]
     for name in old:
-        print(f"docs/{name} is not what the product's table says; `make docs` writes it")
+        print(f"docs/reference/{name} is not what the product's table says; `make docs` writes it")
     return 1 if old else 0
 
 

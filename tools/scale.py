@@ -1,6 +1,6 @@
 """How far one comm folder goes: a simulation of many boxes and handles on one registry lock, by a virtual clock.
 
-With `--write` it writes `docs/reference/scale.md`. Nothing here opens a socket or waits: what is measured is how
+With `--write` it writes `docs/internals/scale.md`. Nothing here opens a socket or waits: what is measured is how
 long one write of a registry of so many handles holds the lock on this machine, and in how many steps; what is taken
 from the product is every bound and pause of the lock and how often who writes. The rest is counted, event by event,
 with the same chances each time.
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
 ROOT = Path(__file__).parents[1]
-DOCUMENT = ROOT / "docs" / "reference" / "scale.md"
+DOCUMENT = ROOT / "docs" / "internals" / "scale.md"
 SIMULATED_S = 600.0
 """Virtual seconds of one run; the first tenth is not counted."""
 HANDLES_PER_BOX = 25

@@ -1,4 +1,4 @@
-"""The table of the figures: a row for each, on the terminal and in docs/bench.md, where a part is replaced alone."""
+"""Formats results for the terminal and for docs/internals/benchmarks.md, where each part is replaced separately."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _ABOUT = """# Benchmarks
 * A ratio (×) is ours divided by the peer's, so lower is better. For a target with `>=` it is a rate: higher is better.
 * A *bare Textual app* shows one word, a clock or a count of keys. A *bare watcher* is `watchfiles` and one file read.
   A *bare loop* makes only the essential system calls. An *echo* is a socket server that sends back what it gets.
-* The last column comes from `bench/shared/profiles.toml`. [proof.md](proof.md) explains the targets that are missed.
+* The last column comes from `bench/shared/profiles.toml`. [proofs.md](proofs.md) explains the targets that are missed.
 
 """
 _PROFILES: dict[str, str] = tomllib.loads(Path(__file__).with_name("profiles.toml").read_text(encoding="utf-8"))

@@ -1,4 +1,4 @@
-"""Every op and refusal of the daemon, checked byte for byte over a real socket (docs/wire.md)."""
+"""Every op and refusal of the daemon, checked byte for byte over a real socket (docs/reference/socket.md)."""
 
 from __future__ import annotations
 
@@ -850,7 +850,7 @@ async def test_list_of_boxes_when_it_changes_then_all_are_told(one: Daemon) -> N
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="another account can only be acted by root")
 async def test_another_account_when_it_tries_then_it_can_connect_to_read_and_write_nothing(one: Daemon) -> None:
-    """The daemon closes a connection from another account without reading from it (docs/wire.md)."""
+    """The daemon closes a connection from another account without reading from it (docs/reference/socket.md)."""
     for folder in (Path(one.path).parent, Path(one.path).parent.parent, Path(os.environ["XDG_RUNTIME_DIR"])):
         # Opened for the other account, so that the kernel's word on the peer is what turns it away.
         assert folder.stat().st_mode & 0o077 == 0

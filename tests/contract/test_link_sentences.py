@@ -1,6 +1,6 @@
 """How a hub combines its links' answers, in every order, with scripted boxes on real sockets.
 
-See RT2-03 to RT2-08, and Links in docs/wire.md.
+See RT2-03 to RT2-08, and Links in docs/reference/socket.md.
 """
 
 from __future__ import annotations
@@ -355,7 +355,7 @@ async def test_links_when_asked_for_then_who_is_linked_and_who_should_be(one: Da
 async def test_link_when_it_pings_and_then_is_silent_then_it_is_linked_no_more(
     one: Daemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Only a link that has pinged is dropped for silence (docs/wire.md)."""
+    """Only a link that has pinged is dropped for silence (docs/reference/socket.md)."""
     monkeypatch.setattr("sot_tui.engine.control.server.SILENCE_SECS", 0.3)
     async with linked(one, "quiet", "lab") as (quiet, lab):
         assert await lab.ask("ping", {}) == OK

@@ -20,7 +20,7 @@ from tests.golden.tables import CASES
 
 RUNNER = CASES.parent / "run.py"
 COMMAND = Path(sys.executable).with_name("sot-tui")
-DOCS = Path(__file__).parents[2] / "docs"
+DOCS = Path(__file__).parents[2] / "docs" / "internals"
 
 NOT_OF_THIS_CLIENT = {
     "the client runs no such tool (--tools: it does)",  # README: "hold only for a client that runs that tool"

@@ -58,7 +58,7 @@ def test_find_when_words_were_said_then_it_names_conversation_speaker_and_line(h
         assert hit["title"] == "Round the Invoices"
         assert hit["text"] in path.read_text().splitlines()[hit["line"] - 1]
     assert len(find("abcdef12")) == 1
-    page = (transcripts.RECORDED.parents[2] / "docs/json.md").read_text()
+    page = (transcripts.RECORDED.parents[2] / "docs/reference/json.md").read_text()
     assert [key for key in hit if f"`{key}`" not in page] == []
     assert not any(map(find, ('"task first"', "toolword", "nobody said", "timestamp", "environment_context")))
 

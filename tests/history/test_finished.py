@@ -103,7 +103,7 @@ def test_command_when_run_then_it_prints_each_turn_and_documented_keys(home, run
     assert run("finished") == "nothing was finished this week\n"
     write(home, "claude", home, "task \x1b[2J", time.time() + DAY)  # still to be listed after midnight
     assert "Asked     task ␛[2J\n    Answered  Answered\n    Changed   notes.md\n" in run("finished", "--today")
-    page = (RECORDED.parents[2] / "docs/json.md").read_text()
+    page = (RECORDED.parents[2] / "docs/reference/json.md").read_text()
     assert [key for key in run("finished", "--json")["turns"][0] if f"`{key}`" not in page] == []
     run("finished", "x", code=2)
 

@@ -40,8 +40,8 @@ def test_picture_when_it_is_looked_at_then_it_fetches_nothing_and_names_no_machi
 
 def test_pictures_when_the_pages_are_opened_then_each_is_shown_with_words_for_it() -> None:
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    pages = readme + "".join(page.read_text(encoding="utf-8") for page in (ROOT / "docs").glob("*.md"))
-    told = re.findall(r'<img alt="[^"]{20,}" src="(?:docs/)?pictures/([\w-]+)\.svg"', pages)
+    pages = readme + "".join(page.read_text(encoding="utf-8") for page in (ROOT / "docs").rglob("*.md"))
+    told = re.findall(r'<img alt="[^"]{20,}" src="(?:docs/|\.\./)pictures/([\w-]+)\.svg"', pages)
     also = re.findall(r'srcset="docs/pictures/([\w-]+)\.svg"', pages)
     assert sorted([*told, *also]) == NAMES
     assert "docs/pictures/nav.svg" in "\n".join(readme.splitlines()[:25])

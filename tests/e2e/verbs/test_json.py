@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.e2e
 
-PAGE = Path(__file__).resolve().parents[3] / "docs" / "json.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs" / "reference" / "json.md"
 HOSTILE = "[/] \x1b]0;title\x07 \x9b31m \u202edesrever\u202c \ufe0f 项目 \x7f"
 
 

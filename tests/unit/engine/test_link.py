@@ -191,7 +191,7 @@ def is_gone(pid: int) -> bool:
 async def test_link_when_this_box_is_a_frontend_then_it_says_who_it_is_over_one_ssh_of_its_own(
     comm_home: Path, hub: Hub
 ) -> None:
-    """The link reaches the hub over ssh and says hello with the role `link` (docs/wire.md)."""
+    """The link reaches the hub over ssh and says hello with the role `link` (docs/reference/socket.md)."""
     async with kept(home_at(comm_home)) as one:
         said = (await hub.meet())["payload"]
         assert said["client_id"] == f"sotd-hub-link-{os.getpid()}"

@@ -258,7 +258,7 @@ async def test_clients_when_there_are_too_many_then_one_more_is_closed_at_once(
 async def test_clients_when_too_many_come_in_one_burst_then_no_more_are_let_in(
     one: Daemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Up to 512 connections (docs/wire.md) wait in the listener's queue and are accepted in turn."""
+    """Up to 512 connections (docs/reference/socket.md) wait in the listener's queue and are accepted in turn."""
     monkeypatch.setattr(server, "CONNECTIONS_LIMIT", 2)
     with ExitStack() as stack:
         knocking = [stack.enter_context(socket.socket(socket.AF_UNIX)) for _ in range(6)]

@@ -1,4 +1,4 @@
-"""Our own ops: the newest fleet, the notice that there is a newer one, and what a person asks for (docs/wire.md)."""
+"""Our own ops: reading the fleet, change notifications, and the user's commands (docs/reference/socket.md)."""
 
 from __future__ import annotations
 

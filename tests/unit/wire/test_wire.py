@@ -373,7 +373,7 @@ class Given:
 def test_frames_when_a_line_is_as_long_as_a_frame_may_be_then_it_is_one_and_a_longer_one_ends_them(
     longer: int, frames: int
 ) -> None:
-    """A frame may be up to 1 MiB long, excluding its newline (docs/wire.md)."""
+    """A frame may be up to 1 MiB long, excluding its newline (docs/reference/socket.md)."""
     bare = len(wire.encode(1, "res", "x", {"t": ""})) - 1
     long = wire.encode(1, "res", "x", {"t": "y" * (wire.FRAME_LIMIT - bare + longer)})
     got = wire._frames(SystemClock(), Given(long, line("res", "ping", OK)), SystemClock().monotonic() + 60)
