@@ -1,1 +1,1 @@
-"""The list of agents: the first screen, and the narrow one beside other screens."""
+"""The main screen: the agent list, and its selection, layout and actions."""

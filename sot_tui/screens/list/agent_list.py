@@ -1,7 +1,7 @@
-"""The list of agents: needs on top, then those that work, then quiet ones.
+"""The agent list widget: agents that need the user come first, then working ones, then quiet ones.
 
-Nothing moves under a hand. A need that was dealt with keeps its place until the cursor leaves it; any other line keeps
-it for a moment after the cursor has come, and all do while the pointer moves over them.
+Entries do not move while the user is aiming at them. An entry whose need was handled keeps its position until the
+cursor leaves it. Any other entry keeps it briefly after being selected, and all do while the pointer moves over them.
 """
 
 from __future__ import annotations
@@ -30,9 +30,9 @@ if TYPE_CHECKING:
     from sot_tui.screens.desk import Desk
 
 STILL_SECS = 3.0
-"""Seconds for which lines keep their places after a hand has moved."""
+"""How long entries keep their positions after the cursor or pointer has moved."""
 _FULL_PLACE_FROM = 100
-"""Columns from which a line of one row spells out where it runs."""
+"""From this width on, a single-row entry shows its location in full."""
 _LEAST_LAST_WORDS = 10
 _AT_REST = frozenset({State.IDLE, State.ENDED})
 _LONG_SECS = 3600
@@ -58,10 +58,10 @@ def _heading_pieces(line: Line, heading: Heading, cells: int) -> list[Piece]:
 
 
 class AgentList(Lines):
-    """`place` gives it its lines. It folds what does not fit, and has no scrollbar."""
+    """The list of agents, filled by `set_entries`. It collapses entries that do not fit, and has no scrollbar."""
 
     class Counted(Message):
-        """The count of a section was clicked."""
+        """Posted when the user clicks a section heading."""
 
         def __init__(self, section: Section) -> None:
             super().__init__()
@@ -76,43 +76,43 @@ class AgentList(Lines):
         self._slots: list[Slot] = []
         self._arranger = layout.Rows()
         self._heights: dict[str, Height] = {}
-        """The rows that each line wants, if more than one."""
+        """The desired height of each entry that needs more than one row."""
         self._longest, self._any_title = 0, False
         self._stepped_at = self._pointed_at = float("-inf")
 
     def place(self, lines: Sequence[Line], first: str = "") -> None:
-        """Show these lines; where the selected one is gone, `first` is selected."""
+        """Show these entries. If the selected one is gone, select `first`."""
         self._lines = {line.one.handle: line for line in lines}
-        was, self._places = self._places, {key: line.place for key, line in self._lines.items()}
-        self._places |= {key: was[key] for key in self._held(was) if key in self._places}
-        if was != self._places:
+        previous, self._places = self._places, {key: line.place for key, line in self._lines.items()}
+        self._places |= {key: previous[key] for key in self._held(previous) if key in self._places}
+        if previous != self._places:
             order = sorted(self._places, key=self._places.__getitem__)
             self._ordered = [Slot(Kind.LINE, self._places[key][0], key) for key in order]
         self._longest = max((show.width(line.label.heading) for line in lines), default=0)
         self._any_title = any(line.label.title for line in lines)
         self._arranger.uncounted = self._desk.fleet.operator
-        stood = self._stands
+        old_positions = self._stands
         self.show([slot.key for slot in self._ordered], first)
-        if was != self._places or self._wanted_heights() != self._heights:
+        if previous != self._places or self._wanted_heights() != self._heights:
             self._keep_in_sight()
-            self._have_moved(stood)
+            self._have_moved(old_positions)
             self.repaint()
 
-    def _held(self, was: dict[str, Place]) -> list[str]:
+    def _held(self, previous: dict[str, Place]) -> list[str]:
         key = self.selected
         if monotonic() - self._pointed_at < STILL_SECS:
-            return list(was)
-        if key is None or key not in was:
+            return list(previous)
+        if key is None or key not in previous:
             return []
-        return [key] if was[key][0] is Section.NEEDS or monotonic() - self._stepped_at < STILL_SECS else []
+        return [key] if previous[key][0] is Section.NEEDS or monotonic() - self._stepped_at < STILL_SECS else []
 
     @property
     def is_held(self) -> bool:
-        """Tell whether a line stands elsewhere than it would by itself."""
+        """Whether any entry is being held away from its sorted position."""
         return any(line.place != self._places[key] for key, line in self._lines.items())
 
     def let_go(self) -> None:
-        """Let the lines take their places: the person has asked for that."""
+        """Let held entries move to their sorted positions, after the user has asked for a reorder."""
         self._stepped_at = self._pointed_at = float("-inf")
 
     # -- rows ----------------------------------------------------------------------------------------------------------
@@ -122,7 +122,7 @@ class AgentList(Lines):
         return [slot.key if slot.kind in _LINES else None for slot in self._slots]
 
     def _measure(self) -> None:
-        """It is never higher than its room."""
+        """Do nothing: this list is never taller than its area."""
 
     def _keep_in_sight(self) -> None:
         narrow = self.size.width < layout.BELOW_FROM
@@ -132,7 +132,7 @@ class AgentList(Lines):
         self._stands = self._stand()
 
     def _wanted_heights(self) -> dict[str, Height]:
-        """Return the lines that want several rows."""
+        """Return the heights of the entries that need more than one row."""
         if len(self._lines) >= self.size.height:
             return {}
         if monotonic() - self._pointed_at < STILL_SECS:
@@ -140,19 +140,19 @@ class AgentList(Lines):
         return {key: height for key, line in self._lines.items() if (height := self._height_of(line))}
 
     def _height_of(self, line: Line) -> Height | None:
-        """Return the rows that a line wants. Only a need's words count: those of others change too often."""
+        """Return an entry's height, or None for one row. Only a need's summary counts: others change too often."""
         label, room = line.label, self.size.width - 4
         if not label.title and not line.why:
             return None
-        words, first_room = self._words(line) if line.why else "", room - _cells(self._tail(line))
-        if not label.title and show.width(f"{label.name}  {words}") <= first_room:
+        text, first_room = self._words(line) if line.why else "", room - _cells(self._tail(line))
+        if not label.title and show.width(f"{label.name}  {text}") <= first_room:
             return None
         is_wide = self.size.width >= layout.BELOW_FROM
         wraps = is_wide and bool(label.title) and show.width(f"{label.heading}  {label.runs}") > first_room
         if line.mark.name:  # the user chose this name, so it gets a row of its own rather than be cut
             pin, place = " *" * line.mark.pinned, label.runs if is_wide else label.agent
             wraps = show.width(f"{label.heading}{pin}  {place}".rstrip()) > first_room
-        word_rows = len(list(show.folded(words, room - _cells(self._size_of(line))))) if words else 1
+        word_rows = len(list(show.folded(text, room - _cells(self._size_of(line))))) if text else 1
         return Height(1 + wraps, min(word_rows, layout.MOST_WORD_ROWS))
 
     def _slot(self, row: int) -> Slot:
@@ -161,24 +161,24 @@ class AgentList(Lines):
     def _pieces_at(self, row: int, width: int) -> tuple[str | None, tuple[Piece, ...]]:
         slot = self._slot(row)
         if slot.kind not in _LINES or slot.key not in self._lines:
-            words = show.fit(f"{'   ' if slot.kind is Kind.FOLD else ' '}{slot.words}", width)
-            return None, (Piece(words, "blocked" if slot.section is Section.NEEDS else "dim"),)
+            text = show.fit(f"{'   ' if slot.kind is Kind.FOLD else ' '}{slot.words}", width)
+            return None, (Piece(text, "blocked" if slot.section is Section.NEEDS else "dim"),)
         pieces = self._drawn(row, slot, width - 1)
-        if self._desk.fleet.registry.reading is Reading.UNREADABLE:  # the last good picture
+        if self._desk.fleet.registry.reading is Reading.UNREADABLE:  # showing the last good list
             pieces = [Piece(piece.text, "dim") for piece in pieces]
         return slot.key, tuple(pieces)
 
     def _drawn(self, row: int, slot: Slot, width: int) -> list[Piece]:
-        """Return a row of a line in exactly so many cells, whatever untrusted text is in it."""
+        """Render one row of an entry in exactly `width` cells, whatever untrusted text it contains."""
         line, wanted = self._lines[slot.key], self._heights.get(slot.key)
         bar = Piece("▌" if slot.key == self.selected and self.has_focus else " ", "bar")
         heading_rows = wanted.heading if wanted and sum(wanted) == slot.rows else 1
         if slot.part >= heading_rows:
             size, rows = self._size_of(line), slot.rows - heading_rows
             room = width - 3 - _cells(size)
-            words = columns.wrapped(self._words(line), room, rows)[slot.part - heading_rows]
+            summary = columns.wrapped(self._words(line), room, rows)[slot.part - heading_rows]
             last = size if slot.part == slot.rows - 1 else [Piece(" " * _cells(size))]
-            return [bar, Piece(f"  {show.fit(words, room)}", _words_style(line)), *last]
+            return [bar, Piece(f"  {show.fit(summary, room)}", _words_style(line)), *last]
         name = show.plain(self._called(row - slot.part, line))
         title, pin = show.plain(line.label.title), " *" * line.mark.pinned
         heading = Heading(name, title + pin) if title else Heading(name + pin, "")
@@ -191,41 +191,41 @@ class AgentList(Lines):
             middle = _heading_pieces(line, columns.split_title(heading, room, keep_whole=bool(line.mark.name))[0], room)
         elif heading_rows > 1:
             rest = columns.split_title(heading, room, keep_whole=bool(line.mark.name))[1]
-            place = columns.place_beside_heading(line.label, Heading(rest, ""), width - 3, narrow=narrow)
-            text = show.fit(rest, width - 3 - show.width(place))
-            return [bar, Piece(f"  {text}", _title_style(line)), Piece(place, "dim")]
+            location = columns.place_beside_heading(line.label, Heading(rest, ""), width - 3, narrow=narrow)
+            text = show.fit(rest, width - 3 - show.width(location))
+            return [bar, Piece(f"  {text}", _title_style(line)), Piece(location, "dim")]
         else:
-            place = columns.place_beside_heading(line.label, heading, room, narrow=narrow)
-            middle = [*_heading_pieces(line, heading, room - show.width(place)), Piece(place, "dim")]
+            location = columns.place_beside_heading(line.label, heading, room, narrow=narrow)
+            middle = [*_heading_pieces(line, heading, room - show.width(location)), Piece(location, "dim")]
         marked = Piece("+" if glance.identity(self._desk.fleet, line.one) in self._desk.marked else " ", "count")
         return [bar, Piece(*wording.sign(line)), marked, *middle, *tail]
 
     def _one_row(self, line: Line, heading: Heading, room: int, width: int) -> list[Piece]:
-        """Return heading, words and place side by side, in `room` of the row's `width` cells."""
-        words, place, narrow = self._words(line), "", self.size.width < layout.BELOW_FROM
+        """Render heading, summary and location side by side, in `room` of the row's `width` cells."""
+        summary, location, narrow = self._words(line), "", self.size.width < layout.BELOW_FROM
         column = columns.common_column(self._longest, width, titled=self._any_title)
         if not narrow:
             briefly, asks = width < _FULL_PLACE_FROM, line.state is State.BLOCKED
             beside = room - (min(column, heading.width + 1) if asks else column)
-            place = columns.place_beside_words(line.label, words, beside, briefly=briefly, asks=asks)
-            room -= show.width(place)
-        elif heading.title and not line.why and line.state in _AT_REST:  # the title says more than old words
-            words = words if heading.width + _LEAST_LAST_WORDS <= room else ""
+            location = columns.place_beside_words(line.label, summary, beside, briefly=briefly, asks=asks)
+            room -= show.width(location)
+        elif heading.title and not line.why and line.state in _AT_REST:  # the title is more useful than an old summary
+            summary = summary if heading.width + _LEAST_LAST_WORDS <= room else ""
             column = max(column, heading.width + 1)
-        cells = min(room, columns.heading_cells(heading, words, column, room, narrow=narrow))
-        shown = Piece(show.fit(f" {words}", room - cells), _words_style(line))
-        return [*_heading_pieces(line, heading, cells), shown, Piece(place, "dim")]
+        cells = min(room, columns.heading_cells(heading, summary, column, room, narrow=narrow))
+        shown = Piece(show.fit(f" {summary}", room - cells), _words_style(line))
+        return [*_heading_pieces(line, heading, cells), shown, Piece(location, "dim")]
 
     def _words(self, line: Line) -> str:
         answered = self._desk.answered_at(line.one.handle) is not None
         return show.plain(wording.summary(self._desk.fleet, line, self._desk.now(), answered=answered))
 
     def _size_of(self, line: Line) -> list[Piece]:
-        """Return the lines that an agent has added and removed."""
+        """Render the number of lines that an agent has added and removed."""
         return self._desk.git.tail(line) if self._desk.git and line.state is not State.BLOCKED else []
 
     def _tail(self, line: Line) -> list[Piece]:
-        """Return what ends a line: its queue, its unread messages and its age, as far as there is room for them."""
+        """Render the end of an entry: queued prompts, unread messages and age, as far as they fit."""
         narrow = self.size.width < layout.BELOW_FROM
         fleet, now = self._desk.fleet, self._desk.now()
         mail, since = fleet.mail_of(line.one.handle), rules.derive(fleet, line.one, now).since
@@ -243,13 +243,13 @@ class AgentList(Lines):
         return tail
 
     def _called(self, row: int, line: Line) -> str:
-        """Return its name; a worktree hangs under its repository where that stands directly above."""
+        """Return an entry's name. A worktree listed directly below its repository is drawn as a tree branch."""
         project, _, branch = line.name.partition("/")
         if not branch or not project or self._slot(row).section is Section.NEEDS:
             return line.name
 
         def names(rows: range) -> Iterator[str]:
-            """Yield the name of each line in these rows, and an empty one for any other row."""
+            """Yield the name of each entry in these rows, and an empty string for any other row."""
             for slot in map(self._slot, rows):
                 if slot.kind is not Kind.SECOND:
                     yield self._lines[slot.key].name if slot.kind in _LINES and slot.key in self._lines else ""
@@ -259,7 +259,7 @@ class AgentList(Lines):
         below = next(names(range(row + 1, len(self._slots) + 1)))
         return f"{'├' if below.startswith(f'{project}/') else '└'} {branch}"
 
-    # -- hands ---------------------------------------------------------------------------------------------------------
+    # -- keyboard and mouse --------------------------------------------------------------------------------------------
 
     def step(self, lines: int) -> None:
         """Move the selection down, or up for a negative number."""
@@ -269,25 +269,22 @@ class AgentList(Lines):
     @on(events.MouseMove)
     @on(events.MouseDown)
     def _pointed(self) -> None:
-        """Keep the lines still."""
         self._pointed_at = monotonic()
 
     def on_leave(self) -> None:
-        """The pointer aims at no line any more."""
+        """Stop holding entries in place for the pointer."""
         self._pointed_at = float("-inf")
 
     on_key = on_leave
 
     def on_mouse_scroll_down(self) -> None:
-        """Select the line below."""
         self.step(1)
 
     def on_mouse_scroll_up(self) -> None:
-        """Select the line above."""
         self.step(-1)
 
     def on_click(self, event: events.Click) -> None:
-        """Filter by a heading, or open a fold."""
+        """Filter by the clicked section heading, or expand the clicked group of hidden entries."""
         slot = self._slot(event.y)
         if slot.kind in {Kind.HEADING, Kind.FOLD}:
             event.prevent_default()

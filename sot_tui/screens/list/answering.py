@@ -40,17 +40,18 @@ class Answerer:
         self._screen, self._desk, self._selection, self._pane = screen, screen.desk, selection, pane
         self._is_typing = is_typing
         self._shown: tuple[str, Asked, bool] = ("", Asked(), False)
-        """The identity of the line that was shown last, its question, and whether it was blocked."""
+        """The identity of the entry that was shown last, its question, and whether it was blocked."""
         self._in_flight: set[str] = set()
         """The agents whose answer is being sent."""
         self._advanced_at = 0.0
 
     def pane_updated(self) -> None:
-        """Note what the pane shows now. The screen calls this after each update of the pane."""
+        """Record the question that the pane shows now. The screen calls this after each update of the pane."""
         line, current = self._selection.line, self._pane.asked
         identity, previous, was_blocked = self._shown
         self._shown = (self._selection.identity, current, line is not None and line.state is State.BLOCKED)
-        # A user who moves to a line knows that it asks. Any other change may come between reading and pressing a key.
+        # A user who selects an entry expects its question. Any other change may come between reading and pressing a
+        # key.
         is_replaced = previous.question is not None and previous.question != current.question
         if identity == self._selection.identity and (not was_blocked or is_replaced):
             self._selection.by_user = False
@@ -74,12 +75,12 @@ class Answerer:
 
     @property
     def has_ticks(self) -> bool:
-        """Tell whether Enter would submit ticked options."""
+        """Whether any option is ticked, so that Enter would submit."""
         return bool(self._desk.ticks.of(self._pane.asked.question))
 
     @property
     def words_label(self) -> str:
-        """Return what words would mean to the shown request, for the key line. Empty if it takes none."""
+        """The key line label for a free-text answer to the shown request. Empty if it accepts none."""
         request = self._pane.asked.request
         if request is None or not request.words:
             return ""
@@ -100,7 +101,7 @@ class Answerer:
         return ""
 
     def why_not(self, line: Line) -> str:
-        """Return why no number key can answer this line now. Empty if one can."""
+        """Return why the number keys cannot answer this agent now, or an empty string if they can."""
         if reason := self._why_no_question(line):
             return reason
         if line.one.handle in self._in_flight:
@@ -119,7 +120,7 @@ class Answerer:
     # -- answering -----------------------------------------------------------------------------------------------------
 
     def answer(self, key: str) -> None:
-        """Do what a key stands for. An approval of something that was not all seen shows the rest instead."""
+        """Handle an answer key. If it would approve a partly hidden question, show the whole question instead."""
         desk, (question, in_sight) = self._desk, self._pane.asked
         answer = question and question.answer(key)
         approves_nothing = answer is not None and answer.effect in {DENY, WORDS, TICK}
@@ -149,7 +150,7 @@ class Answerer:
         self._screen.run_worker(self._answer(line, question, key), group="answer", exit_on_error=False)
 
     async def _answer(self, line: Line, question: Question | None, key: str) -> None:
-        """Without a key, the question opens on the full screen and the user chooses there."""
+        """Send the answer for `key`. Without a key, open the question on the full screen for the user to choose."""
         try:
             if question is None or (question.dialog and question.dialog.cut and key != NO_KEY):
                 question = await self._read_dialog(line, whole=key != NO_KEY)
@@ -182,7 +183,7 @@ class Answerer:
         return await self._screen.wait_for(WholeDialog(self._desk, line, question)) if is_still_here else ""
 
     async def _give(self, line: Line, question: Question, answer: Answer) -> bool:
-        """Send an answer, and return whether it was taken."""
+        """Send an answer, after confirmation if needed, and return whether it was accepted."""
         from sot_tui.screens.dialogs.own_words import OwnWords  # noqa: PLC0415  (not in the first frame)
 
         desk = self._desk
@@ -215,7 +216,7 @@ class Answerer:
         return True
 
     def _after_answer(self, line: Line, question: Question, key: str) -> None:
-        """Move on, unless the agent has more to ask."""
+        """Select the next agent that needs the user, unless this one has more questions."""
         desk, request = self._desk, question.request
         current = desk.line(line.one.handle)
         if current is None or key in question.unfinished:

@@ -1,4 +1,4 @@
-"""Which of the main screen's actions are possible now, which the key line suggests, and what it calls them."""
+"""Decides which main screen actions are possible now, which the key line suggests, and how it labels them."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _NEED_LINE = _NEED_AGENT | _NEED_ADDRESS | {"open", "aside", "answer", "details"
 
 
 class Availability:
-    """Judges actions by their names in `actions.TABLE`. It changes nothing."""
+    """Checks whether actions from `actions.TABLE` apply to the selected agent. It has no side effects."""
 
     def __init__(self, desk: Desk, selection: Selection, pane: Pane, seen: SeenMarks, answerer: Answerer) -> None:
         self._desk, self._selection, self._pane, self._seen, self._answerer = desk, selection, pane, seen, answerer
@@ -102,7 +102,7 @@ class Availability:
         return f"{line.name} has ended. Press a to run it again" if name == "type" and rules.end_of(row) else ""
 
     def is_suggested(self, name: str) -> bool:  # noqa: PLR0911  (one case for each action)
-        """Return whether a possible action is worth its place in the key line."""
+        """Return whether a possible action is useful enough to show in the key line."""
         desk, line, outside = self._desk, self._selection.line, self._selection.outside_session
         match name:
             case "open" if self._answerer.has_ticks:
@@ -119,7 +119,7 @@ class Availability:
             case "unsent":
                 return bool(desk.drafts.unsent())
             case "unclear":
-                return self._seen.is_latest_news  # after other news, "undo" would read as undoing that
+                return self._seen.is_latest_news  # after another message, "undo" would seem to refer to that one
             case "clear_done":
                 return not (line and line.state is State.BLOCKED)
             case "changes" | "merge":
@@ -130,7 +130,7 @@ class Availability:
         return name != "account" or (line is not None and line.state is State.LIMITED)
 
     def label(self, action: Action) -> str:
-        """Name an action after its effect on the selected agent."""
+        """Return an action's key line label, adapted to its effect on the selected agent."""
         if action.name in {"open", "type"} and self._selection.outside_session:
             return "go to pane"
         if action.name == "switch_view" and self._pane.shows_conversation:

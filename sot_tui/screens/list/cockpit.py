@@ -1,4 +1,4 @@
-"""The main screen's body: shares the window between the list and the pane that shows the selected agent."""
+"""The main screen's body: divides the window between the list and the pane that shows the selected agent."""
 
 from __future__ import annotations
 
@@ -37,9 +37,9 @@ class Cockpit:
 
     @property
     def shape(self) -> layout.Shape:
-        """Return how the window is shared now."""
+        """The current division of the window between list and pane."""
         glance, line, size = self._desk.glance, self._selection.line, self._screen.app.size
-        needs = 0 if line and line.state is State.BLOCKED else glance.needs  # a question needs the room more
+        needs = 0 if line and line.state is State.BLOCKED else glance.needs  # a question needs the space more
         shape = layout.Shape("whole") if self.full_screen else layout.shape(*size, len(glance.lines), needs)
         return shape.while_prompting() if self.prompt_bar.draft else shape
 

@@ -1,4 +1,4 @@
-"""`Enter` on a session in another terminal: go to its tmux pane, or say how to get there."""
+"""Handles `Enter` on a session in another terminal: switches to its tmux pane, or explains how to reach it."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ if TYPE_CHECKING:
 
 
 def directions(name: str, session: Session) -> str:
-    """Say where a session runs, and the command that attaches to it if there is one."""
+    """Return a message on where a session runs, with the command to attach to it if there is one."""
     command = session.attach or (shlex.join(tmux_jump.attach_command(session)) if tmux_jump.has_pane(session) else "")
     where = f"{name} runs in {session.place or session.terminal or 'another terminal'}"
     return f"{where}. To attach: {command}" if command else where
 
 
 def can_jump(app: App[None], session: Session) -> bool:
-    """Tell whether this window can try to go to a session. A browser has no terminal to switch."""
+    """Return whether this window can switch to a session's tmux pane. A browser has no terminal to switch."""
     return tmux_jump.has_pane(session) and not session.attach and not session.elsewhere and not app.is_web
 
 

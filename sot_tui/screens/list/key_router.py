@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class _Exit(NamedTuple):
-    """How a terminal was left. The same key again, at once, goes back and is sent to the agent."""
+    """Records how the user left a terminal. Pressing the same key again at once goes back and sends it to the agent."""
 
     key: Key
     at: float
@@ -39,7 +39,7 @@ class KeyRouter:
         self._overdue: set[object] = set()
 
     def blockers(self) -> set[object]:
-        """Return what the next key waits for: a screen, a terminal that opens, or one that still has input to get."""
+        """Return the tasks that the next key waits for: an opening screen or terminal, or unsent terminal input."""
         view = self._view
         waits = (self._focus.agent and view.is_opening) or (view.is_sending and not view.typing)
         return self._opening() | ({view.id} if waits else set())
@@ -50,33 +50,41 @@ class KeyRouter:
         return running.difference(*(screen.askers for screen in app.screen_stack if isinstance(screen, Place)))
 
     def clicked(self) -> None:
-        """Note a click: the keys before and after it are no double press."""
+        """Record a click, so that the keys before and after it do not count as a double press."""
         self._exit = None
 
     def route(self, key: Key | str | None) -> bool:
         """Handle a key or pasted text, and return whether it is consumed."""
         desk, focus, at = self._desk, self._focus, self._desk.typed_at
-        own = None if isinstance(key, str) else desk.keys.meant(key)
+        reserved_key = None if isinstance(key, str) else desk.keys.meant(key)
         last, self._exit = self._exit, None
         overdue, self._overdue = self._overdue, self._opening()
-        if self._overdue - overdue and not (own or focus.is_typing or key == Key("escape")):
-            focus.drop_typing()  # these keys have waited in vain for the screen that they were meant for
+        if self._overdue - overdue and not (reserved_key or focus.is_typing or key == Key("escape")):
+            focus.drop_typing()  # these keys timed out waiting for the screen that they were meant for
             desk.refuse("This is taking a while, so what you typed ahead was ignored")
-        if own and own == desk.keys.next_need_key:
+        if reserved_key and reserved_key == desk.keys.next_need_key:
             focus.go_to_next_need()
-        elif own and last and own == last.key and at - last.at <= own_keys.AGAIN_SECS and desk.line(last.agent):
+        elif (
+            reserved_key
+            and last
+            and reserved_key == last.key
+            and at - last.at <= own_keys.AGAIN_SECS
+            and desk.line(last.agent)
+        ):
             focus.go_to(last.agent)
             focus.enter(full_screen=last.full_screen, origin=last.origin)
-            self._view.type(own)
-        elif own and focus.agent and self._screen.is_active:
+            self._view.type(reserved_key)
+        elif reserved_key and focus.agent and self._screen.is_active:
             if focus.is_typing:
-                self._exit = _Exit(own, at, focus.agent, self._cockpit.full_screen, focus.origin)
+                self._exit = _Exit(reserved_key, at, focus.agent, self._cockpit.full_screen, focus.origin)
             focus.leave()
         elif focus.is_typing:
             if key is not None:
                 self._view.type(key)
         elif at < focus.ignores_keys_until:
-            focus.ignores_keys_until = 0.0 if own else max(focus.ignores_keys_until, at + terminal_focus.PAUSE_SECS)
+            focus.ignores_keys_until = (
+                0.0 if reserved_key else max(focus.ignores_keys_until, at + terminal_focus.PAUSE_SECS)
+            )
         else:
             return False
         return True

@@ -1,8 +1,8 @@
-"""Where things stand: list and terminal in a window, and the lines of the list in its rows. Pure.
+"""Pure layout: divides the window between list and terminal, and assigns list entries to rows.
 
-What gives way first in the list: the further rows of quiet agents, empty rows, the second rows of working agents and
-then of needs, quiet agents, working ones. Needs fold last, and stay on top however far the rest is scrolled. Each fold
-is one row that counts what it hides.
+When space is short, the list drops in this order: extra rows of quiet agents, blank rows, second rows of working agents
+and then of needs, quiet agents, working agents. Needs collapse last, and stay on top while the rest scrolls. Each
+collapsed group is one row that counts the hidden entries.
 """
 
 from __future__ import annotations
@@ -18,46 +18,46 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 BELOW_FROM, BESIDE_FROM = 60, 120
-"""Columns from which the terminal stands below the list, and beside it."""
+"""Minimum window widths for placing the terminal below the list, and beside it."""
 PANEL_ROWS = 6
 _LIST_CELLS, _TERMINAL_CELLS = (38, 78), 120
 _TALL_ROWS, _PANEL_FROM = 36, 50
 _LEAST = (20, 5)
-"""A terminal is made no smaller: agents draw nothing of use on less."""
+"""The minimum terminal size. Agents draw nothing useful in less."""
 _SCROLLED_ROWS = 3
 MOST_WORD_ROWS = 3
-"""Rows that the words of a need may fill."""
+"""The maximum number of rows for a need's summary."""
 _ROW_LIMITS = ((5, 3, 3), (4, 2, 2), (4, 2, 1), (2, 2, 1))
-"""The rows that a line of each section may take while there are empty rows between the groups, the roomiest first."""
+"""Maximum rows per entry in each section while groups are separated by blank rows. The most generous comes first."""
 
 
 class Shape(NamedTuple):
-    """How a window is shared."""
+    """How the window is divided between the agent list and the terminal pane."""
 
     kind: str
     """`beside`, `below`, `alone` (the list) or `whole` (the terminal)."""
     list_cells: int = 0
-    """Columns of the list beside the terminal, rows above it."""
+    """The list's width if it is beside the terminal, or its height if it is above."""
     panel: bool = False
     roomy: bool = True
-    """Whether the pane has room to type in; else typing takes the whole screen."""
+    """Whether the pane is large enough to type in. If not, typing uses the full screen."""
 
     def while_prompting(self) -> Shape:
-        """Return the shape beside an open prompt box: in a low window the list gives its rows to the pane."""
+        """Return the layout to use while the prompt box is open: in a short window the list yields rows to the pane."""
         is_low = self.kind == "below" and not self.roomy
         return self._replace(list_cells=min(self.list_cells, _SCROLLED_ROWS)) if is_low else self
 
     def terminal(self, width: int, height: int) -> tuple[int, int]:
-        """Return the size of a terminal that is typed into, where list and pane have so many cells together."""
+        """Return the size of a terminal being typed into, given the combined size of list and pane."""
         if self.kind == "beside":
             width, height = width - self.list_cells - 2, height - PANEL_ROWS * self.panel
         elif self.kind == "below" and self.roomy:
             width, height = width - 1, height - self.list_cells
-        return max(_LEAST[0], width), max(_LEAST[1], height - 1)  # and the card
+        return max(_LEAST[0], width), max(_LEAST[1], height - 1)  # one row is the pane's header
 
 
 def shape(width: int, height: int, lines: int, needs: int) -> Shape:
-    """Return the shape of a window with so many lines in its list; a low pane gives way to `needs` of them."""
+    """Choose the layout for a window with `lines` list entries. A short pane shrinks to fit `needs` of them."""
     if width >= BESIDE_FROM:
         cells = max(_LIST_CELLS[0], min(_LIST_CELLS[1], width - _TERMINAL_CELLS - 2))
         return Shape("beside", cells, panel=height >= _PANEL_FROM and cells >= BELOW_FROM)
@@ -65,41 +65,41 @@ def shape(width: int, height: int, lines: int, needs: int) -> Shape:
         return Shape("alone", roomy=False)
     if height >= _TALL_ROWS:
         return Shape("below", height * 2 // 5)
-    most = max((height - 4) // 2, min(needs + _SCROLLED_ROWS, height - 9))
-    return Shape("below", max(1, min(lines + 3, most)), roomy=False)
+    max_rows = max((height - 4) // 2, min(needs + _SCROLLED_ROWS, height - 9))
+    return Shape("below", max(1, min(lines + 3, max_rows)), roomy=False)
 
 
 class Kind(Enum):
-    """What a row of the list is."""
+    """The kind of a row in the agent list."""
 
     EMPTY = auto()
     HEADING = auto()
     LINE = auto()
     FIRST = auto()
     SECOND = auto()
-    """Any row of a line after its first."""
+    """Any row of an entry after its first."""
     FOLD = auto()
 
 
 class Slot(NamedTuple):
-    """One row of the list."""
+    """One screen row of the agent list."""
 
     kind: Kind
     section: Section = Section.QUIET
     key: str = ""
-    """Its line; for a fold, the nearest that it hides."""
+    """The key of the row's entry. For a collapsed group, that of the nearest hidden entry."""
     words: str = ""
     rows: int = 1
-    """How many rows its line wants; once arranged, how many it has."""
+    """The number of rows that the entry wants or, once arranged, has."""
     part: int = 0
-    """Which of them this is."""
+    """The index of this row within its entry."""
 
 
 EMPTY = Slot(Kind.EMPTY)
 
 
 def _spread(sections: Sequence[list[Slot]], height: int) -> list[Slot]:
-    """Return the roomiest arrangement of lines that all fit."""
+    """Return the most spacious arrangement in which all entries fit."""
     for limits in _ROW_LIMITS:
         if len(slots := _arranged(sections, limits, spaced=True)) < height:
             return slots
@@ -129,15 +129,15 @@ def _arranged(sections: Sequence[list[Slot]], limits: Sequence[int], *, spaced: 
 
 
 class Rows:
-    """Lays lines out in rows, and remembers how far each part is scrolled."""
+    """Assigns list entries to screen rows, and remembers the scroll position of each part of the list."""
 
     def __init__(self) -> None:
         self._tops = {"needs": 0, "rest": 0}
         self.uncounted = ""
-        """The line that is no agent: the person's own."""
+        """The key of the user's own entry, which is not counted as an agent."""
 
     def arrange(self, lines: Sequence[Slot], height: int, selected: str | None, *, narrow: bool) -> list[Slot]:
-        """Return at most `height` rows, the selected line among them."""
+        """Return at most `height` rows, including those of the selected entry."""
         needs, working, quiet = ([line for line in lines if line.section is section] for section in Section)
         for part in (working, quiet):
             if count := sum(line.key != self.uncounted for line in part):
@@ -164,16 +164,16 @@ class Rows:
         if top:
             shown[0] = self._fold(slots[top::-1], "↑")
         if top + room < len(slots):
-            last = room - 1 - (room > 1 and shown[-2].kind is Kind.HEADING)  # no heading stands without a line
+            last = room - 1 - (room > 1 and shown[-2].kind is Kind.HEADING)  # never show a heading without an entry
             shown[last:] = [self._fold(slots[top + last :], "↓")]
         return shown
 
     def _fold(self, hidden: list[Slot], arrow: str) -> Slot:
         counts = Counter(slot.section for slot in hidden if slot.key and slot.key != self.uncounted)
-        told = []
+        parts = []
         for section, count in sorted(counts.items()):
             more = "more " if section is hidden[0].section and hidden[0].key else ""
-            what = f"need{'s' * (count == 1)} you" if section is Section.NEEDS else section.name.lower()
-            told.append(f"{count} {more}{what}")
+            label = f"need{'s' * (count == 1)} you" if section is Section.NEEDS else section.name.lower()
+            parts.append(f"{count} {more}{label}")
         nearest = next((slot.key for slot in hidden if slot.key), "")
-        return Slot(Kind.FOLD, min(counts, default=Section.QUIET), nearest, f"{' · '.join(told) or 'more'} {arrow}")
+        return Slot(Kind.FOLD, min(counts, default=Section.QUIET), nearest, f"{' · '.join(parts) or 'more'} {arrow}")

@@ -47,7 +47,7 @@ async def continue_agents(screen: Place[None], line: Line | None, identity: str)
 async def change_account(screen: Place[None], line: Line, identity: str) -> None:
     """Move an agent to another account, alone or with all that the same limit has stopped."""
     accounts = (await screen.desk.client.do(ListFolders(""))).accounts
-    if len(accounts) > 1:  # a second worker, because keys wait for this one and a move takes long
+    if len(accounts) > 1:  # use a second worker, because keys wait for this one and a move is slow
         screen.start_worker(lambda: _move(screen, line, identity, accounts))
     else:
         screen.desk.refuse(f"No other account. Add one: CLAUDE_CONFIG_DIR={catalog.DEFAULT.accounts}/NAME claude")

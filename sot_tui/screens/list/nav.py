@@ -96,7 +96,7 @@ class NavScreen(Place[None]):
 
     @property
     def is_current(self) -> bool:
-        """Return whether it is visible. Textual also says so below an opaque screen, and repaints it in vain."""
+        """Whether the screen is visible. Textual also reports this below an opaque screen, and would repaint it."""
         return super().is_current and all(screen.is_modal for screen in self.app.screen_stack[1:])
 
     def has_list(self) -> bool:
@@ -159,7 +159,7 @@ class NavScreen(Place[None]):
         return self.answerer.key_hints()
 
     def show_keys(self) -> None:
-        """While keys go to an agent, show only the way back."""
+        """While keys go to an agent, show only the keys that return to the dashboard."""
         if not self.pane.view.typing or not self.is_open:
             super().show_keys()
             return
@@ -314,7 +314,7 @@ class NavScreen(Place[None]):
         self.terminal.open_wall()
 
     def action_switch_view(self) -> None:
-        """An agent in another terminal has only its conversation here, so that gets the focus instead."""
+        """Toggle between terminal and conversation. For an agent in another terminal, focus its conversation."""
         is_outside = self.selection.outside_session is not None
         if not is_outside:
             self.pane.switch_view(to_conversation=not (self.pane.shows_conversation and self.pane.display))
@@ -330,7 +330,7 @@ class NavScreen(Place[None]):
         self.pane.open_search()
 
     def action_copy_text(self) -> None:
-        """Textual also runs an action of this name for Ctrl+C."""
+        """Copy from the focused terminal or conversation. Textual also runs an action of this name for Ctrl+C."""
         if not self.terminal.agent:
             super().action_copy_text()
         elif self.pane.shows_conversation:

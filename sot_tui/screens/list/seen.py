@@ -22,21 +22,21 @@ class SeenMarks:
         self._last_message = self._desk.said
 
     def has_unseen(self, line: Line) -> bool:
-        """Return whether an agent has finished work to mark."""
+        """Return whether an agent has finished work that the user has not seen."""
         return line.mark.unseen or rules.has_done(self._desk.fleet, line.one, self._desk.now())
 
     @property
     def can_undo(self) -> bool:
-        """Return whether the agent that was marked last is still listed."""
+        """Whether the agent that was marked last is still listed."""
         return bool(self._history and self._desk.line(self._history[-1]))
 
     @property
     def is_latest_news(self) -> bool:
-        """Return whether the message line has said nothing else since the last mark."""
+        """Whether the message line has shown nothing else since the last mark."""
         return self._desk.said is self._last_message
 
     def mark(self, line: Line | None, *, explicit: bool = True) -> None:
-        """Mark a line as seen. Unless the user asked for it explicitly, skip what this window cannot mark."""
+        """Mark an agent's work as seen. Unless `explicit`, skip agents that this window cannot mark."""
         fleet = self._desk.fleet
         if (
             line
@@ -54,7 +54,9 @@ class SeenMarks:
             outcome = await desk.client.do(ClearDone(line.one.handle))
             if not outcome.good:
                 self._history = [other for other in self._history if other != identity]
-            if not (outcome.good and rules.is_here(desk.fleet, line.one)):  # another machine is only asked
+            if not (
+                outcome.good and rules.is_here(desk.fleet, line.one)
+            ):  # for another machine, this is only a request
                 desk.say(outcome)
                 return
         if explicit and identity in self._history:

@@ -1,4 +1,4 @@
-"""The selection in the agent list, and the lines that the filter leaves to select from."""
+"""Tracks the selection in the agent list, and applies the filter to the list."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.desk import Desk
 
 _FOLLOW_TOP_SECS = 3.0
-"""How long the selection follows the top line at startup, while terminals, sessions and mail are still being read."""
+"""How long the selection follows the top entry at startup, while terminals, sessions and mail are still being read."""
 
 
 class Selection:
@@ -34,30 +34,29 @@ class Selection:
         self.lines = AgentList(desk)
         self.filter = FilterLine("fleet", id="filter")
         self.identity = ""
-        """Outlives a change of the line's key, as when a session joins in its terminal."""
+        """A stable id for the selected agent. It survives a change of key, as when a session joins in its terminal."""
         self.by_user = False
-        """Whether the user chose this line, as opposed to the selection moving by itself."""
+        """Whether the user chose this entry, as opposed to the selection moving by itself."""
         self._follows_top_until = float("inf")
 
     @property
     def key(self) -> str | None:
-        """Return the key under the list's cursor."""
+        """The key of the entry under the list's cursor."""
         return self.lines.selected
 
     @property
     def line(self) -> Line | None:
-        """Return the selected line."""
         return self._desk.line(self.key) or self._desk.line(self.identity)
 
     def require(self) -> Line:
-        """Return the selected line, for an action that is refused when there is none."""
+        """Return the selected entry. Raises LookupError if nothing is selected."""
         if self.line is None:
             raise LookupError("nothing is selected")
         return self.line
 
     @property
     def outside_session(self) -> Session | None:
-        """Return the selected agent's session if it runs in a terminal that is not ours."""
+        """The selected agent's session, if it runs in a terminal outside the dashboard."""
         fleet, line = self._desk.fleet, self.line
         return rules.session_of(fleet, line.one) if line and not rules.row_of(fleet, line.one) else None
 
@@ -68,11 +67,10 @@ class Selection:
 
     @property
     def marked(self) -> list[Line]:
-        """Return the lines that the user has marked with `+`."""
+        """The entries that the user has marked with `+`."""
         return [line for line in map(self._desk.line, self._desk.marked) if line]
 
     def toggle_mark(self) -> None:
-        """Mark or unmark the selected line."""
         self._desk.marked ^= {self.identity}
         self.lines.repaint()
         count = len(self._desk.marked)
@@ -81,7 +79,6 @@ class Selection:
         )
 
     def clear_filter_or_marks(self) -> None:
-        """Clear the filter if there is one, else the marks."""
         if self.filter.display:
             self.filter.clear()
         else:
@@ -89,17 +86,17 @@ class Selection:
             self.lines.repaint()
 
     def sync(self) -> Line | None:
-        """Take the identity of the line under the cursor, and return that line."""
+        """Update `identity` from the entry under the cursor, and return that entry."""
         line = self._desk.line(self.key)
         self.identity = glance.identity(self._desk.fleet, line.one) if line else ""
         return line
 
     def stop_following_top(self) -> None:
-        """Keep the selection where it is when another line comes to the top."""
+        """Keep the selection where it is when another entry moves to the top."""
         self._follows_top_until = 0.0
 
     def refresh(self) -> None:
-        """Fill the list with the lines that match the filter."""
+        """Fill the list with the entries that match the filter."""
         fleet, everyone, in_use = self._desk.fleet, self._desk.glance.lines, self._in_use()
         previous = in_use or self.line
         shown = filters.filtered(fleet, everyone.values(), self.filter.text, self._desk.now())
@@ -124,7 +121,7 @@ class Selection:
         self.filter.say(show.words(text, "$error" if error else "$state-blocked" if hidden else "$second"))
 
     def cursor_moved(self) -> None:
-        """Follow the list's cursor."""
+        """Update the selection after the list's cursor has moved."""
         line = self._desk.line(self.key)
         if line is not None and glance.identity(self._desk.fleet, line.one) != self.identity:
             self.by_user = True
@@ -134,7 +131,7 @@ class Selection:
             self._on_move()
 
     def select(self, key: str) -> None:
-        """Select a line by its key or identity, and clear a filter that hides it."""
+        """Select an entry by its key or identity, and clear a filter that hides it."""
         if line := self._desk.line(key):
             self.stop_following_top()
             self.refresh()
@@ -145,7 +142,7 @@ class Selection:
             self.cursor_moved()
 
     def select_exact_match(self) -> None:
-        """Select the line whose whole name is the filter's text, if there is one."""
+        """Select the entry whose full name equals the filter text, if there is one."""
         lines = self._desk.glance.lines
         if named := [key for key in self.lines.keys if key in lines and lines[key].name == self.filter.text]:
             self.select(named[0])

@@ -24,7 +24,7 @@ PAUSE_SECS = 0.7
 
 
 class Origin(NamedTuple):
-    """Where leaving a terminal returns to: the line that a shell was opened from, or the wall with these agents."""
+    """Where to go on leaving a terminal: the entry that a shell was opened from, or the wall with these agents."""
 
     line: str = ""
     wall: tuple[str, ...] = ()
@@ -46,7 +46,7 @@ class TerminalFocus:
 
     @property
     def is_typing(self) -> bool:
-        """Return whether keys go to an agent."""
+        """Whether keys go to an agent."""
         return self._pane.view.typing and self._screen.is_active
 
     def drop_typing(self) -> None:
@@ -73,7 +73,7 @@ class TerminalFocus:
         self.origin = origin or self.origin
 
     def toggle_full_screen(self) -> None:
-        """Give the terminal the full screen, or only its pane again."""
+        """Switch the terminal between the full screen and its pane."""
         full_screen, self._cockpit.full_screen = not self._cockpit.full_screen, False
         self.enter(types=self._pane.view.typing or not self.agent, full_screen=full_screen)
 
@@ -91,7 +91,7 @@ class TerminalFocus:
             self._screen.said()
 
     def leave(self) -> None:
-        """Go back to where the user came from."""
+        """Leave the terminal, and return to the entry or wall that the user came from."""
         origin = self.origin
         self.to_list()
         self._selection.select(origin.line)
@@ -99,7 +99,7 @@ class TerminalFocus:
             self.open_wall(origin.wall)
 
     def go_to(self, key: str) -> None:
-        """Close every screen above the list, and select a line. Drafts and forms are kept."""
+        """Close every screen above the list, and select an entry. Drafts and forms are kept."""
         for screen in self._screen.app.screen_stack[:0:-1]:
             (screen.action_back if isinstance(screen, Dialog) else screen.dismiss)()
         self._cockpit.prompt_bar.act("back")

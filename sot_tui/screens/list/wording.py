@@ -1,6 +1,6 @@
-"""What the list and the pane say of a line, in plain words; all pure functions.
+"""Pure functions that build the text shown for an agent in the list and the pane.
 
-Commands and `--json` keep the contract's words. What an agent says is shown as it said it.
+Commands and `--json` keep the protocol's terms. An agent's own text is shown unchanged.
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ if TYPE_CHECKING:
 
 _LINES = Content("\n")
 _OURS = frozenset({State.SILENT, State.YOU, State.ELSEWHERE, State.LIMITED})
-"""The states whose summary is never an agent's own."""
+"""States whose summary is written by the dashboard, never by the agent."""
 _SIGN_OF_NEED = {Why.CRASHED: State.ERROR, Why.UNDELIVERED: State.ERROR, Why.INTERRUPTED: State.INTERRUPTED}
-"""The needs that a line's own state does not show."""
+"""The state symbol to use for needs that an entry's own state does not show."""
 _CODE = re.compile(r"exited with (\d+)|(signal \d+)")
 
 FITS_NOBODY = Content.from_markup(
@@ -44,103 +44,105 @@ FITS_NOBODY = Content.from_markup(
 
 
 def sign(line: Line) -> tuple[str, str]:
-    """Return the shape of a line, and the name of its colour. What is snoozed has no colour."""
+    """Return an entry's state symbol and the name of its colour. Snoozed entries have no colour."""
     state = _SIGN_OF_NEED.get(line.why, line.state) if line.why else line.state
     calm = line.why is None and state in {State.BLOCKED, State.ERROR, State.INTERRUPTED, State.DONE}
     return show.SHAPES[state], show.PARTS[State.IDLE if calm else state]
 
 
 def ended(row: RowSeen) -> str:
-    """Return how a row's run ended."""
+    """Return a short description of how an agent's run ended, such as "Crashed (exit 1)"."""
     if row.error:
         return f"Could not run: {row.error}"
     if "at the dashboard" in row.ended:
         return "Ended by you"
-    found = _CODE.search(row.ended)
-    code = f" ({found[2] or f'exit {found[1]}'})" if found and found[1] != "0" else ""
+    match = _CODE.search(row.ended)
+    code = f" ({match[2] or f'exit {match[1]}'})" if match and match[1] != "0" else ""
     return f"Crashed{code}" if row.crashed else f"Ended{code}" if row.ended else "Not running"
 
 
 def is_interrupted(fleet: Fleet, line: Line, now: float) -> bool:
-    """Tell whether a line's turn was cut off, whether or not its agent runs again."""
+    """Return whether an agent's turn was cut off, whether or not the agent is running again."""
     return any(agent.handle == line.one.handle for agent, _ in rules.interrupted_here(fleet, now))
 
 
-def _capital(words: str) -> str:
-    return words[:1].upper() + words[1:]
+def _capital(text: str) -> str:
+    return text[:1].upper() + text[1:]
 
 
 def summary(fleet: Fleet, line: Line, now: float, *, answered: bool = False) -> str:
-    """Return what stands behind the name of a line."""
-    one, state = line.one, line.state
-    shown = rules.derive(fleet, one, now)
-    words = shown.summary
+    """Return the summary shown after an agent's name in the list."""
+    agent, state = line.one, line.state
+    derived = rules.derive(fleet, agent, now)
+    text = derived.summary
     if line.why is Why.UNDELIVERED:
-        words = "A prompt was not delivered"
+        text = "A prompt was not delivered"
     elif state is State.INTERRUPTED:
-        words = "Interrupted in the middle of a turn"
+        text = "Interrupted in the middle of a turn"
     elif state is State.ENDED:
-        row = rules.row_of(fleet, one)
-        words = ended(row) if row else ""
+        row = rules.row_of(fleet, agent)
+        text = ended(row) if row else ""
         if row and row.interrupted:
-            words = f"{words} in the middle of a turn" if row.crashed else "Interrupted, and not running"
+            text = f"{text} in the middle of a turn" if row.crashed else "Interrupted, and not running"
     elif state is State.SHELL:
-        words = words.replace("running", "Running", 1) if words.startswith("running") else ""
+        text = text.replace("running", "Running", 1) if text.startswith("running") else ""
     elif state is State.STALE:
-        words = (
-            f"Offline, {show.counted(unread, 'unread message')}" if (unread := fleet.mail_of(one.handle).unread) else ""
+        text = (
+            f"Offline, {show.counted(unread, 'unread message')}"
+            if (unread := fleet.mail_of(agent.handle).unread)
+            else ""
         )
     elif state is State.DONE:
-        words = rules.verdict(fleet, one, now).summary
+        text = rules.verdict(fleet, agent, now).summary
     elif state in _OURS:
-        words = _capital(words).replace("new mail", "new messages")
-    elif state is State.WAITING and words.startswith("for "):
-        words = f"Waiting {words}"
-    elif state is State.WORKING and shown.doubtful:
-        words = f"Working? {words}".strip()
-    before = "Snoozed · " if rules.is_set_aside(fleet, one) and not line.why else "Answered · " if answered else ""
-    return before + (words or WORDS[state])
+        text = _capital(text).replace("new mail", "new messages")
+    elif state is State.WAITING and text.startswith("for "):
+        text = f"Waiting {text}"
+    elif state is State.WORKING and derived.doubtful:
+        text = f"Working? {text}".strip()
+    prefix = "Snoozed · " if rules.is_set_aside(fleet, agent) and not line.why else "Answered · " if answered else ""
+    return prefix + (text or WORDS[state])
 
 
 def status(fleet: Fleet, line: Line, now: float) -> str:
-    """Return the state of a line in a word, and what it says."""
-    word, words = WORDS[line.state], summary(fleet, line, now)
-    return words if words.startswith(word) or line.state in _OURS | {State.ENDED} else f"{word}: {words}"
+    """Return an agent's state and summary as one line."""
+    state_name, text = WORDS[line.state], summary(fleet, line, now)
+    return text if text.startswith(state_name) or line.state in _OURS | {State.ENDED} else f"{state_name}: {text}"
 
 
-def card(fleet: Fleet, line: Line, now: float, facts: str, width: int, git: Sequence[str] = ()) -> Content:
-    """Return the line above the terminal; `facts` are those of the view."""
-    one, row, session = line.one, rules.row_of(fleet, line.one), rules.session_of(fleet, line.one)
-    folder = (row and (row.folder or row.root)) or (session and session.folder) or one.root
+def card(fleet: Fleet, line: Line, now: float, view_status: str, width: int, git: Sequence[str] = ()) -> Content:
+    """Return the header line above the terminal. `view_status` is shown at its right end."""
+    agent, row, session = line.one, rules.row_of(fleet, line.one), rules.session_of(fleet, line.one)
+    folder = (row and (row.folder or row.root)) or (session and session.folder) or agent.root
     home = os.path.expanduser("~")
-    word = WORDS[line.state] + "?" * rules.derive(fleet, one, now).word.endswith("?")
+    state_name = WORDS[line.state] + "?" * rules.derive(fleet, agent, now).word.endswith("?")
     program = session.agent if session else rules.program_of(row)
     is_outside = bool(line.label.place)
     title = show.fit(show.plain(line.label.title), width // 3).rstrip()
-    about = [
-        word,
+    details = [
+        state_name,
         line.label.runs if is_outside else "",
         *git,
-        "" if is_outside or program == word.lower() else program,
+        "" if is_outside or program == state_name.lower() else program,
         "~" + folder[len(home) :] if folder.startswith(f"{home}/") else folder,
     ]
-    about = [*([] if line.state is State.YOU else about), "" if one.label else f"@{one.handle}"]
+    details = [*([] if line.state is State.YOU else details), "" if agent.label else f"@{agent.handle}"]
     left = Content("  ").join(
         filter(
             None,
             (
                 show.words(line.name, "b") + show.words(title and SEPARATOR + title),
                 show.words(line.mark.note, "i"),
-                show.words(" · ".join(filter(None, about)), "$second"),
+                show.words(" · ".join(filter(None, details)), "$second"),
             ),
         )
     )
-    right = f"  {facts} " if facts else ""
+    right = f"  {view_status} " if view_status else ""
     return left.truncate(max(1, width - len(right)), ellipsis=True, pad=True) + Content.styled(right, "$faint")
 
 
 def where_it_runs(fleet: Fleet, line: Line) -> str:
-    """Return where a line runs that has no terminal here."""
+    """Return a message on where an agent runs, for one that has no terminal in this dashboard."""
     if not rules.is_here(fleet, line.one):
         return f"{line.name} runs on {line.one.host or 'another machine'}"
     session = rules.session_of(fleet, line.one)
@@ -148,7 +150,7 @@ def where_it_runs(fleet: Fleet, line: Line) -> str:
 
 
 def how_to_answer(fleet: Fleet, line: Line, now: float) -> str:
-    """Return how a question is answered that no number answers."""
+    """Return instructions for answering a question that the number keys cannot answer."""
     if rules.verdict(fleet, line.one, now).fact == "question":
         return "Press r to write your answer"
     return (
@@ -159,18 +161,18 @@ def how_to_answer(fleet: Fleet, line: Line, now: float) -> str:
 
 
 def below_terminal(fleet: Fleet, line: Line, now: float) -> Content:
-    """Return what a terminal does not show by itself: how it ended, a failure, or a question that was sent."""
-    found = rules.verdict(fleet, line.one, now)
-    if line.state is State.BLOCKED and (found.fact or found.source == REGISTRY):
+    """Return the note below a terminal: how the agent ended, a failure, or a question sent as a message."""
+    verdict = rules.verdict(fleet, line.one, now)
+    if line.state is State.BLOCKED and (verdict.fact or verdict.source == REGISTRY):
         return _LINES.join(
-            [show.words(found.summary, "$state-blocked"), show.words(how_to_answer(fleet, line, now), "$second")]
+            [show.words(verdict.summary, "$state-blocked"), show.words(how_to_answer(fleet, line, now), "$second")]
         )
     if line.state is State.LIMITED:
-        step = "After the reset, C continues all" if now < found.until else "Press C to continue all"
-        return show.words(summary(fleet, line, now)) + show.words(f" · {step}", "$second")
+        advice = "After the reset, C continues all" if now < verdict.until else "Press C to continue all"
+        return show.words(summary(fleet, line, now)) + show.words(f" · {advice}", "$second")
     if line.state not in {State.ENDED, State.ERROR, State.INTERRUPTED}:
         return Content("")
-    ago = f", {age_text(now - found.since)} ago" if found.since else ""
+    ago = f", {age_text(now - verdict.since)} ago" if verdict.since else ""
     keys = ["C continues it"] * is_interrupted(fleet, line, now)
     keys += ["a runs it again", "x removes it"] * (line.state is State.ENDED) + ["z snoozes it"] * bool(line.why)
     return show.words(status(fleet, line, now) + ago, "$error" if line.why else "") + show.words(
@@ -178,67 +180,69 @@ def below_terminal(fleet: Fleet, line: Line, now: float) -> Content:
     )
 
 
-def known(fleet: Fleet, line: Line, now: float, why: str) -> Content:
-    """Return what stands in the place of a terminal; `why` says why a row shows none."""
+def known(fleet: Fleet, line: Line, now: float, reason: str) -> Content:
+    """Return the text shown instead of a terminal. `reason` explains why a row has none."""
     if line.state is State.YOU:
-        step = "Press enter to open your messages"
+        advice = "Press enter to open your messages"
     elif line.state is State.STALE:
-        step = f"{_capital(rules.derive(fleet, line.one, now).summary)}. Press x to remove it"
+        advice = f"{_capital(rules.derive(fleet, line.one, now).summary)}. Press x to remove it"
     elif is_interrupted(fleet, line, now):
-        step = "Press C to continue it"
+        advice = "Press C to continue it"
     elif rules.row_of(fleet, line.one):
-        step = why and f"No terminal to show: {why}"
+        advice = reason and f"No terminal to show: {reason}"
     elif line.state is State.BLOCKED:
-        step = how_to_answer(fleet, line, now)
+        advice = how_to_answer(fleet, line, now)
     else:
-        step = where_it_runs(fleet, line) + ". Press enter to see its screen" * rules.is_row_elsewhere(fleet, line.one)
-    said = show.words(summary(fleet, line, now), "$state-blocked" if line.why is Why.BLOCKED else "")
-    return _LINES.join([said, show.words(step, "$second"), Content("")])
-
-
-def messages(letters: Sequence[Letter], now: float, width: int) -> Content:
-    """Return the last messages to a line, one row each."""
-    lines = [Content.styled("Messages", "$faint")] if letters else []
-    for one in letters:
-        sender = show.fit(
-            f"from {show.plain(one.sender) if one.kind is not Kind.UNPARSED else '?'}", min(22, width // 3)
+        advice = where_it_runs(fleet, line) + ". Press enter to see its screen" * rules.is_row_elsewhere(
+            fleet, line.one
         )
-        when = f"  {'' if one.read else 'not read yet · '}{show.age(seconds_of(one.at), now)}"
-        text = show.fit(f" {show.plain(show.first_line(one.text))}", width - 1 - show.width(sender + when))
+    headline = show.words(summary(fleet, line, now), "$state-blocked" if line.why is Why.BLOCKED else "")
+    return _LINES.join([headline, show.words(advice, "$second"), Content("")])
+
+
+def messages(recent: Sequence[Letter], now: float, width: int) -> Content:
+    """Return an agent's latest messages, one per row."""
+    lines = [Content.styled("Messages", "$faint")] if recent else []
+    for message in recent:
+        sender = show.fit(
+            f"from {show.plain(message.sender) if message.kind is not Kind.UNPARSED else '?'}", min(22, width // 3)
+        )
+        when = f"  {'' if message.read else 'not read yet · '}{show.age(seconds_of(message.at), now)}"
+        text = show.fit(f" {show.plain(show.first_line(message.text))}", width - 1 - show.width(sender + when))
         lines.append(Content.assemble((sender, "$second"), text, (when, "$faint")))
     return _LINES.join(lines)
 
 
 def ending(fleet: Fleet, line: Line, now: float) -> tuple[tuple[str, str], ...]:
-    """Return what ends with a line, what goes with it, and what stays."""
+    """Return the (label, text) pairs that explain what ending or removing an agent stops, removes and keeps."""
     row, unread = rules.row_of(fleet, line.one), fleet.mail_of(line.one.handle).unread
     mail = "" if line.one.label else f" and its messages ({unread} unread)" if unread else " and its messages"
     recording = "" if row is None else ", its recording" if mail else " and its recording"
-    told = [("Now", status(fleet, line, now))]
+    facts = [("Now", status(fleet, line, now))]
     if row is not None and not rules.end_of(row):
         shell = ", including its shell" * any(other.beside == row.id for other in fleet.rows.values())
-        told.append(
+        facts.append(
             (
                 "End",
                 f"Stops {rules.program_of(row)} in {row.root} and all it started{shell}. You can run it again.",
             )
         )
-    told.append(("Remove", "Takes it off the list." if row else "Takes it off the list until it joins again."))
-    told.append(("Kept", f"Its files{recording}{mail}."))
+    facts.append(("Remove", "Takes it off the list." if row else "Takes it off the list until it joins again."))
+    facts.append(("Kept", f"Its files{recording}{mail}."))
     if queued := len(queue_of(fleet, line.one).prompts):
-        told.append(("Queue", f"Removing it moves {show.counted(queued, 'queued prompt')} to the drafts."))
-    return tuple(told)
+        facts.append(("Queue", f"Removing it moves {show.counted(queued, 'queued prompt')} to the drafts."))
+    return tuple(facts)
 
 
 def stance(fleet: Fleet) -> Content:
-    """Return why nothing can be changed from here, or that the person is away."""
+    """Return the banner that says why this window is read-only, or that the user is away."""
     if fleet.stance is not Stance.HOST:
         return show.words(fleet.stance_why)
     return show.ours("You are [b]away[/]. Press [b]A[/] when you are back") if fleet.away else Content("")
 
 
 def registry_trouble(fleet: Fleet, now: float) -> Content:
-    """Return what is wrong with the registry, and what a person can do about it."""
+    """Return the banner that describes a registry problem and how to fix it. Empty if there is none."""
     registry = fleet.registry
     if registry.reading is not Reading.UNREADABLE:
         if registry.version is None or registry.version == PROTOCOL_VERSION:
@@ -254,7 +258,7 @@ def registry_trouble(fleet: Fleet, now: float) -> Content:
 
 
 def nobody(fleet: Fleet) -> Content:
-    """Return what stands in the place of a terminal while there is nobody to list."""
+    """Return the text shown instead of a terminal while the list has no agents."""
     if fleet.registry.reading is Reading.NOT_YET:
         return Content("")
     if fleet.registry.reading is Reading.UNREADABLE:
