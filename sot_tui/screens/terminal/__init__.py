@@ -1,1 +1,1 @@
-"""A row's terminal."""
+"""Widgets and screens that show an agent's terminal and send input to it."""

@@ -1,8 +1,8 @@
-"""The cells of a row's terminal as what is drawn on ours: each in exactly its own columns, and nothing but cells.
+"""Converts the cells of an agent's terminal to Textual strips, keeping each cell in exactly its own columns.
 
-What an agent draws is foreign. A cell shows one sign with at most two marks; whatever could act on our terminal, join
-its neighbour, or take another width than its cell has, becomes a sign that cannot. A line is never measured again
-after that: terminals differ in what they make of joined signs, and a line that is one column off is off for good.
+An agent's output is untrusted. A cell shows one character with at most two combining marks. Anything that could control
+the user's terminal, join its neighbour or differ from its cell's width is replaced. Lines are never measured again
+after that: terminals disagree on joined characters, and a line that is one column off stays off.
 """
 
 from __future__ import annotations
@@ -35,22 +35,22 @@ if TYPE_CHECKING:
 
 _REPLACED = "\ufffd"
 _MARKS = 2
-"""Marks on one sign; more is a heap that reaches over its neighbours."""
+"""The maximum combining marks per character. More would overlap the neighbouring cells."""
 _NEVER = frozenset({"Cc", "Cf", "Cn", "Cs", "Zl", "Zp"})
-"""Categories that act, hide, or are no sign. What is for private use is drawn: prompts are made of it."""
+"""Unicode categories of control, invisible and unassigned characters. Private use is allowed: shell prompts need it."""
 _SKIN_TONES = range(0x1F3FB, 0x1F400)
 _REGIONAL_A = 0x1F1E6
 _FILLERS = frozenset("\u115f\u1160\u3164\uffa0")
 _LOOSE_JAMO = range(0x1160, 0x1200)
 _KINDS = 3
-"""The first kind of underline that a rich style has no word for."""
+"""The first underline kind (curly) that a Rich style cannot express."""
 _META = "underline"
 _DATA, _LOOK = itemgetter(0), itemgetter(slice(1, None))
 _DIGITS = re.compile("[0-9a-f]{6}")
 
 
 class Span(NamedTuple):
-    """Columns of a line that something lies over, the end not among them."""
+    """A range of columns with an overlay style, such as a selection. `end` is exclusive."""
 
     start: int
     end: int
@@ -59,22 +59,24 @@ class Span(NamedTuple):
 
 @lru_cache(8192)
 def shown(data: str, columns: int) -> str:
-    """Return what a cell's text is drawn as, in exactly so many columns."""
+    """Return a cell's text made safe to draw, in exactly `columns` columns."""
     if data.isascii() and len(data) == 1 and data.isprintable() and columns == 1:
         return data
-    sign, marks = data[:1], data[1:]
-    code = ord(sign) if sign else 0x20
-    if not sign or sign in _FILLERS:
+    base, marks = data[:1], data[1:]
+    code = ord(base) if base else 0x20
+    if not base or base in _FILLERS:
         return " " * columns
-    if unicodedata.category(sign) in _NEVER or unicodedata.combining(sign) or code in _LOOSE_JAMO:
+    if unicodedata.category(base) in _NEVER or unicodedata.combining(base) or code in _LOOSE_JAMO:
         return _REPLACED + " " * (columns - 1)
     if 0 <= code - _REGIONAL_A < 26:  # two of them would be a flag, which terminals disagree about
-        sign, marks = chr(ord("A") + code - _REGIONAL_A), ""
+        base, marks = chr(ord("A") + code - _REGIONAL_A), ""
     elif code in _SKIN_TONES:
-        sign, marks = " ", ""
-    kept = [mark for mark in marks if unicodedata.category(mark) in {"Mn", "Me"} and not 0xFE00 <= ord(mark) <= 0xFE0F]
-    text = sign + "".join(kept[:_MARKS])
-    for drawn in (text, sign):
+        base, marks = " ", ""
+    safe_marks = [
+        mark for mark in marks if unicodedata.category(mark) in {"Mn", "Me"} and not 0xFE00 <= ord(mark) <= 0xFE0F
+    ]
+    text = base + "".join(safe_marks[:_MARKS])
+    for drawn in (text, base):
         width = cell_len(drawn)
         if width <= columns:
             return drawn + " " * (columns - width)
@@ -86,16 +88,16 @@ def _is_plain(data: str) -> bool:
     return len(data) == 1 and shown(data, 1) == data
 
 
-def strip_of(row: Sequence[Cell], columns: int, palette: Palette | None, over: Sequence[Span] = ()) -> Strip:
-    """Return columns of a row as a strip, with spans over it; what lies behind the row's end is ground."""
+def strip_of(row: Sequence[Cell], columns: int, palette: Palette | None, overlays: Sequence[Span] = ()) -> Strip:
+    """Render a terminal row as a strip with overlay styles, padded with the background colour."""
     end = min(columns, len(row))
-    if not over and all(map(_is_plain, set(map(_DATA, row[: end + 1])))):  # as most rows are: no step for each cell
+    if not overlays and all(map(_is_plain, set(map(_DATA, row[: end + 1])))):  # fast path for most rows
         runs = groupby(row[:end], _LOOK)
-        segments = [Segment("".join(map(_DATA, run)), _style(look, palette)) for look, run in runs]
+        segments = [Segment("".join(map(_DATA, run)), _style(attributes, palette)) for attributes, run in runs]
     else:
         segments = []
-        for (style, alone), found in groupby(_drawn(row, end, palette, over), key=itemgetter(0, 2)):
-            texts = [text for _, text, _ in found]
+        for (style, alone), group in groupby(_drawn(row, end, palette, overlays), key=itemgetter(0, 2)):
+            texts = [text for _, text, _ in group]
             segments += [Segment(text, style) for text in (texts if alone else ["".join(texts)])]
     if end < columns:
         segments.append(Segment(" " * (columns - end), _style(PLAIN, palette)))
@@ -103,47 +105,47 @@ def strip_of(row: Sequence[Cell], columns: int, palette: Palette | None, over: S
 
 
 def _drawn(
-    row: Sequence[Cell], end: int, palette: Palette | None, over: Sequence[Span]
+    row: Sequence[Cell], end: int, palette: Palette | None, overlays: Sequence[Span]
 ) -> list[tuple[Style, str, bool]]:
-    """Return the style and the text of each cell, and whether it has to stand alone, as its neighbour could join it."""
-    found: list[tuple[Style, str, bool]] = []
+    """Return each cell's style and text, and whether it needs its own segment so that it cannot join a neighbour."""
+    rendered: list[tuple[Style, str, bool]] = []
     at = 0
     last = len(row)
-    before: tuple[object, ...] = ()
-    ground = Style.null()
+    last_attributes: tuple[object, ...] = ()
+    base_style = Style.null()
     while at < end:
         cell = row[at]
         data = cell.data
         is_wide = bool(data) and at + 1 < last and not row[at + 1].data
-        if cell[1:] != before:
-            before = cell[1:]
-            ground = _style(before, palette)
-        style = ground
-        for span in over:
+        if cell[1:] != last_attributes:
+            last_attributes = cell[1:]
+            base_style = _style(last_attributes, palette)
+        style = base_style
+        for span in overlays:
             if span.start < at + 1 + is_wide and at < span.end:
                 style += span.style
-        if not data or (is_wide and at + 1 >= end):  # half of a wide one, which the other half is not drawn beside
-            found.append((style, " ", False))
+        if not data or (is_wide and at + 1 >= end):  # half of a wide character whose other half is not drawn
+            rendered.append((style, " ", False))
             at += 1
         else:
             text = shown(data, 1 + is_wide)
-            found.append((style, text, not (text.isascii() or (len(text) == 1 and not is_wide))))
+            rendered.append((style, text, not (text.isascii() or (len(text) == 1 and not is_wide))))
             at += 1 + is_wide
-    return found
+    return rendered
 
 
 @lru_cache(4096)
-def _style(look: tuple[object, ...], palette: Palette | None) -> Style:
-    """Return the style of a cell's look; without a palette, in the person's terminal's own colours."""
-    fg, bg, bold, dim, italic, underline, underline_color, blink, reverse, hidden, strike, overline, link = look
+def _style(attributes: tuple[object, ...], palette: Palette | None) -> Style:
+    """Return the Rich style for a cell's attributes. Without a palette, the user's terminal colours are used."""
+    fg, bg, bold, dim, italic, underline, underline_color, blink, reverse, hidden, strike, overline, link = attributes
     kind = int(str(underline))
     meta = {_META: f"{kind};{underline_color}"} if kind >= _KINDS or (kind and underline_color != "default") else None
-    above, below = _color(str(fg)), _color(str(bg))
+    foreground, background = _color(str(fg)), _color(str(bg))
     if palette is not None:
-        above, below = palette.pair(above, below)
+        foreground, background = palette.pair(foreground, background)
     return Style(
-        color=_for_rich(above),
-        bgcolor=_for_rich(below),
+        color=_for_rich(foreground),
+        bgcolor=_for_rich(background),
         bold=bool(bold) or None,
         dim=bool(dim) or None,
         italic=bool(italic) or None,
@@ -179,23 +181,23 @@ def text_of(row: Sequence[Cell]) -> tuple[str, list[int]]:
     return "".join(text), columns
 
 
-def matches(row: Sequence[Cell], wanted: str) -> Iterable[tuple[int, int]]:
-    """Yield the columns where lower-case words begin and end in a row, in any letter case."""
+def matches(row: Sequence[Cell], query: str) -> Iterable[tuple[int, int]]:
+    """Yield the start and end columns of each case-insensitive match in a row. `query` must be lower case."""
     text, columns = text_of(row)
     lowered = text.lower()
-    if len(lowered) != len(text):  # a sign whose lower case is two signs; the columns would not be its own
+    if len(lowered) != len(text):  # lower-casing changed the length, so the columns would be wrong
         lowered = text
-    at = lowered.find(wanted)
+    at = lowered.find(query)
     while at >= 0:
-        yield columns[at], columns[at + len(wanted) - 1] + 1
-        at = lowered.find(wanted, at + len(wanted))
+        yield columns[at], columns[at + len(query) - 1] + 1
+        at = lowered.find(query, at + len(query))
 
 
 class UnderlineKinds(LineFilter):
-    """Draws curly, dotted, dashed and coloured underlines, for which a rich style has no word.
+    """Draws curly, dotted, dashed and coloured underlines, which Rich styles cannot express.
 
-    The last step before the terminal: the style gets the sequence that it is to be drawn with. One that knows no kinds
-    draws a plain underline, which is asked for before.
+    It runs just before output and sets the style's escape sequence directly. A plain underline is requested first, as a
+    fallback for terminals without these kinds.
     """
 
     def __init__(self, console: Callable[[], Console], *, colours: bool) -> None:
@@ -204,7 +206,7 @@ class UnderlineKinds(LineFilter):
         self._colours = colours
 
     def apply(self, segments: list[Segment], background: Color) -> list[Segment]:
-        """Return the segments of a line; those without such an underline are the same."""
+        """Return a line's segments with extended underlines applied. Other segments are unchanged."""
         del background
         return [
             segment
@@ -213,17 +215,17 @@ class UnderlineKinds(LineFilter):
             for segment in segments
         ]
 
-    @lru_cache(256)  # noqa: B019  (one of these lives as long as the app)
+    @lru_cache(256)  # noqa: B019  (the single instance lives as long as the app)
     def _with_kind(self, style: Style) -> Style:
         kind, _, color = str(style.meta[_META]).partition(";")
-        system = self._console()._color_system  # noqa: SLF001  (as Textual's strips ask for it)
+        system = self._console()._color_system  # noqa: SLF001  (Textual's strips read it the same way)
         drawn = style.copy()
         if system is None:
             return drawn
         codes = f"{Strip.render_ansi(style, system)}m\x1b[4:{int(kind)}"
         if self._colours:
             codes += _underline_colour(color)
-        drawn._ansi = codes  # noqa: SLF001  (Textual is pinned: a strip draws a style by this)
+        drawn._ansi = codes  # noqa: SLF001  (Textual is pinned; a strip draws a style from this attribute)
         return drawn
 
 

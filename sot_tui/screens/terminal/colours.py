@@ -1,6 +1,6 @@
-"""The sixteen colours of a terminal in each theme, and how text is kept readable on any of them. Pure.
+"""The 16 ANSI colours for each theme, and pure functions that keep text readable on any background.
 
-Contrast is WCAG's ratio. Agents are told that they draw on a dark ground, so on a light one their own colours are
+Contrast is the WCAG ratio. Agents are told that the background is dark, so on a light one their own colours are
 darkened as far as needed.
 """
 
@@ -21,7 +21,7 @@ _LIGHT = (
 
 
 class Palette(NamedTuple):
-    """The colours of a terminal in one theme."""
+    """The colours used to draw an agent's terminal in one theme."""
 
     ground: Color
     text: Color
@@ -30,37 +30,39 @@ class Palette(NamedTuple):
     sixteen: tuple[Color, ...]
 
     def pair(self, text: int | Color | None, ground: int | Color | None) -> tuple[Color, Color]:
-        """Return what a cell is drawn in. Each of its colours is one of the sixteen, an exact one, or not set."""
+        """Return a cell's readable (foreground, background). Arguments are ANSI numbers, exact colours or None."""
         if isinstance(ground, int):
             below = self.bars if ground in ({0} if self.dark else {7, 15}) else self.sixteen[ground]
         else:
             below = ground or self.ground
         if isinstance(text, Color):
-            as_meant = isinstance(ground, Color) or (self.dark and ground is None)
-            return text if as_meant else readable(text, below), below
+            keep_exact = isinstance(ground, Color) or (self.dark and ground is None)
+            return text if keep_exact else readable(text, below), below
         above = self.text if text is None else self.sixteen[text]
         if contrast(above, below) < READABLE:
-            above = readable(max(self.ground, self.text, key=lambda one: contrast(one, below)), below)
+            above = readable(max(self.ground, self.text, key=lambda candidate: contrast(candidate, below)), below)
         return above, below
 
 
 def palette(ground: str, text: str, bars: str, *, dark: bool) -> Palette:
-    """Return the palette for the colours of a theme."""
-    below = Color.parse(ground)
-    sixteen = tuple(readable(Color.parse(f"#{one}"), below) for one in (_DARK if dark else _LIGHT).split())
-    return Palette(below, readable(below + Color.parse(text), below), below + Color.parse(bars), dark, sixteen)
+    """Build the terminal palette from a theme's background, text and panel colours."""
+    background = Color.parse(ground)
+    sixteen = tuple(readable(Color.parse(f"#{digits}"), background) for digits in (_DARK if dark else _LIGHT).split())
+    return Palette(
+        background, readable(background + Color.parse(text), background), background + Color.parse(bars), dark, sixteen
+    )
 
 
-def readable(colour: Color, ground: Color) -> Color:
-    """Return a colour as it is, or just so much lighter or darker that it can be read on a ground."""
-    pole = max(BLACK, WHITE, key=lambda one: contrast(one, ground))
-    steps = (colour.blend(pole, step / 20) for step in range(20))
-    return next((one for one in steps if contrast(one, ground) >= READABLE), pole)
+def readable(colour: Color, background: Color) -> Color:
+    """Lighten or darken a colour just enough to be readable on `background`."""
+    extreme = max(BLACK, WHITE, key=lambda candidate: contrast(candidate, background))
+    steps = (colour.blend(extreme, step / 20) for step in range(20))
+    return next((candidate for candidate in steps if contrast(candidate, background) >= READABLE), extreme)
 
 
-def contrast(one: Color, other: Color) -> float:
-    """Return the contrast of two colours, from 1 to 21."""
-    darker, lighter = sorted((_luminance(one), _luminance(other)))
+def contrast(first: Color, second: Color) -> float:
+    """Return the WCAG contrast ratio of two colours, from 1 to 21."""
+    darker, lighter = sorted((_luminance(first), _luminance(second)))
     return (lighter + 0.05) / (darker + 0.05)
 
 

@@ -1,8 +1,8 @@
-"""The keys of a person as values for a row's agent: from what their terminal sends, or from Textual's name for it.
+"""Pure functions that convert terminal escape sequences and Textual key names to `Key` values for an agent.
 
-Textual names keys for its own bindings, and some of them get lost on that way: Alt+Enter is Enter to it, Alt+F is
-Ctrl+Right. A row is to get the key that was pressed, so what a terminal sends for it is read here once more, by the
-tables of xterm; what is not known here, as the newer keyboard protocol, goes by Textual's name. Pure.
+Textual's key names lose information: it reports Alt+Enter as Enter, and Alt+F as Ctrl+Right. An agent must get the key
+that was pressed, so sequences are parsed again here with xterm's tables. Unknown ones, such as those of the newer
+keyboard protocol, fall back to Textual's name.
 """
 
 from __future__ import annotations
@@ -28,10 +28,10 @@ _CONTROLS = {
     "\r": Key("enter"), "\t": Key("tab"), "\x1b": Key("escape"), "\x7f": Key("backspace"), " ": Key("space"),
     "\x00": Key("space", ctrl=True), "\b": Key("backspace", ctrl=True),
 }  # fmt: skip
-"""What a single character is that is no text; any other control is Ctrl and its letter."""
+"""The keys for single non-text characters. Any other control character is Ctrl plus a letter."""
 _NAMED = frozenset({*_LETTERS.values(), *_NUMBERS.values(), *(key.name for key in _CONTROLS.values())})
 _FULL_NAMES = {short: full for full, short in KEY_NAME_REPLACEMENTS.items()}
-"""The whole name that Unicode has for a sign, for each that Textual gives a shorter one."""
+"""Maps Textual's shortened character names back to the full Unicode names."""
 _KEY = re.compile(
     r"\x1b(?:\[1;(?P<of_letter>\d+)|\[|O(?P<of_function>\d)?)(?P<letter>[ABCDFHPQRS])"
     r"|\x1b\[(?P<number>\d+)(?:;(?P<of_number>\d+))?~"
@@ -41,13 +41,13 @@ _KEY = re.compile(
 _SHIFT, _ALT, _CTRL = 1, 2, 4
 _TOLD = _SHIFT | _ALT | _CTRL
 _LOCKS = 64 | 128
-"""Caps lock and num lock, which change no key."""
+"""Caps Lock and Num Lock bits, which are ignored."""
 
 
 def key_of(sequence: str, *, whole: bool = False) -> Key | None:
-    """Return the key for which a terminal sends a sequence, None when that is not known here.
+    """Return the key for a terminal's escape sequence, or None if it is unknown.
 
-    `whole` says that nothing more comes: then Alt and the first sign of longer sequences is a key too.
+    `complete` means that no more bytes follow, so ESC plus `[` or `O` is an Alt key, not the start of a sequence.
     """
     if len(sequence) == 1:
         return _single(sequence)
@@ -56,10 +56,10 @@ def key_of(sequence: str, *, whole: bool = False) -> Key | None:
         return None if key is None else key._replace(alt=True)
     if sequence == "\x1b[Z":
         return Key("tab", shift=True)
-    found = _KEY.fullmatch(sequence)
-    if found is None:
+    match = _KEY.fullmatch(sequence)
+    if match is None:
         return None
-    parts = found.groupdict()
+    parts = match.groupdict()
     modifiers = next((parts[name] for name in ("of_letter", "of_function", "of_number", "of_code") if parts[name]), "1")
     if parts["letter"]:
         name = _LETTERS[parts["letter"]]
@@ -81,16 +81,16 @@ def _single(char: str) -> Key | None:
     return Key(char) if char.isprintable() else None
 
 
-def _with(key: Key, said: int) -> Key | None:
-    """Return a key with the modifiers of a sequence; None for those that no agent can be told of."""
-    bits = (max(1, said) - 1) & ~_LOCKS
+def _with(key: Key, modifiers: int) -> Key | None:
+    """Apply a sequence's modifier parameter to a key. Return None if a modifier cannot be sent to an agent."""
+    bits = (max(1, modifiers) - 1) & ~_LOCKS
     if bits & ~_TOLD:
         return None
     return _plain(Key(key.name, key.ctrl or bool(bits & _CTRL), key.alt or bool(bits & _ALT), bool(bits & _SHIFT)))
 
 
 def _plain(key: Key) -> Key:
-    """Return a key whose Shift is in its text, where it is one."""
+    """Turn Shift plus a character key into the upper-case character."""
     if key.name in _NAMED or not key.shift:
         return key
     upper = key.name.upper()
@@ -98,26 +98,26 @@ def _plain(key: Key) -> Key:
 
 
 def name_of(key: Key) -> str:
-    """Return the name by which a key goes through Textual; `named` makes the key of it again."""
+    """Return the Textual name of a key. `parse_key_name` is the inverse."""
     modifiers = (("alt", key.alt), ("ctrl", key.ctrl), ("shift", key.shift))
     return "+".join([*(name for name, is_held in modifiers if is_held), key.name])
 
 
 @lru_cache(1024)
 def named(name: str, character: str | None) -> Key | None:
-    """Return the key that Textual names so; None for one that no agent can be told of."""
-    head, sign = (name[:-2], "+") if name.endswith("++") or name == "+" else ("", "")
-    if not sign:
-        head, _, sign = name.rpartition("+")
+    """Return the key for a Textual key name, or None if it cannot be sent to an agent."""
+    head, base = (name[:-2], "+") if name.endswith("++") or name == "+" else ("", "")
+    if not base:
+        head, _, base = name.rpartition("+")
     held = frozenset(head.split("+")) if head else frozenset()
     if not held <= {"alt", "ctrl", "shift"}:
         return None
-    if sign == "backspace" and character == "\b":
+    if base == "backspace" and character == "\b":
         return _CONTROLS["\b"]
     if not held and character is not None and character.isprintable() and character != " ":
         return Key(character)
-    if sign not in _NAMED:
-        sign = sign if len(sign) == 1 else key_to_character(_FULL_NAMES.get(sign, sign)) or ""
-        if not sign.isprintable() or not sign:
+    if base not in _NAMED:
+        base = base if len(base) == 1 else key_to_character(_FULL_NAMES.get(base, base)) or ""
+        if not base.isprintable() or not base:
             return None
-    return _plain(Key(sign, "ctrl" in held, "alt" in held, "shift" in held))
+    return _plain(Key(base, "ctrl" in held, "alt" in held, "shift" in held))

@@ -1,4 +1,4 @@
-"""The few keys that stay the dashboard's while a person types into a terminal, as the settings name them."""
+"""The configurable keys that the dashboard keeps for itself while the user types into a terminal."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ if TYPE_CHECKING:
     from sot_tui.base.config import Config
 
 AGAIN_SECS = 0.5
-"""Seconds within which the same leave key goes back into the terminal and is typed there."""
+"""A leave key pressed again within this time returns to the terminal and is sent to the agent."""
 
 _BRACKET = Key("]", ctrl=True)
 _ALSO_BRACKET = frozenset({Key("5", ctrl=True), Key("9", ctrl=True), Key("9", ctrl=True, alt=True)})
-"""What newer terminals report for Ctrl+] where `]` is no key of its own."""
+"""The keys that newer terminals report for Ctrl+] on layouts without a `]` key."""
 
 
 class OwnKeys(NamedTuple):
-    """Each field is a setting; None for an empty one."""
+    """The keys that are not passed to the agent. Each field is a setting, and None if that is empty."""
 
     leave_key: Key | None = Key("f12")
     second_leave_key: Key | None = _BRACKET
@@ -29,33 +29,35 @@ class OwnKeys(NamedTuple):
 
     @property
     def leaving(self) -> tuple[Key, ...]:
-        """Return the keys that leave a terminal."""
+        """The keys that leave a terminal."""
         return tuple(key for key in (self.leave_key, self.second_leave_key) if key)
 
     def meant(self, key: Key | None) -> Key | None:
-        """Return which of these keys a pressed one is; None for any other."""
+        """Return the reserved key that a pressed key stands for, or None if it is not reserved."""
         if key in _ALSO_BRACKET and key not in self:
             key = _BRACKET
         return key if key in self else None
 
 
 def read(config: Config) -> tuple[OwnKeys, str]:
-    """Return the keys of the settings, and what is wrong with one; its default stands in for it."""
-    keys, fault = OwnKeys()._asdict(), ""
+    """Return the configured keys and an error message, if any. An invalid key falls back to its default."""
+    keys, error = OwnKeys()._asdict(), ""
     for name in keys:
-        said = config.of(name).strip().lower()
-        spelled = re.sub(r"\b(ctrl|alt|shift) *[-+] *", r"\1+", re.sub(r"^(\^|c-|control[-+])", "ctrl+", said))
-        key = key_values.named(spelled, None) if said else None
-        if not said or (key and (key.ctrl or key.alt or re.fullmatch(r"f\d+", key.name))):
+        setting = config.of(name).strip().lower()
+        spelled = re.sub(r"\b(ctrl|alt|shift) *[-+] *", r"\1+", re.sub(r"^(\^|c-|control[-+])", "ctrl+", setting))
+        key = key_values.named(spelled, None) if setting else None
+        if not setting or (key and (key.ctrl or key.alt or re.fullmatch(r"f\d+", key.name))):
             keys[name] = key
         else:
-            fault = f'{config.path}: {name} = "{said}" is not used; write a key like "f12" or "ctrl+g"'
-    if (both := keys["next_need_key"]) in OwnKeys(**keys).leaving:
+            error = f'{config.path}: {name} = "{setting}" is not used; write a key like "f12" or "ctrl+g"'
+    if (next_need_key := keys["next_need_key"]) in OwnKeys(**keys).leaving:
         keys["next_need_key"] = None
-        fault = f'{config.path}: {spoken(both)} leaves a terminal, so set next_need_key to another key or to ""'
-    return OwnKeys(**keys), fault
+        error = (
+            f'{config.path}: {spoken(next_need_key)} leaves a terminal, so set next_need_key to another key or to ""'
+        )
+    return OwnKeys(**keys), error
 
 
 def spoken(key: Key) -> str:
-    """Return how a key is called on the screen."""
+    """Return the display name of a key, such as `F12` or `^]`."""
     return re.sub(r"f(?=\d)", "F", key_values.name_of(key)).replace("ctrl+", "^")

@@ -1,8 +1,8 @@
-"""The pane beside the list: the selected agent's card, its terminal or conversation, and its question.
+"""The pane beside the list: the selected agent's header, its terminal or conversation, and its question.
 
 A question is shown once. A request that came through a hook or server replaces the agent's own dialog, except in a
-terminal that the user has entered. Any other dialog stays as the agent drew it if it fits, and is wrapped anew if not.
-The divider is thick beside a question only once all of it has been on the screen.
+terminal that the user has entered. Any other dialog stays as the agent drew it if it fits, and is rewrapped if not. The
+divider is thick beside a question only once all of it has been on the screen.
 """
 
 from __future__ import annotations
@@ -45,11 +45,11 @@ if TYPE_CHECKING:
 
 LAST_LETTERS = 4
 _KNOWN_ROWS = LAST_LETTERS + 6
-"""Enough for most agents, so that a step of the cursor lays nothing out anew."""
+"""Enough for most agents, so that moving the cursor causes no new layout."""
 
 
 class Asked(NamedTuple):
-    """The question of the shown line."""
+    """The question that the pane shows, and whether the user could read all of it."""
 
     question: Question | None = None
     in_sight: bool = False
@@ -57,18 +57,18 @@ class Asked(NamedTuple):
 
     @property
     def request(self) -> Request | None:
-        """Return its request. A dialog that keys answer has none."""
+        """The question's request. None for a dialog that is answered by keys."""
         return self.question.request if self.question else None
 
 
 class Pane(Horizontal):
-    """`show` tells it which line is meant."""
+    """Shows the selected agent's terminal or conversation, and its open question."""
 
     BLANK = True
     BINDINGS: ClassVar[list[BindingType]] = [*actions.bindings(actions.Where.ROW, "screen.")]
 
     class Changed(Message):
-        """It asks something else, or its terminal has come or gone."""
+        """Posted when the question changes, or the terminal connects or disconnects."""
 
     def __init__(self, desk: Desk) -> None:
         super().__init__(id="pane")
@@ -78,9 +78,9 @@ class Pane(Horizontal):
         self.view.can_focus = self.conversation.can_focus = self.conversation.display = False
         self.shows_conversation = False
         self._prefers_conversation = False
-        """Whether the user has switched our terminals to their conversations."""
+        """Whether the user has switched the pane from terminals to conversations."""
         self._scrolled_back = ""
-        """The line whose conversation is shown only because its terminal has no scrollback."""
+        """The handle whose conversation is shown only because its terminal has no scrollback."""
         self._watched = False
         self.searched = Field(id="row-words", compact=True, select_on_focus=False, max_length=200)
         self.searched.keys, self.searched.ending = frozenset({"escape", "enter", "up", "down"}), self.search_key
@@ -92,10 +92,10 @@ class Pane(Horizontal):
         self._keys_by_row: dict[int, str] = {}
         """The options of the agent's own dialog, by their row in the window."""
         self._terminal_rows: int | None = None
-        """The terminal's greatest height, which keeps our answers directly below those of its own dialog."""
+        """The terminal's maximum height, which keeps the extra answers directly below the agent's own dialog."""
         self.asked = Asked()
         self.asked_at = 0.0
-        """Since when it is shown so, by the monotonic clock."""
+        """Monotonic time at which the shown question last changed."""
         self._line: Line | None = None
         self._instead = Content("")
         self._read: tuple[Screen | None, OnScreen | None] = (None, None)
@@ -105,19 +105,18 @@ class Pane(Horizontal):
         self._divided: object = None
 
     def compose(self) -> ComposeResult:
-        """Lay out the divider, and all else beside it."""
-        words = self._words
-        yield words["divider"]
-        views = (words["known"], self.view, self.conversation)
-        yield show.Covered(words["card"], *views, self.request_view, self._search_line, words["panel"])
+        labels = self._words
+        yield labels["divider"]
+        views = (labels["known"], self.view, self.conversation)
+        yield show.Covered(labels["card"], *views, self.request_view, self._search_line, labels["panel"])
 
     def on_mount(self) -> None:
-        """Look at what is in sight whenever something has moved."""
+        """Redraw after every layout change, since that can hide or reveal part of a question."""
         self.screen.screen_layout_refresh_signal.subscribe(self, lambda _: self._draw())
 
-    def show(self, line: Line | None, instead: Content, *, watched: bool) -> None:
-        """Show a line, or words instead of one; a terminal that nobody can see is not followed."""
-        self._line, self._instead, self._watched = line, instead, watched
+    def show(self, line: Line | None, placeholder: Content, *, watched: bool) -> None:
+        """Show an agent, or `placeholder` if there is none. Its terminal is followed only while `watched`."""
+        self._line, self._instead, self._watched = line, placeholder, watched
         self.view.follow(rules.row_of(self._desk.fleet, line.one) if line and watched else None)
         self._choose_view()
         if any(session.transcript and not session.row for session in self._desk.fleet.sessions.values()):
@@ -127,24 +126,24 @@ class Pane(Horizontal):
 
     @property
     def body(self) -> TerminalView | ConversationView:
-        """Return the view that is shown."""
+        """The view that is shown now: the terminal or the conversation."""
         return self.conversation if self.shows_conversation else self.view
 
     @property
     def is_scrolled(self) -> bool:
-        """Tell whether the user has scrolled away from the end."""
+        """Whether the user has scrolled away from the end."""
         if self.shows_conversation:
             return bool(self._scrolled_back) or not self.conversation.frame.at_end
         return bool(self.view.looks_back)
 
     def go_to_end(self) -> None:
-        """Show the end again, and the terminal if scrolling has replaced it."""
+        """Scroll to the end, and return to the terminal if scrolling had switched to the conversation."""
         self.body.action_last()
         if self._scrolled_back:
             self.switch_view(to_conversation=False)
 
     def switch_view(self, *, to_conversation: bool) -> None:
-        """Show our terminals as their conversations, or as they are."""
+        """Choose whether agents' conversations or their terminals are shown."""
         self.close_search()
         self._prefers_conversation, self._scrolled_back = to_conversation, ""
         self._choose_view()
@@ -193,35 +192,35 @@ class Pane(Horizontal):
             view.styles.max_height = self._terminal_rows
         if self._keys_by_row != option_rows:
             self.request_view.moved_at = monotonic()
-        known = self._instead
+        placeholder = self._instead
         has_body = self.shows_conversation or view.screen_shown or view.is_opening or view.is_live
         if line is not None and not asked.request and not has_body:
-            why = view.not_live.sentence if view.not_live else ""
-            known = Content("\n").join([wording.known(fleet, line, now, why), self._messages(line, width)])
-        self._put("known", known)
-        if known:  # else an age that ticks has the whole pane painted
-            needed = known.get_height({}, max(1, self._words["card"].size.width - 1)) + 1
+            reason = view.not_live.sentence if view.not_live else ""
+            placeholder = Content("\n").join([wording.known(fleet, line, now, reason), self._messages(line, width)])
+        self._put("known", placeholder)
+        if placeholder:  # otherwise every change of an age would repaint the whole pane
+            needed = placeholder.get_height({}, max(1, self._words["card"].size.width - 1)) + 1
             self._words["known"].styles.max_height = max(needed, _KNOWN_ROWS)
         git = self._desk.git
-        about = git.card(line) if git and line else ()
-        card = wording.card(fleet, line, now, self._facts(asked), width, about) if line else Content("")
-        self._words["card"].say(card)
+        git_details = git.card(line) if git and line else ()
+        header = wording.card(fleet, line, now, self._facts(asked), width, git_details) if line else Content("")
+        self._words["card"].say(header)
         if self._words["panel"].display:
 
             def messages(cells: int) -> Content:
-                return self._messages(line, cells) if line and not known else Content("")
+                return self._messages(line, cells) if line and not placeholder else Content("")
 
             self._words["panel"].say(git.panel(line, width, messages) if git and line else messages(width))
-        here, hits = view.found
-        found = f" {here} of {hits}" if hits else " No matches" if self.searched.value else ""
+        current, hits = view.found
+        search_status = f" {current} of {hits}" if hits else " No matches" if self.searched.value else ""
         if self.shows_conversation:
-            found = f" {self.conversation.frame.search_state}"
-        self._words["row-found"].say(Content.styled(found, "$second"))
+            search_status = f" {self.conversation.frame.search_state}"
+        self._words["row-found"].say(Content.styled(search_status, "$second"))
         self._show_divider(marked if asked.in_sight else range(0))
         if asked != self.asked:
             self.asked, self.asked_at = asked, monotonic()
-        if self._told != (told := (asked, view.is_live, view.is_opening, self.shows_conversation)):
-            self._told = told
+        if self._told != (state := (asked, view.is_live, view.is_opening, self.shows_conversation)):
+            self._told = state
             self.post_message(self.Changed())
 
     def _put(self, name: str, content: Content) -> None:
@@ -245,52 +244,52 @@ class Pane(Horizontal):
     # -- the question --------------------------------------------------------------------------------------------------
 
     def _show_question(self, line: Line | None, width: int) -> tuple[Asked, range]:
-        """Show a line's question. Return it, and the rows of the window that it takes."""
+        """Show an agent's question. Return it, and the window rows that it occupies."""
         fleet, now, view, entered = self._desk.fleet, self._desk.now(), self.view, self.has_class("entered")
-        held, found = self._questions(line)
+        request, dialog = self._questions(line)
         self._keys_by_row, self._terminal_rows = {}, None
         if line and self.shows_conversation:
-            return self._ask_below_conversation(line, held, width)
+            return self._ask_below_conversation(line, request, width)
         self.conversation.display = False
         has_terminal = entered or view.screen_shown is not None or view.is_opening or view.is_live
-        if held and not entered:
-            is_mail = held.request is not None and held.request.door == MAIL
-            view.display = has_terminal and (found is not None or is_mail) and self._leaves_room(held, width)
-            view.end_at(found.rows.start if found else None)
-            return self._present(held, width)
+        if request and not entered:
+            is_mail = request.request is not None and request.request.door == MAIL
+            view.display = has_terminal and (dialog is not None or is_mail) and self._leaves_room(request, width)
+            view.end_at(dialog.rows.start if dialog else None)
+            return self._present(request, width)
         view.display = has_terminal
-        if found and not view.typing:
-            return self._show_dialog(found, width)
+        if dialog and not view.typing:
+            return self._show_dialog(dialog, width)
         view.end_at(None)
-        looks = view.screen_shown and not view.typing
-        self.request_view.note(wording.below_terminal(fleet, line, now) if line and looks else Content(""))
-        # A hook may hold a request without the agent drawing anything of it.
-        return Asked(None if found else held), range(0)
+        is_watching = view.screen_shown and not view.typing
+        self.request_view.note(wording.below_terminal(fleet, line, now) if line and is_watching else Content(""))
+        # A hook may hold a request that the agent does not draw.
+        return Asked(None if dialog else request), range(0)
 
-    def _show_dialog(self, found: OnScreen, width: int) -> tuple[Asked, range]:
+    def _show_dialog(self, dialog: OnScreen, width: int) -> tuple[Asked, range]:
         """Show a dialog that only keys can answer."""
-        view, asked = self.view, found.question
+        view, asked = self.view, dialog.question
         footer = rows.footer_rows(asked, width)
         room = self._room() - len(footer)
         is_cut = asked.dialog is not None and asked.dialog.cut
-        if not (is_cut or self.has_class("entered")) and (found.columns > width or len(found.rows) > room):
+        if not (is_cut or self.has_class("entered")) and (dialog.columns > width or len(dialog.rows) > room):
             view.display = self._leaves_room(asked, width)
-            view.end_at(found.rows.start)
+            view.end_at(dialog.rows.start)
             return self._present(asked, width)
-        view.end_at(found.rows.stop)
-        self._terminal_rows = found.rows.stop
+        view.end_at(dialog.rows.stop)
+        self._terminal_rows = dialog.rows.stop
         self.request_view.present_footer(footer)
-        shown = view.lines_of(found.rows, found.columns)
+        shown = view.lines_of(dialog.rows, dialog.columns)
         if shown:
-            self._keys_by_row = {shown.start + row - found.rows.start: key for row, key in found.keys_by_row.items()}
+            self._keys_by_row = {shown.start + row - dialog.rows.start: key for row, key in dialog.keys_by_row.items()}
         return Asked(asked, self._is_on_screen() and bool(shown) and not is_cut), shown
 
-    def _ask_below_conversation(self, line: Line, held: Question | None, width: int) -> tuple[Asked, range]:
+    def _ask_below_conversation(self, line: Line, request: Question | None, width: int) -> tuple[Asked, range]:
         fleet, now, note = self._desk.fleet, self._desk.now(), self.request_view.note
         self.view.display = False
-        self.conversation.display = self.has_class("entered") or not held or self._leaves_room(held, width, 1)
-        if held:
-            return self._present(held, width, gap=int(self._leaves_room(held, width, 1)))
+        self.conversation.display = self.has_class("entered") or not request or self._leaves_room(request, width, 1)
+        if request:
+            return self._present(request, width, gap=int(self._leaves_room(request, width, 1)))
         if line.state is State.BLOCKED:
             asks = show.words(wording.summary(fleet, line, now), "$state-blocked")
             note(asks + "\n" + show.words(wording.how_to_answer(fleet, line, now), "$second"))
@@ -301,20 +300,20 @@ class Pane(Horizontal):
         return Asked(), range(0)
 
     def _questions(self, line: Line | None) -> tuple[Question | None, OnScreen | None]:
-        """Return a line's first open request, and the dialog on its screen."""
+        """Return an agent's first open request, and the dialog on its screen."""
         if line is None or line.state is not State.BLOCKED:
             return None, None
         waiting = rules.answerable(self._desk.fleet, line.one, self._desk.now())
         self._further_requests = max(0, len(waiting) - 1)
         if not waiting:
             return None, None if self.view.typing else self._on_screen()
-        held = questions.of_request(waiting[0])
+        request = questions.of_request(waiting[0])
         if waiting[0].door == MAIL:  # it blocks nothing in the terminal
-            return None if self.has_class("entered") else held, None
-        return held, self._on_screen()
+            return None if self.has_class("entered") else request, None
+        return request, self._on_screen()
 
     def _room(self) -> int:
-        """Return the rows between the card and the panel."""
+        """Return the number of rows between the header and the bottom panel."""
         panel = self._words["panel"]
         return self.size.height - 1 - (panel.outer_size.height if panel.display else 0)
 
@@ -350,15 +349,15 @@ class Pane(Horizontal):
         beside = self.has_class("beside")
         thin = ("│", "$primary") if self.has_class("entered") else ("│" if beside else " ", "$foreground 20%")
         thick = ("┃" if beside else "▌", "$state-blocked")
-        if self._divided != (divided := (thin, thick, marked, self.region.line_range)):
-            self._divided = divided
+        if self._divided != (state := (thin, thick, marked, self.region.line_range)):
+            self._divided = state
             cells = (Content.styled(*(thick if row in marked else thin)) for row in self.region.line_range)
             self._words["divider"].say(Content("\n").join(cells))
 
-    # -- its messages --------------------------------------------------------------------------------------------------
+    # -- recent messages -----------------------------------------------------------------------------------------------
 
     def _messages(self, line: Line, width: int) -> Content:
-        """Return the last messages of a line; they are read when it, or its mail, is another than before."""
+        """Return an agent's latest messages. They are reloaded when the agent or its mail changes."""
         handle, mail = line.one.handle, self._desk.fleet.mail_of(line.one.handle)
         if self.display and not line.one.label and self._letters_for != (handle, mail):
             self._letters_for = (handle, mail)
@@ -373,12 +372,10 @@ class Pane(Horizontal):
     # -- searching -----------------------------------------------------------------------------------------------------
 
     def open_search(self) -> None:
-        """Take the words to search for."""
         self._search_line.display = True
         self.screen.set_focus(self.searched)
 
     def close_search(self) -> None:
-        """Search no longer."""
         if self._search_line.display:
             self.screen.set_focus(self.body)
             self._search_line.display = False
@@ -387,7 +384,7 @@ class Pane(Horizontal):
             self.conversation.search("")
 
     def search_key(self, key: str) -> bool:
-        """Answer a key that is no part of the words."""
+        """Handle a key in the search field: Escape closes it, and the others move between matches."""
         if key == "escape":
             self.close_search()
         elif self.shows_conversation:
@@ -397,8 +394,8 @@ class Pane(Horizontal):
         return True
 
     @work(group="search", exit_on_error=False)
-    async def _go_on(self, by: int) -> None:
-        await self.view.next_hit(by)
+    async def _go_on(self, direction: int) -> None:
+        await self.view.next_hit(direction)
 
     @on(Input.Changed)
     def _words_changed(self, event: Input.Changed) -> None:
@@ -408,8 +405,8 @@ class Pane(Horizontal):
             self._search(event.value)
 
     @work(group="search", exclusive=True, exit_on_error=False)
-    async def _search(self, words: str) -> None:
+    async def _search(self, query: str) -> None:
         try:
-            await self.view.search(words)
-        except SotError as gone:
-            self._desk.refuse(gone.sentence)
+            await self.view.search(query)
+        except SotError as error:
+            self._desk.refuse(error.sentence)

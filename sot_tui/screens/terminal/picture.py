@@ -1,7 +1,7 @@
-"""The picture of a row's terminal: what it shows, and what was scrolled off it. It tells the agent nothing.
+"""The read-only display of an agent's terminal: its screen, scrollback and search. It sends no input.
 
-Only rows that changed are painted again: an unchanged one is the same object in the next snapshot. A view that is
-smaller than the terminal shows its lower left, where agents write.
+Only changed rows are repainted: an unchanged row is the same object in the next snapshot. A view that is smaller than
+the terminal shows its lower left corner, where agents write.
 """
 
 from __future__ import annotations
@@ -31,32 +31,32 @@ if TYPE_CHECKING:
     from sot_tui.wake.terminal import Screen
 
 TYPED_SECS, LOOKED_SECS, PREVIEW_SECS = 1 / 60, 1 / 20, 1 / 10
-"""Between two screens that are asked for, at least: of what answers a key, of what a person looks at, of a preview."""
+"""Minimum intervals between snapshots: just after a key press, while the view has focus, and for a preview."""
 BUSY_SECS, BUSY_AFTER = 0.5, 20
-"""The same for a preview that has changed so many times without a pause of that length: a spinner is not worth more."""
+"""The interval for a preview that has changed `BUSY_AFTER` times without such a pause. A spinner needs no more."""
 ANSWER_SECS = 0.5
-"""How long after a key what comes is taken for its answer."""
+"""Output within this time after a key press counts as the response to it."""
 BACK_SECS = 0.25
-"""Between two looks at what was scrolled off, while a person looks back and more comes."""
+"""The interval between scrollback fetches while the user is scrolled up and output continues."""
 HISTORY_AT_ONCE = 500
-"""Rows of history in one answer."""
+"""Scrollback rows fetched per request."""
 HISTORY_KEPT = 4000
-"""Rows of history that are held here at most."""
+"""The maximum number of cached scrollback rows."""
 _PLAIN = {"selected": Style(reverse=True), "hit": Style(underline=True), "here": Style(reverse=True, bold=True)}
-"""How what lies over the cells is drawn where there are no colours of ours."""
+"""Overlay styles for themes that use the terminal's own colours."""
 _BEHIND_EVERY_HISTORY = 1 << 52
 Row = tuple["Cell", ...]
 
 
 class Spot(NamedTuple):
-    """A cell of what is shown: its line in the widget, and its column in the row."""
+    """A cell position: the line in the widget, and the column in the row."""
 
     line: int
     column: int
 
 
 class Hit(NamedTuple):
-    """Where what was searched for stands."""
+    """A search match: its row index, counted from the start of the scrollback, and its columns."""
 
     place: int
     start: int
@@ -64,7 +64,7 @@ class Hit(NamedTuple):
 
 
 class TerminalPicture(StepKeys, Widget, can_focus=True):
-    """The terminal. `attach` shows a live one, `show` what one showed last."""
+    """Draws a terminal. `attach` shows a live one, and `show_static_screen` the last screen of one that has ended."""
 
     ALLOW_SELECT = False
     BINDINGS: ClassVar[list[BindingType]] = [*actions.bindings(actions.Where.LINES)]
@@ -77,43 +77,43 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
     """
 
     class Changed(Message):
-        """It shows something else; what was not handled yet is the same news."""
+        """Posted when the displayed content changes."""
 
         def can_replace(self, message: Message) -> bool:
-            """A newer notice says the same as an older one that was not handled yet."""
+            """Merge with a pending message of the same type."""
             return isinstance(message, TerminalPicture.Changed)
 
     class Closed(Message):
-        """Nothing more comes from the terminal that was attached."""
+        """Posted when the connection to the attached terminal closes."""
 
         def __init__(self, viewer: Viewer) -> None:
             super().__init__()
             self.viewer = viewer
 
     class Resized(Message):
-        """It has another size."""
+        """Posted when the widget's size changes."""
 
         def can_replace(self, message: Message) -> bool:
-            """The last size is the one that counts."""
+            """Merge with a pending message of the same type."""
             return isinstance(message, TerminalPicture.Resized)
 
-    def __init__(self, *, id: str | None = None) -> None:  # noqa: A002  (Textual's own name)
+    def __init__(self, *, id: str | None = None) -> None:  # noqa: A002  (Textual's parameter name)
         super().__init__(id=id)
         self.snapshot: Snapshot | None = None
-        """The last one that came; of a live terminal alone."""
+        """The latest snapshot. None unless the terminal is live."""
         self._viewer: Viewer | None = None
         self._following: asyncio.Task[None] | None = None
         self._news = asyncio.Event()
         self._screen: Screen | None = None
         self._newest: Screen | None = None
-        """What came while a person marks something, and is shown when they have."""
+        """A screen that arrived while the user was selecting text. It is shown when they finish."""
         self._typed_at = 0.0
         self._streak = 0
         self._back: int | None = None
-        """The place of the first row that is shown, while the person looks back."""
+        """The index of the first visible row while the user is scrolled up, else None."""
         self._kept: dict[int, Row] = {}
         self._wrapped: dict[int, int] = {}
-        """How far those that are kept go on in the row behind them, as `Screen.wrapped` says it."""
+        """For each cached row, how many cells wrap into the next row, as in `Screen.wrapped`."""
         self._first = self._total = 0
         self._steps = 0
         self._is_stepping = False
@@ -126,7 +126,7 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
         self._end: int | None = None
         self._above_for: tuple[object, object, int] = (None, None, 0)
 
-    # -- what it shows -----------------------------------------------------------------------------------------------
+    # -- content -------------------------------------------------------------------------------------------------------
 
     def attach(self, viewer: Viewer) -> None:
         """Show a live terminal."""
@@ -138,7 +138,7 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
         self._following = asyncio.create_task(self._follow(viewer), name="terminal")
 
     def detach(self) -> None:
-        """Look no longer at what was attached; it is left as it is."""
+        """Disconnect from the live terminal, which keeps running."""
         viewer, self._viewer = self._viewer, None
         if self._following is not None:
             self._following.cancel()
@@ -151,7 +151,7 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
         self.app.run_worker(viewer.close(), exit_on_error=False)
 
     def show(self, screen: Screen | None) -> None:
-        """Show a screen, or nothing, of which no more comes."""
+        """Disconnect, and show a fixed screen or nothing."""
         self.detach()
         self._back, self._marks, self._marking, self._newest = None, None, False, None
         self._forget_kept()
@@ -166,26 +166,26 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
 
     @property
     def is_live(self) -> bool:
-        """Tell whether a running terminal is attached."""
+        """Whether a running terminal is attached."""
         return self._viewer is not None
 
     @property
     def screen_shown(self) -> Screen | None:
-        """Return the screen that is shown, or was before the person looked back."""
+        """The terminal's current screen, even while the user is scrolled up."""
         return self._screen
 
     @property
     def looks_back(self) -> int:
-        """Return how many rows further up than the screen the person looks; 0 for the screen itself."""
+        """How many rows the user has scrolled up. 0 at the bottom."""
         return 0 if self._back is None else max(0, self._bottom - self._back)
 
     @property
     def found(self) -> tuple[int, int]:
-        """Return which of the places that were found is shown, from 1, and how many there are."""
+        """The number of the current search match, counted from 1, and the total number of matches."""
         return self._hit + 1, len(self._hits)
 
     async def _follow(self, viewer: Viewer) -> None:
-        """Ask for the newest screen whenever there is one, never faster than it is looked at."""
+        """Fetch a snapshot whenever the terminal changes, rate-limited by how closely the user is watching."""
         clock = asyncio.get_running_loop().time
         self._streak = 0
         try:
@@ -193,13 +193,13 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
                 ready = clock()
                 await self._news.wait()
                 self._news.clear()
-                asked = clock()
-                self._streak = self._streak + 1 if asked - ready < BUSY_SECS else 0
+                requested_at = clock()
+                self._streak = self._streak + 1 if requested_at - ready < BUSY_SECS else 0
                 self._take(await viewer.snapshot())
                 if self._back is not None:
                     await self._learn(viewer)
                     self.repaint()
-                await asyncio.sleep(self._pause(clock() - asked))
+                await asyncio.sleep(self._pause(clock() - requested_at))
         except SotError:
             pass
         self.post_message(self.Closed(viewer))
@@ -220,10 +220,10 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
         self.post_message(self.Changed())
 
     def _put(self, screen: Screen) -> None:
-        before, self._screen = self._screen, screen
-        if before is None or before.columns != screen.columns:
-            self._forget_kept()  # what was scrolled off comes in the width of the screen
-        if self._marks and self._back is None and before is not None and before.rows is not screen.rows:
+        previous, self._screen = self._screen, screen
+        if previous is None or previous.columns != screen.columns:
+            self._forget_kept()  # scrollback rows depend on the screen's width
+        if self._marks and self._back is None and previous is not None and previous.rows is not screen.rows:
             self._marks = None
         self.repaint()
 
@@ -231,12 +231,12 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
 
     @property
     def _bottom(self) -> int:
-        """The place of the first row that is shown when nobody looks back."""
+        """The index of the first visible row when the view is not scrolled up."""
         return self._total + self._above
 
     @property
     def _above(self) -> int:
-        """Rows at the top of the screen for which there is no room: as few as leave what is drawn last in sight."""
+        """How many rows are cut off at the top of the screen: as few as keep the last drawn row visible."""
         screen, height = self._screen, self.outer_size.height  # it has no border, and `size` is slow
         if screen is None or screen.lines <= height:
             return 0
@@ -251,20 +251,20 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
         return self._above_for[2]
 
     def end_at(self, row: int | None) -> None:
-        """Show nothing from a row of the screen on; None shows all."""
+        """Hide the screen's rows from `row` on. None shows all rows."""
         if row != self._end:
             self._end = row
             self.repaint()
 
     def lines_of(self, rows: range, columns: int) -> range:
-        """Return the rows of the window on which rows of the screen stand; none unless all of them are in sight."""
+        """Map rows of the terminal's screen to window rows. Return an empty range unless all are fully visible."""
         top = self._above if self._back is None else self._back - self._total
         if columns > self.size.width or rows.start < top or rows.stop > top + self.size.height:
             return range(0)
         return range(self.region.y + rows.start - top, self.region.y + rows.stop - top)
 
     def _row(self, line: int) -> Row | None:
-        """Return the row of a line of the widget, None where there is none."""
+        """Return the terminal row shown on a line of the widget, or None if there is none."""
         screen = self._screen
         if screen is None:
             return None
@@ -274,7 +274,7 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
         return self._kept.get(at + self._total)
 
     def _goes_on(self, line: int) -> int:
-        """Return how many cells of a line of the widget are of one that the terminal wrapped there; 0 for no such."""
+        """Return how many cells of a widget line hold text that continues on the next line; 0 if it does not wrap."""
         screen = self._screen
         if screen is None:
             return 0
@@ -284,7 +284,7 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
         return self._wrapped.get(at + self._total, 0)
 
     def _cursor(self) -> Spot | None:
-        """Return where the cursor is, in the widget; hidden or not; None where it is outside."""
+        """Return the cursor's position in the widget, even if it is hidden. None if it is out of view."""
         screen = self._screen
         if screen is None or self._back is not None or self._viewer is None:
             return None
@@ -292,27 +292,27 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
         return spot if 0 <= spot.line < self.outer_size.height else None
 
     def _spans(self, line: int, row: Row | None) -> tuple[tuple[int, int, str], ...]:
-        found: list[tuple[int, int, str]] = []
+        spans: list[tuple[int, int, str]] = []
         if self._hits and row is not None:
-            place = line + (self._bottom if self._back is None else self._back)
-            hits = ((at, self._hits[at]) for at in self._hits_at.get(place, ()))
-            found += [(hit.start, hit.end, "here" if at == self._hit else "hit") for at, hit in hits]
+            row_index = line + (self._bottom if self._back is None else self._back)
+            hits = ((at, self._hits[at]) for at in self._hits_at.get(row_index, ()))
+            spans += [(hit.start, hit.end, "here" if at == self._hit else "hit") for at, hit in hits]
         if self._marks:
             begin, end = sorted(self._marks)
             if begin.line <= line <= end.line:
                 start = begin.column if line == begin.line else 0
-                found.append((start, end.column + 1 if line == end.line else 1 << 16, "selected"))
+                spans.append((start, end.column + 1 if line == end.line else 1 << 16, "selected"))
         cursor = self._cursor() if self.has_focus and self._screen and self._screen.cursor_visible else None
         if cursor is not None and cursor.line == line and not self._has_own_cursor:
-            found.append((cursor.column, cursor.column + 1, "cursor"))
-        return tuple(found)
+            spans.append((cursor.column, cursor.column + 1, "cursor"))
+        return tuple(spans)
 
     def _wanted(self, line: int) -> tuple[Row | None, tuple[tuple[int, int, str], ...], int]:
         row = self._row(line)
         return (row, self._spans(line, row), self.outer_size.width)
 
     def repaint(self) -> None:
-        """Paint the lines that show something else than they did."""
+        """Repaint only the lines that have changed."""
         width, height = self.size
         if len(self._painted) != height:
             self._painted = [()] * height
@@ -320,13 +320,12 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
             self.refresh(*([Region(0, line, width, 1) for line in changed] if len(changed) < height - 1 else []))
 
     def render_line(self, y: int) -> Strip:
-        """Return one line, each cell in its own column."""
-        row, spans, width = wanted = self._wanted(y)
+        row, spans, width = state = self._wanted(y)
         if y < len(self._painted):
-            self._painted[y] = wanted
-        over = [cells.Span(start, end, self._style_of(name)) for start, end, name in spans]
+            self._painted[y] = state
+        overlays = [cells.Span(start, end, self._style_of(name)) for start, end, name in spans]
         palette = None if self.app.native_ansi_color else themes.palette_of(self.app.current_theme)
-        return cells.strip_of(row or (), width, palette, over)
+        return cells.strip_of(row or (), width, palette, overlays)
 
     def _style_of(self, part: str) -> Style:
         if self.app.native_ansi_color and part in _PLAIN:
@@ -337,40 +336,38 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
         return Style(underline=True, bold=True) if shape in {3, 4} else Style(reverse=True)
 
     def notify_style_update(self) -> None:
-        """Paint everything in the colours of another theme."""
+        """Repaint everything after a theme change."""
         super().notify_style_update()
         self._painted = []
 
     @property
     def _has_own_cursor(self) -> bool:
-        """Tell whether the person's terminal draws the cursor."""
+        """Whether the user's real terminal draws the cursor, instead of this widget."""
         return False
 
     def on_resize(self) -> None:
-        """Paint for another size, and say that it is another one."""
         self._painted = []
         self._marks = None
         self.repaint()
         self.post_message(self.Resized())
 
     def on_unmount(self) -> None:
-        """Let go of the row."""
         self.detach()
 
     @property
     def text(self) -> str:
-        """Return the text of what is shown, row by row."""
+        """The visible text, one line per row."""
         rows = [self._row(line) or () for line in range(self.size.height)]
         return "\n".join("".join(cell.data for cell in row).rstrip() for row in rows).rstrip("\n")
 
-    # -- looking back ------------------------------------------------------------------------------------------------
+    # -- scrollback ----------------------------------------------------------------------------------------------------
 
     def action_first(self) -> None:
-        """Look at the first line that is kept."""
+        """Scroll to the start of the scrollback."""
         self.step(-_BEHIND_EVERY_HISTORY)
 
     def action_last(self) -> None:
-        """Look at the screen."""
+        """Scroll to the bottom."""
         self._to_end()
         self.repaint()
         self.post_message(self.Changed())
@@ -381,7 +378,7 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
             self._back = self._marks = None
 
     def step(self, lines: int) -> None:
-        """Look so many lines further down, or up."""
+        """Scroll down by `lines`, or up for a negative number."""
         if self._screen is None or (self._back is None and lines > 0):
             return
         self._steps += lines
@@ -395,62 +392,62 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
                 steps, self._steps = self._steps, 0
                 await self._look_at((self._bottom if self._back is None else self._back) + steps, by_step=True)
         except SotError:
-            self._to_end()  # it is gone; what that means is told elsewhere
+            self._to_end()  # the terminal is gone, which is reported elsewhere
         finally:
             self._is_stepping = False
 
-    async def _look_at(self, place: int, *, by_step: bool = False) -> None:
-        """Look at what begins with a place, as far as it is kept; at the screen when that is what it comes to."""
+    async def _look_at(self, row_index: int, *, by_step: bool = False) -> None:
+        """Scroll so that row `row_index` is at the top, limited to the range from the oldest row to the bottom."""
         viewer = self._viewer
         if self._back is None and viewer is not None:
             before = self._bottom
             await self._learn(viewer)
-            place += self._bottom - before if by_step else 0
+            row_index += self._bottom - before if by_step else 0
         self._marks = None
-        if place >= self._bottom:
+        if row_index >= self._bottom:
             self._to_end()
         else:
-            self._back = max(place, self._first)
+            self._back = max(row_index, self._first)
             if viewer is not None:
                 await self._learn(viewer)
         self.repaint()
         self.post_message(self.Changed())
 
     async def _learn(self, viewer: Viewer) -> None:
-        """Learn how much was scrolled off, and bring the rows of it that are to be seen and not here yet."""
-        seen = range(0) if self._back is None else range(self._back, self._back + self.size.height)
-        missing = next((place for place in seen if place not in self._kept), _BEHIND_EVERY_HISTORY)
-        said = await viewer.history(missing, self.size.height)
-        self._first, self._total = said.first, said.total
+        """Update the scrollback's size, and fetch the visible rows that are not cached yet."""
+        visible = range(0) if self._back is None else range(self._back, self._back + self.size.height)
+        missing = next((row_index for row_index in visible if row_index not in self._kept), _BEHIND_EVERY_HISTORY)
+        history = await viewer.history(missing, self.size.height)
+        self._first, self._total = history.first, history.total
         if len(self._kept) > HISTORY_KEPT:
             self._forget_kept()
-        self._kept |= dict(enumerate(said.rows, said.start))
-        self._wrapped |= dict(enumerate(said.wrapped, said.start))
+        self._kept |= dict(enumerate(history.rows, history.start))
+        self._wrapped |= dict(enumerate(history.wrapped, history.start))
         if self._back is not None:
             self._back = max(self._back, self._first)
 
     # -- searching ---------------------------------------------------------------------------------------------------
 
-    async def search(self, words: str) -> None:
-        """Find words in all that is kept, and look at the last place they stand at."""
+    async def search(self, query: str) -> None:
+        """Search the scrollback and the screen, and scroll to the last match."""
         self._find(())
-        wanted = words.lower()
-        if wanted and self._screen is not None:
+        lowered = query.lower()
+        if lowered and self._screen is not None:
             rows = await self._all_rows()
-            self._find([Hit(place, *hit) for place, row in rows for hit in cells.matches(row, wanted)])
+            self._find([Hit(row_index, *hit) for row_index, row in rows for hit in cells.matches(row, lowered)])
         if self._hits:
             await self._show_hit(len(self._hits) - 1)
         else:
             self.repaint()
             self.post_message(self.Changed())
 
-    async def next_hit(self, by: int) -> None:
-        """Look at another of the places that were found; behind the last one comes the first."""
+    async def next_hit(self, offset: int) -> None:
+        """Move `offset` matches forward or back, wrapping around at the ends."""
         if self._hits:
-            await self._show_hit((self._hit + by) % len(self._hits))
+            await self._show_hit((self._hit + offset) % len(self._hits))
 
     def end_search(self) -> None:
-        """Mark what was found no longer."""
+        """Remove the search highlights."""
         self._find(())
         self.repaint()
 
@@ -462,28 +459,28 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
 
     async def _all_rows(self) -> list[tuple[int, Row]]:
         viewer = self._viewer
-        found: list[tuple[int, Row]] = []
+        rows: list[tuple[int, Row]] = []
         if viewer is not None:
             at, total = 0, 1
             while at < total:
-                said = await viewer.history(at, HISTORY_AT_ONCE)
-                self._first, self._total = said.first, said.total
-                total = said.total
-                found += enumerate(said.rows, said.start)
-                at = said.start + len(said.rows)
-                if not said.rows:
+                history = await viewer.history(at, HISTORY_AT_ONCE)
+                self._first, self._total = history.first, history.total
+                total = history.total
+                rows += enumerate(history.rows, history.start)
+                at = history.start + len(history.rows)
+                if not history.rows:
                     break
         screen = self._screen
-        return [*found, *(enumerate(screen.rows, self._total) if screen else ())]
+        return [*rows, *(enumerate(screen.rows, self._total) if screen else ())]
 
-    async def _show_hit(self, at: int) -> None:
-        self._hit = at
-        place = self._hits[at].place
+    async def _show_hit(self, index: int) -> None:
+        self._hit = index
+        row_index = self._hits[index].place
         top = self._bottom if self._back is None else self._back
-        if not top <= place < top + self.size.height:
-            await self._look_at(place - self.size.height // 2)
+        if not top <= row_index < top + self.size.height:
+            await self._look_at(row_index - self.size.height // 2)
         else:
             if self._back is not None and self._viewer is not None:
-                await self._learn(self._viewer)  # the search before may have been cancelled before its rows came
+                await self._learn(self._viewer)  # the previous search may have been cancelled before its rows arrived
             self.repaint()
             self.post_message(self.Changed())

@@ -1,4 +1,4 @@
-"""Finds a dialog on a terminal's screen, and the rows that it and its options take. Pure."""
+"""Pure functions that find a dialog on a terminal's screen, and the rows that it and its options occupy."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ if TYPE_CHECKING:
     from sot_tui.wake.terminal import Screen
 
 READ_SECS = 0.6
-"""Seconds in which no key answers a question that has just appeared: nobody reads it in less."""
+"""Answer keys are ignored for this long after a question appears, since nobody can read it faster."""
 
 
 class OnScreen(NamedTuple):
-    """A dialog on a terminal's screen."""
+    """A dialog found on a terminal's screen, with its position."""
 
     question: Question
     rows: range

@@ -1,7 +1,7 @@
-"""The terminal of a row on another box, as its own daemon tells it: to be looked at, never typed into.
+"""A read-only view of an agent's terminal on another machine, fetched from that machine's daemon.
 
-Viewing another box's row asks that box, and says so when it does not answer. It is asked
-again while one looks, one question at a time, so a slow box costs its own picture and nothing else.
+The screen polls while it is open, and reports when the machine does not answer. Only one request is in flight at a
+time, so a slow machine delays nothing but this view.
 """
 
 from __future__ import annotations
@@ -27,11 +27,11 @@ if TYPE_CHECKING:
     from sot_tui.screens.desk import Desk
 
 AGAIN_SECS = 2.0
-"""Between an answer and the next question."""
+"""The delay between a response and the next request."""
 
 
 class RemoteRowScreen(Place[None]):
-    """What one row of another box shows."""
+    """Shows the terminal of an agent on another machine."""
 
     WHERE = Where.FAR
     AUTO_FOCUS = "#far-text"
@@ -43,7 +43,6 @@ class RemoteRowScreen(Place[None]):
         self._at = 0.0
 
     def compose(self) -> ComposeResult:
-        """Lay out the frame's line, the text, and the two lines at the foot."""
         yield show.Words(id="far-head")
         yield LockBanner(self.desk)
         yield Reader(id="far-text")
@@ -51,7 +50,6 @@ class RemoteRowScreen(Place[None]):
         yield KeyLine(Where.FAR)
 
     def on_mount(self) -> None:
-        """Ask, and go on asking."""
         self._show()
         self._look()
 
@@ -59,36 +57,37 @@ class RemoteRowScreen(Place[None]):
     async def _look(self) -> None:
         viewed = self.desk.fleet.stance is Stance.HOST
         while True:
-            found = await self.desk.client.do(LookElsewhere(self.handle, viewed))
+            result = await self.desk.client.do(LookElsewhere(self.handle, viewed))
             if not self.is_open:
                 return
-            viewed = viewed and bool(found.fault)  # a person moves the view here once
-            if found.fault and self._found is not None and self._found.lines:
-                found = FarScreen(self._found.lines, found.fault)  # the last picture stays, and is said to be old
+            viewed = viewed and bool(result.fault)  # report the user's viewing only once
+            if result.fault and self._found is not None and self._found.lines:
+                result = FarScreen(self._found.lines, result.fault)  # keep the last screen, labelled as old
             else:
                 self._at = self.desk.now()
-            self._found = found
-            self.piece("far-text", Reader).read("\n".join(found.lines), note=found.fault)
+            self._found = result
+            self.piece("far-text", Reader).read("\n".join(result.lines), note=result.fault)
             self.time_passed()
             await asyncio.sleep(AGAIN_SECS)
 
     def time_passed(self) -> None:
-        """Show how old the picture is."""
+        """Update the age of the shown screen."""
         if self.is_open:
             self._show()
 
     def _show(self) -> None:
-        one, found = self.desk.fleet.agents.get(self.handle), self._found
-        host = one.host if one is not None else ""
-        if found is None:
-            told = "loading …"
-        elif found.fault:
-            told = f"as of {age_text(self.desk.now() - self._at)} ago" if found.lines else "nothing to show"
+        agent, result = self.desk.fleet.agents.get(self.handle), self._found
+        host = agent.host if agent is not None else ""
+        if result is None:
+            status = "loading …"
+        elif result.fault:
+            status = f"as of {age_text(self.desk.now() - self._at)} ago" if result.lines else "nothing to show"
         else:
-            told = "read-only"
-        title = show.ours(" [b]@$handle[/] on [b]$host[/]  [$faint]$told[/]", handle=self.handle, host=host, told=told)
+            status = "read-only"
+        title = show.ours(
+            " [b]@$handle[/] on [b]$host[/]  [$faint]$told[/]", handle=self.handle, host=host, told=status
+        )
         self.put("far-head", title)
 
     def action_open_mail(self) -> None:
-        """Read the mail of the handle."""
         self.app.push_screen(MailScreen(self.desk, self.handle))

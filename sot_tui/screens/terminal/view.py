@@ -1,6 +1,6 @@
-"""The hands of a person at a row's terminal: keys, pastes, the mouse, the cursor, and the size that typing gives it.
+"""User input to an agent's terminal: keys, pastes, the mouse, the cursor, and resizing while typing.
 
-All goes to the agent as values and in order; nothing is drawn here before the agent has drawn it.
+Input is sent to the agent in order, as structured values. There is no local echo.
 """
 
 from __future__ import annotations
@@ -41,24 +41,24 @@ _Pending = deque[Key | Mouse | str | _Size]
 
 
 class TerminalView(LiveTerminal):
-    """The terminal that can be typed into."""
+    """A live terminal that the user can type into and select text in."""
 
     class Clicked(Message):
-        """The user has clicked into it, and marked nothing."""
+        """Posted when the user clicks the terminal without selecting text."""
 
         def __init__(self, screen_row: int, *, on_text: bool) -> None:
             super().__init__()
             self.screen_row, self.on_text = screen_row, on_text
 
     class Refused(Message):
-        """Something that the person did was not taken."""
+        """Posted when input could not be sent to the agent."""
 
         def __init__(self, why: str) -> None:
             super().__init__()
             self.why = why
 
     class Marked(Message):
-        """The person has marked a text."""
+        """Posted when the user has selected text."""
 
         def __init__(self, text: str) -> None:
             super().__init__()
@@ -71,7 +71,7 @@ class TerminalView(LiveTerminal):
             super().__init__()
             self.lines = lines
 
-    def __init__(self, client: Client, *, id: str) -> None:  # noqa: A002  (Textual's own name)
+    def __init__(self, client: Client, *, id: str) -> None:  # noqa: A002  (Textual's parameter name)
         super().__init__(client, id=id)
         self.has_conversation = False
         """Whether there is a conversation to scroll in where the terminal has no history."""
@@ -79,25 +79,25 @@ class TerminalView(LiveTerminal):
         self._pending: _Pending = deque()
         self._sending_to: Viewer | None = None
         self._from = Spot(0, 0)
-        """Where the mark begins."""
+        """Where the text selection starts."""
         self._held = ""
-        """The button that the agent was told is held."""
+        """The mouse button that was reported to the agent as held down."""
         self._cursor_told: tuple[Offset, str] | None = None
         self._claimed: _Size | None = None
 
     def attach(self, viewer: Viewer) -> None:
-        """Show a live terminal, and give it what was typed while it was opened."""
+        """Show a live terminal, and send the input that was typed while it was connecting."""
         super().attach(viewer)
         self._send_pending()
 
     def show(self, screen: Screen | None) -> None:
-        """Show a screen of which no more comes; what was meant for the last one goes to that one alone."""
+        """Show a fixed screen. Input queued for the previous terminal goes only to that terminal."""
         self._pending = deque()
         self._held, self._claimed = "", None
         super().show(screen)
 
     def repaint(self) -> None:
-        """Paint what has changed, and place the cursor."""
+        """Repaint the changed lines, and position the cursor."""
         super().repaint()
         self._place_cursor()
 
@@ -110,7 +110,7 @@ class TerminalView(LiveTerminal):
 
     @property
     def typing(self) -> bool:
-        """Tell whether keys go to the agent."""
+        """Whether keys go to the agent."""
         return self._is_typing
 
     @typing.setter
@@ -125,27 +125,27 @@ class TerminalView(LiveTerminal):
 
     @property
     def _has_own_cursor(self) -> bool:
-        """Tell whether the terminal's own cursor stands for the agent's: in its shape, and for an input method."""
+        """Whether the real terminal cursor shows the agent's cursor, for its shape and for input methods."""
         return self._is_typing and not self.app.is_headless
 
     def _place_cursor(self) -> None:
-        """Put the terminal's own cursor where the agent's is, also a hidden one: an input method composes there."""
+        """Move the real cursor to the agent's, even if that is hidden: an input method composes text there."""
         cursor = self._cursor() if self._has_own_cursor and self.app.screen is self.screen else None
         column = -1 if cursor is None else cursor.column
-        told = None
+        state = None
         if cursor is not None and self._screen is not None and 0 <= column < self.size.width:
-            look = f"{_SHOW}\x1b[{self._screen.cursor_shape} q" if self._screen.cursor_visible else _HIDE
-            told = (self.content_region.offset + Offset(column, cursor.line), look)
-        if told == self._cursor_told:
+            sequence = f"{_SHOW}\x1b[{self._screen.cursor_shape} q" if self._screen.cursor_visible else _HIDE
+            state = (self.content_region.offset + Offset(column, cursor.line), sequence)
+        if state == self._cursor_told:
             return
-        before, self._cursor_told = self._cursor_told, told
-        if told is None:
+        previous, self._cursor_told = self._cursor_told, state
+        if state is None:
             self._to_terminal(_HIDE)
             return
-        self.app.cursor_position = told[0]
-        if before is None or before[1] != told[1]:
-            self._to_terminal(told[1])
-        # It is put there with whatever is painted next, so something has to be.
+        self.app.cursor_position = state[0]
+        if previous is None or previous[1] != state[1]:
+            self._to_terminal(state[1])
+        # The cursor only moves with the next paint, so force one.
         self.refresh(Region(0, cursor.line if cursor else 0, self.size.width, 1))
 
     def _to_terminal(self, sequence: str) -> None:
@@ -158,39 +158,39 @@ class TerminalView(LiveTerminal):
         if isinstance(driver, TerminalDriver):
             driver.exact = self._is_typing
 
-    # -- what happens to it ------------------------------------------------------------------------------------------
+    # -- sending input -------------------------------------------------------------------------------------------------
 
     def on_unmount(self) -> None:
-        """Give the terminal its cursor back."""
+        """Leave typing mode, and reset the real cursor."""
         self._is_typing = False
         self._tell_driver()
         if self._cursor_told is not None:
             self._cursor_told = None
             self._to_terminal(_HIDE)
 
-    def claim(self, size: tuple[int, int], who: str) -> None:
-        """Give the terminal the size of who types, before their next key."""
-        if self._claimed != (wanted := _Size(*size, who)):
-            self._claimed = wanted
-            self._pending.append(wanted)
+    def claim(self, size: tuple[int, int], owner: str) -> None:
+        """Resize the agent's terminal to this window's size before the next key is sent."""
+        if self._claimed != (request := _Size(*size, owner)):
+            self._claimed = request
+            self._pending.append(request)
             self._send_pending()
 
-    def type(self, what: Key | Mouse | str) -> None:
-        """Give a key, the mouse or a paste to the agent, behind whatever it has not got yet."""
+    def type(self, item: Key | Mouse | str) -> None:
+        """Queue a key, mouse event or paste for the agent. Ignored unless the user is typing here."""
         if not self._is_typing:
             return
-        if not isinstance(what, Mouse):
+        if not isinstance(item, Mouse):
             self._to_end()
             screen, claimed = self._screen, self._claimed
             if screen and claimed and (screen.columns, screen.lines) != claimed[:2] and not self._pending:
-                self._pending.append(claimed)  # somebody has typed in another window since
+                self._pending.append(claimed)  # another window has resized it since
         self._typed_at = asyncio.get_running_loop().time()
-        self._pending.append(what)
+        self._pending.append(item)
         self._send_pending()
 
     @property
     def is_sending(self) -> bool:
-        """Tell whether something that was typed is still on its way."""
+        """Whether typed input is still being sent."""
         return self._sending_to is not None
 
     def _send_pending(self) -> None:
@@ -199,7 +199,7 @@ class TerminalView(LiveTerminal):
             self.run_worker(self._send(self._viewer, self._pending), exit_on_error=False)
 
     def _let_go(self, viewer: Viewer) -> None:
-        if viewer is not self._sending_to:  # else it first gets all that was typed for it
+        if viewer is not self._sending_to:  # otherwise `_send_queued_input` closes it after the remaining input
             super()._let_go(viewer)
 
     async def _send(self, viewer: Viewer, pending: _Pending) -> None:
@@ -207,9 +207,9 @@ class TerminalView(LiveTerminal):
             while pending:
                 if refused := await self._sent(viewer, pending):
                     self.post_message(self.Refused(refused))
-        except SotError as gone:
+        except SotError as error:
             pending.clear()
-            self.post_message(self.Refused(gone.sentence))
+            self.post_message(self.Refused(error.sentence))
         finally:
             self._sending_to = None
             if viewer is not self._viewer:
@@ -217,14 +217,14 @@ class TerminalView(LiveTerminal):
         self._send_pending()
 
     async def _sent(self, viewer: Viewer, pending: _Pending) -> str:
-        what = pending.popleft()
-        if isinstance(what, _Size):
-            return await viewer.resize(*what)
-        if isinstance(what, Mouse):
-            return await viewer.mouse(what)
-        if isinstance(what, str):
-            return await viewer.paste(what)
-        pressed = [what]
+        item = pending.popleft()
+        if isinstance(item, _Size):
+            return await viewer.resize(*item)
+        if isinstance(item, Mouse):
+            return await viewer.mouse(item)
+        if isinstance(item, str):
+            return await viewer.paste(item)
+        pressed = [item]
         while pending and isinstance(pending[0], Key) and len(pressed) < HISTORY_AT_ONCE:
             key = pending.popleft()
             if isinstance(key, Key):
@@ -234,23 +234,23 @@ class TerminalView(LiveTerminal):
     # -- the mouse ---------------------------------------------------------------------------------------------------
 
     def _asks_for_mouse(self) -> bool:
-        """Tell whether the agent takes the mouse: only while a person types, for who looks changes nothing."""
+        """Return whether mouse events go to the agent. Only while typing, since watching must have no effect."""
         screen = self._screen
         return (self._is_typing and self._viewer is not None and self._back is None and screen is not None) and bool(
             screen.modes & _MOUSE_MODES
         )
 
-    def _told(self, what: str, event: events.MouseEvent, button: str) -> bool:
-        """Tell the agent what the mouse did, if it asked and it was on its screen."""
+    def _told(self, kind: str, event: events.MouseEvent, button: str) -> bool:
+        """Send a mouse event to the agent if it lies within the agent's screen, and return whether it did."""
         screen = self._screen
         column, line = event.x, event.y + self._above
         if screen is None or not (0 <= column < screen.columns and 0 <= line < screen.lines):
             return False
-        self.type(Mouse(what, column, line, button, event.ctrl, event.meta, event.shift))
+        self.type(Mouse(kind, column, line, button, event.ctrl, event.meta, event.shift))
         return True
 
     def on_mouse_down(self, event: events.MouseDown) -> None:
-        """Give a press to the agent, or begin to mark."""
+        """Send the press to the agent, or start selecting text."""
         button = _BUTTONS.get(event.button, "")
         if not button:
             return
@@ -267,7 +267,7 @@ class TerminalView(LiveTerminal):
             self.repaint()
 
     def on_mouse_move(self, event: events.MouseMove) -> None:
-        """Give a move to the agent, or mark on."""
+        """Send the move to the agent, or extend the selection."""
         if self._marking:
             spot = self._spot(event)
             if self._marks is not None or spot != self._from:
@@ -279,12 +279,12 @@ class TerminalView(LiveTerminal):
             wanted = 1003 in screen.modes or (1002 in screen.modes and self._held)
             last = self._pending[-1] if self._pending else None
             if isinstance(last, Mouse) and last.what == "move":
-                self._pending.pop()  # where it is now is all that counts
+                self._pending.pop()  # only the latest position matters
             if wanted:
                 self._told("move", event, self._held or "none")
 
     def on_mouse_up(self, event: events.MouseUp) -> None:
-        """Give a release to the agent, or copy what was marked."""
+        """Send the release to the agent, or copy the selected text."""
         self.release_mouse()
         if self._marking:
             self._marking = False
@@ -306,20 +306,18 @@ class TerminalView(LiveTerminal):
             self._held = ""
 
     def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
-        """Look further up, or let the agent."""
         self._wheel(event, "up", -1)
 
     def on_mouse_scroll_down(self, event: events.MouseScrollDown) -> None:
-        """Look further down, or let the agent."""
         self._wheel(event, "down", 1)
 
-    def _wheel(self, event: events.MouseEvent, button: str, way: int) -> None:
+    def _wheel(self, event: events.MouseEvent, button: str, direction: int) -> None:
         event.stop()
         screen = self._screen
         if self._back is None and self._is_typing and screen and (screen.alternate or self._asks_for_mouse()):
             self._told("press", event, button)
         else:
-            self.step(way * WHEEL_LINES)
+            self.step(direction * WHEEL_LINES)
 
     def _spot(self, event: events.MouseEvent) -> Spot:
         """Return the cell under the mouse, or the nearest one."""
@@ -328,7 +326,6 @@ class TerminalView(LiveTerminal):
 
     @property
     def marked(self) -> str:
-        """Return the text that is marked."""
         if self._marks is None:
             return ""
         begin, end = sorted(self._marks)
@@ -336,20 +333,20 @@ class TerminalView(LiveTerminal):
 
     @property
     def written(self) -> str:
-        """Return the text of what is shown, as its program wrote it."""
+        """The visible text, with wrapped lines joined as the program wrote them."""
         return self._written(Spot(0, 0), Spot(max(0, self.size.height - 1), 1 << 16)).rstrip("\n")
 
     def _written(self, begin: Spot, end: Spot) -> str:
-        """Return the text from one cell to another: a line that the terminal wrapped is one line, blanks and all."""
-        found = []
+        """Return the text between two cells. A line that the terminal wrapped is joined, keeping its spaces."""
+        parts = []
         for line in range(begin.line, end.line + 1):
             row = self._row(line) or ()
             start = begin.column if line == begin.line else 0
             stop = end.column + 1 if line == end.line else len(row)
-            goes_on = self._goes_on(line) if line < end.line else 0
-            whole = "".join(cell.data for cell in row[start:goes_on])
-            found.append(whole + "".join(cell.data for cell in row[max(start, goes_on) : stop]).rstrip())
-            if not goes_on:
-                found[-1] = found[-1].rstrip()
-                found.append("\n")
-        return "".join(found).removesuffix("\n")
+            wrapped_cells = self._goes_on(line) if line < end.line else 0
+            wrapped_text = "".join(cell.data for cell in row[start:wrapped_cells])
+            parts.append(wrapped_text + "".join(cell.data for cell in row[max(start, wrapped_cells) : stop]).rstrip())
+            if not wrapped_cells:
+                parts[-1] = parts[-1].rstrip()
+                parts.append("\n")
+        return "".join(parts).removesuffix("\n")

@@ -1,7 +1,7 @@
-"""The wall: up to nine terminals or conversations side by side. It only looks, so no terminal changes its size.
+"""The wall: up to nine terminals or conversations side by side. It is read-only, so no terminal is resized.
 
-It shows the marked agents; with fewer than two, also those that need the person or work. A terminal keeps its place
-until one that matters more has no other.
+It shows the marked agents and, if there are fewer than two, also those that need the user or are working. A tile keeps
+its position until a more important agent needs the space.
 """
 
 from __future__ import annotations
@@ -42,19 +42,19 @@ if TYPE_CHECKING:
 
 MOST, LEAST = 9, 2
 BEAT_SECS = 0.5
-"""All terminals are asked on the same beat, so that the wall is painted once for all of them."""
+"""All terminals are polled at the same instants, so that the wall is painted once for all of them."""
 _TILE_COLUMNS, _TILE_ROWS, _SIDE = 38, 7, 3
 _HEADING_CELLS = 40
 
 
 def _has_tile(fleet: Fleet, line: Line) -> bool:
-    """Tell whether a line has a running terminal of ours, or else a conversation that goes on."""
+    """Return whether an agent has a running terminal in this dashboard, or else an ongoing conversation."""
     row = rules.row_of(fleet, line.one)
     return not rules.end_of(row) if row else line.state is not State.ENDED and bool(transcript_of(fleet, line))
 
 
-def chosen(desk: Desk, before: Sequence[str], room: int, kept: str) -> list[str]:
-    """Return whose terminals stand on the wall, in their places; `kept` is under the cursor, and stays."""
+def chosen(desk: Desk, previous: Sequence[str], capacity: int, selected: str) -> list[str]:
+    """Return the identities of the agents to show on the wall, in tile order. `selected` keeps its tile."""
     fleet = desk.fleet
     lines = (line for line in desk.glance.lines.values() if _has_tile(fleet, line))
     sections = {glance.identity(fleet, line.one): line.place[0] for line in lines}
@@ -62,13 +62,13 @@ def chosen(desk: Desk, before: Sequence[str], room: int, kept: str) -> list[str]
     if len(wanted) < LEAST:
         ranked = sorted(
             (key for key in sections if key not in wanted),
-            key=lambda key: (not (key == kept and key in before), sections[key], key not in before),
+            key=lambda key: (not (key == selected and key in previous), sections[key], key not in previous),
         )
-        wanted += [key for key in ranked if sections[key] is not Section.QUIET or key in before]
+        wanted += [key for key in ranked if sections[key] is not Section.QUIET or key in previous]
         wanted += [key for key in ranked if key not in wanted] if len(wanted) < LEAST else []
-    wanted = wanted[:room]
-    new = (key for key in wanted if key not in before)
-    return [*filter(None, [key if key in wanted else next(new, "") for key in before]), *new]
+    wanted = wanted[:capacity]
+    new = (key for key in wanted if key not in previous)
+    return [*filter(None, [key if key in wanted else next(new, "") for key in previous]), *new]
 
 
 class _Glimpse(LiveTerminal, can_focus=False):
@@ -86,7 +86,7 @@ class _ConversationTile(ConversationView, can_focus=False):
 
 
 class WallScreen(Place[tuple[str, list[str]]]):
-    """It is dismissed with the terminal to go into, and all that stood on it."""
+    """A grid of agent terminals. It is dismissed with the agent to enter, and the list of all agents shown."""
 
     WHERE = Where.WALL
     OFFERS = BLANK = True
@@ -99,9 +99,9 @@ class WallScreen(Place[tuple[str, list[str]]]):
     WallScreen #none { padding: 1 2; }
     """
 
-    def __init__(self, desk: Desk, here: str, before: Sequence[str]) -> None:
+    def __init__(self, desk: Desk, selected: str, previous: Sequence[str]) -> None:
         super().__init__(desk)
-        self.here, self.shown = here, list(before)
+        self.here, self.shown = selected, list(previous)
         self._views = [_Glimpse(desk.client) for _ in range(MOST)]
         self._conversations = [_ConversationTile() for _ in range(MOST)]
         self._questions = [show.Words(classes="question") for _ in range(MOST)]
@@ -111,7 +111,6 @@ class WallScreen(Place[tuple[str, list[str]]]):
         self._across = 1
 
     def compose(self) -> ComposeResult:
-        """Lay out the terminals."""
         yield LockBanner(self.desk)
         yield show.Words(Content("No terminals are running here. Press esc, then n to start an agent."), id="none")
         yield show.Covered(*self._tiles, id="tiles")
@@ -119,14 +118,14 @@ class WallScreen(Place[tuple[str, list[str]]]):
         yield KeyLine(Where.WALL)
 
     def time_passed(self) -> None:
-        """Show the terminals that matter now."""
+        """Choose the agents to show, and update their tiles."""
         (width, height), fleet = self.app.size, self.desk.fleet
         across, down = (max(1, min(_SIDE, fit)) for fit in (width // _TILE_COLUMNS, (height - 3) // _TILE_ROWS))
         shown = self.shown = chosen(self.desk, self.shown, max(LEAST, across * down), self.here)
         self.here = self.here if self.here in shown else next(iter(shown), "")
         self._across = max(1, min(across, math.ceil(math.sqrt(len(shown)))))
         if (grid := self.piece("tiles", show.Covered).styles).grid_size_columns != self._across:
-            grid.grid_size_columns = self._across  # even the same number has everything painted again
+            grid.grid_size_columns = self._across  # assigning even the same number would repaint everything
         self.piece("none", show.Words).display = not shown
         for at, (tile, view, conversation) in enumerate(
             zip(self._tiles, self._views, self._conversations, strict=True)
@@ -154,7 +153,10 @@ class WallScreen(Place[tuple[str, list[str]]]):
     on_resize = fleet_changed = time_passed
 
     def _question(self, line: Line, width: int, height: int) -> Content:
-        """Return the start of a line's question: its terminal may show only the options, its conversation nothing."""
+        """Return the start of an agent's question.
+
+        Its terminal may show only the options, and its conversation nothing.
+        """
         fleet, now = self.desk.fleet, self.desk.now()
         if line.state is not State.BLOCKED:
             return Content("")
@@ -166,55 +168,48 @@ class WallScreen(Place[tuple[str, list[str]]]):
         return Content("\n").join(row.content for row in (rows.rule(hidden, width, "$second"), *shown))
 
     def on_mount(self) -> None:
-        """Show the terminals, and say which marked agents are not among them."""
+        """Show the tiles, and report any marked agents that did not get one."""
         self.time_passed()
         if names := self.desk.names(self.desk.marked.difference(self.shown)):
             self.call_later(self.desk.tell, f"No room or no terminal here for {names}")
 
     def why_not(self, name: str) -> str:
-        """Return why an action can do nothing now."""
         if name == "next_need":
             return "" if self.desk.glance.needs else glance.needs_words(0)
         return super().why_not(name) if self.shown or name in {"back", "recover"} else "No terminals are running here"
 
     def label_of(self, action: Action) -> str:
-        """Call Enter "read" on a conversation."""
+        """Label Enter as "read" on a conversation tile."""
         line = self.desk.line(self.here)
         return (
             "read" if action.name == "open" and line and not rules.row_of(self.desk.fleet, line.one) else action.label
         )
 
     def on_click(self, event: Click) -> None:
-        """Go into the terminal that was clicked."""
+        """Enter the terminal that was clicked."""
         for key, tile in zip(self.shown, self._tiles, strict=False):
             if self.is_active and tile.region.contains_point(event.screen_offset):
                 self.dismiss((key, self.shown))
 
     def action_open(self) -> None:
-        """Go into the selected terminal."""
         self.dismiss((self.here, self.shown))
 
     async def action_next_need(self) -> None:
-        """Go to the next who needs the person."""
         await self.app.run_action("next_need")
 
-    def _step(self, by: int) -> None:
-        self.here = self.shown[(self.shown.index(self.here) + by) % len(self.shown)]
+    def _step(self, offset: int) -> None:
+        self.here = self.shown[(self.shown.index(self.here) + offset) % len(self.shown)]
         self.time_passed()
         self.show_keys()
 
     def action_left(self) -> None:
-        """Select the previous one."""
         self._step(-1)
 
     def action_right(self) -> None:
-        """Select the next one."""
         self._step(1)
 
     def action_up(self) -> None:
-        """Select the one above."""
         self._step(-self._across)
 
     def action_down(self) -> None:
-        """Select the one below."""
         self._step(self._across)
