@@ -1,1 +1,1 @@
-"""Shows what an agent asks, together with its answers."""
+"""Shows an agent's question with its possible answers, and sends the chosen one."""

@@ -16,12 +16,12 @@ ONLY_IN_TERMINAL = "No number answers this. Press enter to go to its terminal"
 
 
 def is_too_soon(desk: Desk, shown_at: float) -> bool:
-    """Tell whether the current key or click came too soon after `shown_at` to be a reaction to what appeared."""
+    """Return whether the current key or click came too soon after `shown_at` to be a reaction to the question."""
     return desk.typed_at - desk.screen_lag < shown_at + dialogs.READ_SECS
 
 
 def no_such_answer(question: Question, key: str) -> str:
-    """Return the refusal for a key that has no answer."""
+    """Return the error message for a key that matches none of a question's answers."""
     if not question.answers:
         return ONLY_IN_TERMINAL
     return f"This question has no answer {key}. Press {', '.join(question.numbers)}, or {NO_KEY} for No"

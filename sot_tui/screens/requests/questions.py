@@ -1,4 +1,4 @@
-"""One model for everything that the dashboard can answer: a request at a door, or a dialog read from a screen. Pure."""
+"""One pure data model for all questions: requests from a hook or server, and dialogs read from a screen."""
 
 from __future__ import annotations
 
@@ -47,17 +47,17 @@ class Question(NamedTuple):
     """The keys after which a dialog stays open, because they only tick a box or open a field in it."""
 
     def answer(self, key: str) -> Answer | None:
-        """Return the answer that a key gives."""
+        """Return the answer for a key, or None if it has none."""
         return next((answer for answer in self.answers if answer.key == key), None)
 
     @property
     def numbers(self) -> tuple[str, ...]:
-        """Return the digits that have an answer, without 0."""
+        """The digit keys that have an answer, except 0."""
         return tuple(answer.key for answer in self.answers if answer.key.isdecimal() and answer.key != NO_KEY)
 
     @property
     def words_answer(self) -> Answer | None:
-        """Return the answer that opens the text field."""
+        """The answer that opens the free-text field, if there is one."""
         return next((answer for answer in self.answers if answer.effect == WORDS), None)
 
 

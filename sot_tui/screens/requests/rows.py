@@ -1,4 +1,4 @@
-"""Renders a question to rows: its text as plain lines, a diff or Markdown, and its answers. Pure.
+"""Pure functions that render a question to rows: its text as plain lines, a diff or Markdown, and its answers.
 
 Nothing is cut off: long lines wrap. Untrusted text is indented and never reaches the column of the answer keys.
 """
@@ -28,17 +28,17 @@ _DIFF_COLOURS = {"+": "$state-done", "-": "$state-error"}
 
 
 class Row(NamedTuple):
-    """One row on the screen, and the key that a click on it stands for."""
+    """One rendered row of a question, and the answer key that clicking it presses."""
 
     content: Content
     key: str = ""
     cells: int = 0
-    """How much of the row takes the click; 0 for all of its text."""
+    """The clickable width of the row; 0 for all of its text."""
 
 
 @lru_cache(16)
 def text_rows(question: Question, width: int, *, tinted: bool = True) -> tuple[Row, ...]:
-    """Render the text. `tinted` is false for themes that have no translucent backgrounds."""
+    """Render a question's text. `tinted` is false for themes that have no translucent backgrounds."""
     room, request = max(8, width - len(_INDENT) - 1), question.request
     body_format = request.body_format if request else ""
     start = request.body_start if request and body_format in {"diff", "markdown"} else len(question.lines)
@@ -59,7 +59,7 @@ def _visible(line: str) -> str:
 
 
 def _plain(lines: Sequence[str], room: int, style: str = "") -> list[Content]:
-    """Only rules and long runs of padding are shortened."""
+    """Wrap plain text. Only horizontal rules and long runs of padding are shortened."""
     wrapped: list[str] = []
     for line in map(_visible, lines):
         short = re.sub(r"(?<=\S) {8,}", "    ", line.removesuffix("│")).rstrip()
@@ -68,7 +68,7 @@ def _plain(lines: Sequence[str], room: int, style: str = "") -> list[Content]:
 
 
 def _diff(lines: Sequence[str], room: int, *, tinted: bool) -> Iterator[Content]:
-    """Every row of a wrapped line repeats its sign, so that no part of an added line reads as removed."""
+    """Render a diff. Each row of a wrapped line repeats its `+` or `-`, so that it cannot be misread."""
     file_names = {
         index + offset
         for index in range(len(lines) - 2)
@@ -96,7 +96,7 @@ def _markdown(lines: Sequence[str], room: int) -> list[Content]:
 
 
 def answer_rows(question: Question, width: int, ticks: Collection[str] = ()) -> list[Row]:
-    """Render every answer, or the way to the terminal if there is none."""
+    """Render every answer or, if there are none, a row that leads to the agent's terminal."""
     if not question.answers:
         return [Row(_keyed("enter", Content("Answer it in its terminal")), TERMINAL_KEY)]
     rows: list[Row] = []
@@ -110,16 +110,16 @@ def answer_rows(question: Question, width: int, ticks: Collection[str] = ()) -> 
 
 
 def _option_rows(answer: Answer, room: int, ticks: Collection[str], *, is_dialog: bool) -> list[Row]:
-    box = "" if answer.effect != TICK else "[x] " if answer.key in ticks else "[ ] "
+    checkbox = "" if answer.effect != TICK else "[x] " if answer.key in ticks else "[ ] "
     label = _visible(answer.label.replace("\n", " ") if is_dialog else answer.label)
-    first, *others = show.folded(label, room - len(box))
-    lines = [Content(box + first), *(Content(" " * len(box) + line) for line in others)]
+    first, *others = show.folded(label, room - len(checkbox))
+    lines = [Content(checkbox + first), *(Content(" " * len(checkbox) + line) for line in others)]
     if answer.warning:
         warning = Content.styled(f"({answer.warning}: asks first)", "i $warning")
         lines += [lines.pop() + "  " + warning] if lines[-1].cell_length + 2 + len(warning) <= room else [warning]
     return [
         Row(_keyed(answer.key, lines[0]), answer.key),
-        *(Row(Content(_INDENT) + it, answer.key) for it in lines[1:]),
+        *(Row(Content(_INDENT) + line, answer.key) for line in lines[1:]),
     ]
 
 
@@ -128,7 +128,7 @@ def _keyed(key: str, label: Content) -> Content:
 
 
 def footer_rows(question: Question, width: int) -> list[Row]:
-    """Render what the agent's own dialog does not show: the keys it lacks, and which answers ask first."""
+    """Render the rows below an agent's own dialog: the keys it lacks, and which answers need confirmation."""
     if question.dialog and question.dialog.labels:
         return answer_rows(question, width)
     rows = answer_rows(question._replace(answers=question.answers[-1:]), width)
@@ -144,9 +144,9 @@ def footer_rows(question: Question, width: int) -> list[Row]:
     )
 
 
-def rule(words: str, width: int, style: str) -> Row:
-    """Render the rule between the text and the answers."""
-    label = show.fit(f" {words} ", max(1, width - 4)).rstrip() + " " if words else ""
+def rule(text: str, width: int, style: str) -> Row:
+    """Render the horizontal rule between a question's text and its answers."""
+    label = show.fit(f" {text} ", max(1, width - 4)).rstrip() + " " if text else ""
     line = "$foreground 30%"
     return Row(Content.assemble((" ──", line), (label, style), ("─" * (width - 4 - show.width(label)), line)))
 
@@ -164,7 +164,7 @@ def key_hints(question: Question | None, next_step: str = "", *, can_submit: boo
         groups = [(question.numbers, "answer")]
     groups += [((SUBMIT_KEY,), "submit")] * can_submit
     hints: list[tuple[Content, str]] = []
-    for keys, words in [*groups, ((NO_KEY,), "no")]:
+    for keys, text in [*groups, ((NO_KEY,), "no")]:
         hints += [(Content.styled(f"{key} ", _KEY_STYLE), f"screen.act('answer', '{key}')") for key in keys]
-        hints.append((Content.styled(f"{words}  ", "$state-blocked"), ""))
+        hints.append((Content.styled(f"{text}  ", "$state-blocked"), ""))
     return hints

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 def is_waiting(desk: Desk, line: Line, question: Question) -> bool:
-    """Tell whether a question is still open and unchanged. For a dialog, the engine also compares the screen."""
+    """Return whether a question is still open and unchanged. For a dialog, the engine also compares the screen."""
     fleet = desk.fleet
     if question.request:
         return question.request in (*fleet.requests.values(), *fleet.mail_of(fleet.operator).questions)
@@ -31,7 +31,7 @@ def too_late(line: Line) -> Outcome:
 
 
 async def send(desk: Desk, line: Line, question: Question, keys: tuple[str, ...] = (), text: str = "") -> Outcome:
-    """Send the chosen keys or a text, unless it is too late."""
+    """Send the chosen keys or free text as the answer, unless the question has changed or closed."""
     row = rules.row_of(desk.fleet, line.one)
     if not is_waiting(desk, line, question):
         return too_late(line)
@@ -47,9 +47,9 @@ async def send(desk: Desk, line: Line, question: Question, keys: tuple[str, ...]
     return Outcome(outcome.good, _with_listed_name(outcome.sentence, line, row.label if row else ""))
 
 
-def _with_listed_name(sentence: str, line: Line, row_label: str) -> str:
-    """The engine names an agent by its address or its terminal's label, neither of which the list shows."""
+def _with_listed_name(message: str, line: Line, row_label: str) -> str:
+    """Replace the agent's address or terminal label in an engine message with the name that the list shows."""
     names = [rf"{re.escape(rules.named(line.one))}(?![\w-])"]
     if row_label:
         names.append(rf"(?:^|(?<=” in )){re.escape(row_label)}(?=:)")
-    return re.sub("|".join(names), lambda _: line.name, sentence, count=1)
+    return re.sub("|".join(names), lambda _: line.name, message, count=1)

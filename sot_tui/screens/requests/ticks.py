@@ -12,7 +12,7 @@ _MOST_REQUESTS = 100
 
 
 class Ticks:
-    """Keyed by the whole request, so that a request that changes under the same id starts without ticks."""
+    """Stores the ticked options per request. A request that changes under the same id starts without ticks."""
 
     def __init__(self) -> None:
         self._keys: dict[Request | None, frozenset[str]] = {}

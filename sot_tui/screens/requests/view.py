@@ -31,9 +31,9 @@ class RequestView(show.Words):
     ALLOW_SELECT = False
 
     class Scrolled(Message):
-        """The user has scrolled. The owner should call `present` again."""
+        """Posted when the user scrolls. The owner should call `show_question` again."""
 
-    def __init__(self, *, id: str) -> None:  # noqa: A002  (Textual's own name)
+    def __init__(self, *, id: str) -> None:  # noqa: A002  (Textual's parameter name)
         super().__init__(id=id)
         self._question: Question | None = None
         self._visible: Sequence[Row] = ()
@@ -49,7 +49,7 @@ class RequestView(show.Words):
         """When an answer last appeared or moved on the screen."""
 
     def note(self, content: Content) -> None:
-        """Show a remark instead of a question."""
+        """Show a note instead of a question."""
         self._question, self._visible, self._placement, self.all_seen = None, (), None, False
         self.display = bool(content)
         self.say(content)
@@ -95,12 +95,12 @@ class RequestView(show.Words):
 
     @property
     def is_laid_out(self) -> bool:
-        """Tell whether the widget has the height of what it shows."""
+        """Whether the widget's height matches its content."""
         return self.size.height == len(self._visible)
 
     @property
     def shows_answers(self) -> bool:
-        """Tell whether all answers are on the screen."""
+        """Whether all answers are on the screen."""
         shown = {row.key for row in self._visible}
         return self._question is not None and all(answer.key in shown for answer in self._question.answers)
 
@@ -122,12 +122,10 @@ class RequestView(show.Words):
         self.post_message(self.Scrolled())
 
     def on_mouse_scroll_down(self, event: MouseScrollDown) -> None:
-        """Scroll the text."""
         event.stop()
         self.step(WHEEL_LINES)
 
     def on_mouse_scroll_up(self, event: MouseScrollUp) -> None:
-        """Scroll the text."""
         event.stop()
         self.step(-WHEEL_LINES)
 
