@@ -1,1 +1,1 @@
-"""What a person sees: the Textual app. No file, no socket, no protocol rule."""
+"""The user interface: the Textual app and its screens. Sockets and protocol rules belong to the lower layers."""

@@ -1,8 +1,8 @@
-"""The one table of what a person can do.
+"""The table of all user actions and their keys.
 
-Bindings, the key line, the help and the palette are made of it, so none of them can promise what another does not
-keep. A key means one thing everywhere. What an action does stands in the screen it belongs to, as `action_<name>`; why
-it can do nothing now is asked of that screen before (`Place.why_not`), and is told in its place.
+Key bindings, the key line, the help and the palette are all built from this table, so they cannot disagree. A key has
+the same meaning everywhere. Each action is implemented on its screen as `action_<name>`. Before it runs,
+`BaseScreen.refusal_reason` is checked, and any reason is shown instead.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from sot_tui.base.light_typing import NamedTuple
 
 
 class Where(Enum):
-    """A place that keys work in."""
+    """A screen, dialog or input mode that has its own key bindings."""
 
     EVERYWHERE = "everywhere"
     LINES = "in a list"
@@ -52,19 +52,19 @@ class Where(Enum):
 
 
 class Action(NamedTuple):
-    """One thing that a person can do in one place."""
+    """A user action in one key context, with its keys and help text."""
 
     where: Where
     name: str
     keys: tuple[str, ...]
     label: str
-    """One or two words for the key line; empty for what everybody tries anyway."""
+    """One or two words for the key line. Empty for obvious keys, such as the arrows."""
     help: str
     """One sentence for the help and the palette."""
     writes: bool = False
-    """Whether it can change something on the disk, so that a dashboard that only looks refuses it."""
+    """Whether the action can write to disk. A read-only dashboard refuses such actions."""
     each: bool = False
-    """Whether each of its keys is a thing of its own, which the action is told; a range on the screen."""
+    """Whether the pressed key is passed to the action as an argument. Such keys are displayed as a range."""
 
 
 _KEYS = "Show the keys that work here."
@@ -353,7 +353,7 @@ TABLE = (
     Action(Where.EVERYWHERE, "change_theme", ("T",), "", "Choose a theme."),
     Action(Where.EVERYWHERE, "quit", ("q",), "quit", "Close the dashboard. Your agents keep running."),
 )
-"""Every action, in the order of the key line: what is wanted most comes first."""
+"""Every action, in key line order: the most used come first."""
 
 DIALOGS = frozenset(
     {
@@ -372,11 +372,11 @@ DIALOGS = frozenset(
         Where.PICK_AGENT,
     }
 )
-"""What lies over another place and takes its keys: of those that work everywhere the palette's alone is left there."""
+"""The modal contexts. Of the global keys, only the palette's works in them."""
 TYPING = frozenset({Where.FILTER, Where.HITS, Where.WORDS, Where.COMMENT, Where.PROMPT, Where.EDIT_PROMPT})
-"""Where a field has the keys: they are signs, but for those that end the typing."""
+"""Contexts in which a text field has focus: keys insert text, except those that end the input."""
 _RUN_AT_ONCE = frozenset({Where.EVERYWHERE, Where.LINES})
-"""Where an action belongs to the app or to a list, and is never refused."""
+"""Contexts whose actions belong to the app or to a list widget, and are never refused."""
 
 _BY_NAME = {(action.where, action.name): action for action in TABLE}
 _SPOKEN = {
@@ -410,61 +410,59 @@ _SPOKEN = {
 }
 
 
-def of(where: Where) -> tuple[Action, ...]:
-    """Return the actions of a place, without those that work everywhere."""
-    return tuple(action for action in TABLE if action.where is where)
+def of(context: Where) -> tuple[Action, ...]:
+    """Return the actions of a key context, excluding the global ones."""
+    return tuple(action for action in TABLE if action.where is context)
 
 
-def named(where: Where, name: str) -> Action:
-    """Return the action of a place by its name; the list and its terminal are one screen."""
-    return _BY_NAME.get((where, name)) or _BY_NAME[Where.ROW if where is Where.NAV else where, name]
+def named(context: Where, name: str) -> Action:
+    """Look up an action by name. The agent list also has the terminal's actions, since they share a screen."""
+    return _BY_NAME.get((context, name)) or _BY_NAME[Where.ROW if context is Where.NAV else context, name]
 
 
 def call(action: Action) -> str:
-    """Return how Textual is told to run an action: in a place by way of its `act`, which may refuse it."""
+    """Return the Textual action string. Screen actions go through `action_act`, which may refuse them."""
     if action.where in TYPING:
         return f"typed('{action.name}')"
     return action.name if action.where in _RUN_AT_ONCE else f"act('{action.name}')"
 
 
 def call_from_anywhere(action: Action) -> str:
-    """Return `call` for the app or the screen on top, whichever the action belongs to."""
+    """Return the Textual action string, prefixed with `app.` or `screen.` so that any widget can run it."""
     return f"{'app' if action.where is Where.EVERYWHERE else 'screen'}.{call(action)}"
 
 
-def bindings(where: Where, scope: str = "") -> list[Binding]:
-    """Return the key bindings of a place."""
+def bindings(context: Where, scope: str = "") -> list[Binding]:
     return [
-        Binding(keys, scope + run, action.label or action.help, show=False)
-        for action in of(where)
-        for keys, run in _runs(action)
+        Binding(keys, scope + target, action.label or action.help, show=False)
+        for action in of(context)
+        for keys, target in _runs(action)
     ]
 
 
 def _runs(action: Action) -> list[tuple[str, str]]:
-    """Return keys, each with how Textual is told to run their action."""
+    """Return the (keys, Textual action string) pairs to bind for an action."""
     if action.each:
         return [(key, call_with(action, key)) for key in action.keys]
     return [(",".join(action.keys), call(action))]
 
 
 def call_with(action: Action, key: str) -> str:
-    """Return how Textual is told to run an action of which each key is a thing of its own."""
     return f"act('{action.name}', '{key}')"
 
 
 def spoken(key: str) -> str:
-    """Return how a key is called on the screen."""
+    """Return the display name of a key, such as `^p` for `ctrl+p`."""
     return _SPOKEN.get(key, key)
 
 
 def spoken_keys(action: Action) -> str:
-    """Return how all keys of an action are called on the screen."""
+    """Return the display names of all keys of an action, separated by spaces."""
     if action.each:  # the numbered answers, and 0, which refuses
         return "1-9 0" if "0" in action.keys else f"{action.keys[0]}-{action.keys[-1]}"
     return " ".join(map(spoken, action.keys))
 
 
 def shown_key(action: Action) -> str:
-    """Return the key that the key line shows for an action: the first one, and the arrow back with its arrow."""
+    """Return the key to show in the key line: the action's first key, or both arrows for `left`."""
     return "←→" if action.keys[0] == "left" else spoken(action.keys[0])

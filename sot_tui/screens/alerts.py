@@ -1,9 +1,9 @@
-"""What tells a person who looks elsewhere: a toast for each push, and the terminal's own notice for each new need.
+"""Alerts: a toast for each push notification, and a terminal notification when an agent needs the user.
 
-A need is new when it was not there at the last whole look; what stood there when the dashboard opened, what is set
-aside, and what a look that failed hides is none. So each need is told once, however often the fleet changes. A push is
-known again by its moment and its words, so a window that changes its engine shows none a second time. The text
-of a notice is foreign: it goes out on one line, without any control byte, and short.
+A need is new if it was absent from the last complete scan. Needs that existed at startup, are snoozed, or were hidden
+by a failed scan do not count, so each need is announced once. Pushes are identified by time and text, so a window that
+switches engines does not repeat them. Notification text is untrusted: it is cut to one short line without control
+characters.
 """
 
 from __future__ import annotations
@@ -27,96 +27,96 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 TOASTS_AT_ONCE = 3
-"""More pushes than these at one look are one toast: a storm hides the fleet."""
+"""More pushes than this at once are merged into one toast, so that they do not cover the list."""
 SHOWN_LIMIT = 2000
-"""Pushes that are known again; an engine's log is no longer."""
+"""How many shown pushes are remembered. An engine's event log is no longer than this."""
 NOTICE_CHARS = 160
-"""Characters of a terminal's notice."""
+"""Maximum length of a terminal notification."""
 _TOASTED = frozenset({What.PUSH, What.NOTICE})
-"""What a person is shown wherever they are in the dashboard: pushes, and what is said to every window."""
+"""The event types that are shown as toasts on every screen."""
 BELL = "\a"
 OFF = "off"
 
 
 class Toast(Notification):
-    """Textual starts a timer with the time that is left, and one with a negative time spins for ever."""
+    """A notification whose remaining time is always positive. Textual's timer spins forever on a negative one."""
 
     @property
     def time_left(self) -> float:
-        """Return the seconds for that timer."""
         return max(0.1, super().time_left)
 
     @property
     def has_expired(self) -> bool:
-        """Tell whether its time is over."""
         return super().time_left <= 0
 
 
 class Needs:
-    """The needs that were there at the last look."""
+    """Detects when an agent starts to need the user, by comparing each scan with the previous one."""
 
     def __init__(self) -> None:
         self._known: frozenset[tuple[str, Why]] | None = None
 
     def new(self, fleet: Fleet, now: float) -> tuple[Need, ...]:
-        """Return the needs that have come since the last look; the first whole look only takes them down."""
+        """Return the needs that appeared since the last call. The first complete scan only sets the baseline."""
         if fleet.registry.missing and self._known is None:
-            self._known = frozenset()  # where there is no registry there is no need, and the first one is new
-        whole = fleet.registry.reading is Reading.PRESENT and fleet.mail.keys() >= fleet.agents.keys()
-        if not whole:
+            self._known = frozenset()  # without a registry there are no needs, so the first one is new
+        is_complete = fleet.registry.reading is Reading.PRESENT and fleet.mail.keys() >= fleet.agents.keys()
+        if not is_complete:
             return ()
-        found, known = rules.needs_you(fleet, now), self._known
-        self._known = frozenset(map(_known_as, found))
-        return () if known is None else tuple(one for one in found if _known_as(one) not in known)
+        needs, known = rules.needs_you(fleet, now), self._known
+        self._known = frozenset(map(_known_as, needs))
+        return () if known is None else tuple(need for need in needs if _known_as(need) not in known)
 
 
 def _known_as(need: Need) -> tuple[str, Why]:
-    """A limit stays the same need while it passes from one line to the next."""
+    """Return the key that identifies a need. A usage limit is one need, whichever agent reports it."""
     return "" if need.why is Why.LIMITED else need.handle, need.why
 
 
 class Pushes:
-    """The pushes that a window has shown, whichever engine's log they stood in."""
+    """Remembers which push notifications this window has shown, even across a change of engine."""
 
-    def __init__(self, begun: float) -> None:
-        """`begun` is when the window opened: what was decided before is history."""
-        self._begun = begun
+    def __init__(self, opened_at: float) -> None:
+        """`opened_at` is when the window opened. Earlier pushes are never shown."""
+        self._begun = opened_at
         self._shown: dict[tuple[float, str], None] = {}
 
-    def new(self, lines: Iterable[Happening]) -> list[Happening]:
-        """Return the pushes among these lines that were not shown yet, and take them down as shown."""
-        found = []
-        for line in lines:
-            key = (line.at, line.text)
-            if line.what in _TOASTED and line.at >= self._begun and key not in self._shown:
+    def new(self, events: Iterable[Happening]) -> list[Happening]:
+        """Return the pushes among these events that have not been shown yet, and record them as shown."""
+        new_pushes = []
+        for event in events:
+            key = (event.at, event.text)
+            if event.what in _TOASTED and event.at >= self._begun and key not in self._shown:
                 self._shown[key] = None
-                found.append(line)
+                new_pushes.append(event)
         for key in list(self._shown)[: max(0, len(self._shown) - SHOWN_LIMIT)]:
             del self._shown[key]
-        return found
+        return new_pushes
 
 
 def notice(fleet: Fleet, need: Need, now: float, marks: Marks | None = None) -> str:
-    """Return what a terminal is told of a need: who, why, and what it says."""
-    one = rules.line_of(fleet, need.handle)
-    says = rules.derive(fleet, one, now).summary if one is not None and need.why not in {Why.MAIL, Why.DEAF} else ""
-    who = f"{labels.label_of(fleet, one, marks).heading}: " if one else ""
-    return visible(f"{who}{glance.reason(need.why)}{f' · {says}' if says else ''}", NOTICE_CHARS)
+    """Return the notification text for a need: the agent's name, the reason and its summary."""
+    agent = rules.line_of(fleet, need.handle)
+    summary = (
+        rules.derive(fleet, agent, now).summary if agent is not None and need.why not in {Why.MAIL, Why.DEAF} else ""
+    )
+    prefix = f"{labels.label_of(fleet, agent, marks).heading}: " if agent else ""
+    return visible(f"{prefix}{glance.reason(need.why)}{f' · {summary}' if summary else ''}", NOTICE_CHARS)
 
 
-def sequence(osc: str, words: str, environ: Mapping[str, str]) -> str:
-    """Return the bytes that have a terminal show a notice: OSC 9 or 777, through tmux where that is between."""
+def sequence(osc: str, text: str, environ: Mapping[str, str]) -> str:
+    """Return the escape sequence for a terminal notification (OSC 9 or 777), wrapped for tmux if needed."""
     if osc == OFF:
         return ""
-    said = f"\x1b]9;{words}\x1b\\" if osc == "9" else f"\x1b]777;notify;sot;{words}\x1b\\"
+    escape = f"\x1b]9;{text}\x1b\\" if osc == "9" else f"\x1b]777;notify;sot;{text}\x1b\\"
     if environ.get("TMUX"):
-        return "\x1bPtmux;" + said.replace("\x1b", "\x1b\x1b") + "\x1b\\"
-    return said
+        return "\x1bPtmux;" + escape.replace("\x1b", "\x1b\x1b") + "\x1b\\"
+    return escape
 
 
-def toasts(lines: Iterable[Happening]) -> list[tuple[str, bool]]:
-    """Return the toasts that pushes are worth, and whether all went well."""
-    pushes = [(visible(line.text), line.good) for line in lines]
+def toasts(events: Iterable[Happening]) -> list[tuple[str, bool]]:
+    """Return a (text, succeeded) pair for each toast. Many pushes are merged into one summary."""
+    pushes = [(visible(event.text), event.good) for event in events]
     if len(pushes) <= TOASTS_AT_ONCE:
         return pushes
     failed = sum(not good for _, good in pushes)

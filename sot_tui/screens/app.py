@@ -56,35 +56,35 @@ if TYPE_CHECKING:
     from sot_tui.screens.terminal.live import LiveTerminal
 
 _SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
-"""What ends the dashboard; Ctrl+C is a key like any other while it runs."""
+"""Signals that close the dashboard. While it runs, Ctrl+C is an ordinary key."""
 _GONE_SECS = 1.0
-"""Seconds between two looks at whether there still is a terminal."""
+"""How often to check that the terminal still exists."""
 _FURTHER_AFTER_SECS = 0.5
-"""Seconds after the engine has come; by then the handles are drawn."""
+"""Delay between the engine being ready and importing the other screens. The agent list is drawn by then."""
 _USED_TICKS = 11
-"""Seconds after input or a notice in which the screen is brought up to date every second; notices expire by then."""
+"""After input or a message, the screen is updated every second for this many seconds. Messages expire by then."""
 _REST_TICKS = 5
-"""Seconds between two updates of the ages after that, and between two looks at what other windows have marked."""
+"""When idle, ages are updated at this interval in seconds. Other windows' marks are reloaded at it too."""
 _UNPAINTED_SECS = 1.0
 """Seconds after which the engine starts even if no paint was reported."""
 _PREVIEW_SECS = 0.5
 _SWITCH_SECS = 0.001
-"""How long a busy UI thread may keep the interpreter from the engine thread, which asks after every system call."""
+"""How long a busy UI thread may hold the GIL. The engine thread needs it back after every system call."""
 _TOAST_SECS = 6.0
 _KEEP_TITLE, _GIVE_TITLE_BACK = "\x1b[22;2t", "\x1b]2;\x07\x1b[23;2t"
-"""Ask the terminal to remember the title of its window, and to put it back; one that cannot shows an empty one."""
+"""Escape sequences that save and restore the window title. A terminal that cannot restore it shows an empty one."""
 
 
 class FleetChanged(Message):
-    """The engine holds a newer fleet; it is read when convenient."""
+    """Posted when the engine has a newer fleet snapshot. The handler reads the latest one."""
 
     def can_replace(self, message: Message) -> bool:
-        """A newer notice says the same as an older one that was not handled yet."""
+        """Merge with a pending message of the same type."""
         return isinstance(message, FleetChanged)
 
 
 class SotApp(App[None]):
-    """The dashboard, on top of one client."""
+    """The dashboard application. It talks to the engine through one client."""
 
     TITLE = "sot"
     CSS_PATH = [*opener.FIRST_SHEETS]  # noqa: RUF012  (as Textual declares it)
@@ -101,10 +101,10 @@ class SotApp(App[None]):
         osc: str = alerts.OFF,
         bell: bool = False,
     ) -> None:
-        """`osc` and `bell` are how the terminal is told of a new need, as the settings of these names say."""
-        # Without colours the terminal's own are left alone, so that not even a grey is sent to it.
+        """`osc` and `bell` are the settings that choose how the terminal announces that an agent needs the user."""
+        # With NO_COLOR, use the terminal's default colours, so that not even grey is sent.
         no_colour = "NO_COLOR" in os.environ
-        # A page is drawn by the driver that the environment names (`sot-tui web`).
+        # `sot-tui web` names its own driver in the environment.
         driver = None if os.environ.get("TEXTUAL_DRIVER") else TerminalDriver
         super().__init__(driver_class=driver, ansi_color=True if no_colour else None)
         if signs is not None:
@@ -115,9 +115,9 @@ class SotApp(App[None]):
         self.desk.open = opener.Opener(self, self.desk)
         self._keys = KeyQueue(self, self._give, lambda: self.nav.router.blockers())  # noqa: PLW0108  (no nav yet)
         self._loaded_as: Stance | None = None
-        """How this dashboard stood when it took up the drafts."""
-        for ours in themes.OURS:
-            self.register_theme(ours)
+        """The role that this dashboard had when it last loaded the drafts."""
+        for custom_theme in themes.OURS:
+            self.register_theme(custom_theme)
         self._begin_in(theme if theme in self.available_themes else themes.DEFAULT)
         if self.theme != theme:
             self.desk.refuse(f"There is no theme {theme!r}, so {themes.DEFAULT} is used. Press T to choose one")
@@ -128,7 +128,7 @@ class SotApp(App[None]):
         self._pushes = alerts.Pushes(self.desk.now())
         self._read_log = EventLog(client)
         self._logged = 0
-        """How many lines the event log had at the last look for pushes."""
+        """The length of the event log at the last check for pushes."""
         self._ticks, self._awake = 0, _REST_TICKS
         self._ticked: glance.Glance | None = None
         self.shown = asyncio.Event()
@@ -137,7 +137,7 @@ class SotApp(App[None]):
         """The unhandled exception that ended the app."""
 
     def _begin_in(self, theme: str) -> None:
-        """Take a theme while nothing is drawn yet; what Textual does at a change has every style sheet read again."""
+        """Set the theme before the first frame, without the reload of all style sheets that Textual would do."""
         self.set_reactive(App.theme, theme)
         dark = self.current_theme.dark
         self.set_class(dark, "-dark-mode", update=False)
@@ -146,27 +146,26 @@ class SotApp(App[None]):
         self.stylesheet.set_variables(self.get_css_variables())
 
     def get_css_variables(self) -> dict[str, str]:
-        """Return the theme's variables; none for the theme that Textual begins with, which is never drawn."""
+        """Return the theme's variables. Skip the work for Textual's initial theme, which is never drawn."""
         return super().get_css_variables() if hasattr(self, "desk") else {}
 
     def get_theme_variable_defaults(self) -> dict[str, str]:
-        """Return the colours of the states for themes that know none."""
+        """Return the state colours for themes that do not define them."""
         return themes.state_colours(self.current_theme)
 
     def get_default_screen(self) -> Screen[None]:
-        """Return the nav: the first screen, and the one that is always there."""
+        """Create the main screen, which stays at the bottom of the stack."""
         self.nav = NavScreen(self.desk)
         return self.nav
 
     def suit_terminal(self) -> None:
-        """Take the theme of 16 colours where the terminal has no more, and the person has chosen none."""
+        """Switch to the 16-colour theme if the terminal supports no more. Called only if no theme is configured."""
         if self.console.color_system == "standard" and not self.no_color:
             self._begin_in(themes.ANSI)
 
-    # -- notices -----------------------------------------------------------------------------------------------------
+    # -- events --------------------------------------------------------------------------------------------------------
 
     def on_mount(self) -> None:
-        """Listen to the engine and to the clock."""
         self._unlisten = self.desk.client.listen(self._changed)
         self.set_interval(1.0, self._tick)
         self._to_terminal(_KEEP_TITLE)
@@ -174,12 +173,12 @@ class SotApp(App[None]):
         self._load_drafts()
 
     def on_ready(self) -> None:
-        """Take up the style sheets that the first frame did not need."""
+        """Load the style sheets that the first frame did not need."""
         self.stylesheet.read_all([*opener.later_sheets()])
         self.set_timer(_UNPAINTED_SECS, self.shown.set)
 
     def post_display_hook(self) -> None:
-        """Let what was waiting for the first frame be loaded."""
+        """Signal that the first frame is painted, so that deferred loading can start."""
         self.shown.set()
 
     def _display(self, screen: Screen[object], renderable: RenderableType | None) -> None:
@@ -200,8 +199,8 @@ class SotApp(App[None]):
         self.panic()
 
     async def on_unmount(self) -> None:
-        """Listen no more, and keep what was written."""
-        self.shown.set()  # what is kept is kept by the engine, however early the end comes
+        """Stop listening to the engine, save drafts and marks, and restore the window title."""
+        self.shown.set()  # saving needs the engine, so let it start even on an early exit
         if self._unlisten is not None:
             self._unlisten()
         self._keys.close()
@@ -209,7 +208,7 @@ class SotApp(App[None]):
         self._to_terminal(_GIVE_TITLE_BACK)
 
     def _load_drafts(self) -> None:
-        """Take up the drafts: at the start, and when this dashboard takes another one's place."""
+        """Load the drafts at startup, and again when this dashboard's role changes."""
         if self.desk.fleet.stance is not self._loaded_as:
             self._loaded_as = self.desk.fleet.stance
             self.run_worker(self._show_drafts(), group="drafts", exit_on_error=False)
@@ -221,7 +220,7 @@ class SotApp(App[None]):
             self._said()
 
     def follow_git(self, home: Home) -> None:
-        """Start keeping the facts of git."""
+        """Start tracking the git status of the agents' folders in the background."""
         from sot_tui.screens.changes.git_watch import GitWatch
 
         self.desk.git = GitWatch(self.desk, home, self._changed)
@@ -231,7 +230,7 @@ class SotApp(App[None]):
         self.post_message(FleetChanged())
 
     async def on_event(self, event: Event) -> None:
-        """Let no key, paste or click overtake another."""
+        """Queue keys, pastes and clicks so that they are handled in order."""
         if not isinstance(event, InputEvent | Paste) or event.is_forwarded:
             await super().on_event(event)
         elif self.screen_stack:  # else it was typed while the dashboard closed
@@ -242,7 +241,7 @@ class SotApp(App[None]):
                 self._keys.put(event)
 
     async def _give(self, event: Event) -> None:
-        """Hand out an event whose turn it is: to the terminal that is typed into, else as Textual does."""
+        """Deliver an input event to the terminal being typed into, or else to Textual's normal handling."""
         self._awake = _USED_TICKS
         if isinstance(self._driver, TerminalDriver):
             self.desk.screen_lag = self._driver.output.lag(event.time)
@@ -250,56 +249,56 @@ class SotApp(App[None]):
             self.desk.typed_at = self.desk.clicked_at = event.time
         elif isinstance(event, Key | Paste):
             self.desk.typed_at, self.app_focus = event.time, True
-            what = event.text if isinstance(event, Paste) else key_for_row(event)
-            if self.nav.router.route(what):
+            key = event.text if isinstance(event, Paste) else key_for_row(event)
+            if self.nav.router.route(key):
                 return
         await super().on_event(event)
 
     def on_live_terminal_copied(self, event: LiveTerminal.Copied) -> None:
-        """Pass a program's copy on, and say so: the clipboard never changes silently."""
+        """Put text that a program copied on the clipboard, and tell the user: it must never change silently."""
         self.copy_to_clipboard(event.text)
         self.desk.tell(show.copied(show.counted(len(event.text), "character")))
 
     def on_fleet_changed(self) -> None:
-        """Have every open screen show the newest fleet; what lies below a dialog is seen too."""
+        """Update every open screen, including those visible below a dialog."""
         self._load_drafts()
         self._entitle()
         self._alert()
         self._look_for_pushes()
         if self.desk.git:
             self.desk.git.fleet_changed()
-        for place in self._places():
-            place.fleet_changed()
-            place.said()
+        for screen in self._places():
+            screen.fleet_changed()
+            screen.said()
 
     def _tick(self) -> None:
-        """Let a second pass. A state that changes with the clock is shown at once; ages can wait (decision 0055)."""
+        """Run once a second. Time-based state changes are shown at once; ages can wait (decision 0055)."""
         self._ticks += 1
         self._awake -= 1
-        was, self._ticked = self._ticked, self.desk.glance
+        previous, self._ticked = self._ticked, self.desk.glance
         if due := self._ticks % _REST_TICKS == 0:
             self.desk.share_marks()
         cleared = self.desk.fleet.lock_cleared
         awake = self._awake > 0 or (cleared is not None and self.desk.now() - cleared.at < _USED_TICKS)
-        if due or awake or was != self._ticked or len(self.screen_stack) > 1:
+        if due or awake or previous != self._ticked or len(self.screen_stack) > 1:
             self._time_passed()
 
     def _time_passed(self) -> None:
         self._entitle()
         self._alert()
-        for place in self._places():
-            place.time_passed()
-            place.said()
+        for screen in self._places():
+            screen.time_passed()
+            screen.said()
 
     def _entitle(self) -> None:
-        """Give the window the counts for a title, when they are others than it has."""
-        words = visible(glance.title(self.desk.fleet, self.desk.glance))
-        if words != self._entitled:
-            self._entitled = self.title = words
-            self._to_terminal(f"\x1b]2;{words}\x07")
+        """Put the agent counts in the window title, if they have changed."""
+        title = visible(glance.title(self.desk.fleet, self.desk.glance))
+        if title != self._entitled:
+            self._entitled = self.title = title
+            self._to_terminal(f"\x1b]2;{title}\x07")
 
     def _alert(self) -> None:
-        """Have the terminal tell of new needs, in the way the person asked for; a page in a browser has none."""
+        """Send a terminal notification or bell for each new need, as configured. Does nothing in a browser."""
         if not isinstance(self._driver, TerminalDriver) or (self._osc == alerts.OFF and not self._bell):
             return
         now = self.desk.now()
@@ -311,7 +310,7 @@ class SotApp(App[None]):
             self._to_terminal(alerts.BELL)
 
     def _look_for_pushes(self) -> None:
-        """Look for pushes among what is new in the event log, whichever engine's it is."""
+        """Show toasts for new pushes if the event log has changed."""
         if self.desk.fleet.events != self._logged:
             self._logged = self.desk.fleet.events
             if self.desk.drafts.unsent():  # another window may have sent one of them
@@ -322,18 +321,18 @@ class SotApp(App[None]):
         events = (await self._read_log.new()).lines
         if any(event.what is What.NOTICE for event in events):  # the engine may have turned a queue into drafts
             self.run_worker(self._show_drafts(), group="drafts", exit_on_error=False)
-        for words, good in alerts.toasts(self._pushes.new(events)):
-            if isinstance(self.screen, Place) and self.screen.tells_push(words, good=good):
+        for text, good in alerts.toasts(self._pushes.new(events)):
+            if isinstance(self.screen, Place) and self.screen.tells_push(text, good=good):
                 continue
-            self.toast(words, good=good)
+            self.toast(text, good=good)
 
-    def toast(self, words: str, *, good: bool, secs: float = _TOAST_SECS) -> None:
-        """Show words in a corner for a while."""
-        # Textual takes a toast that expired below another screen out of its holder, and leaves the holder for ever.
-        for holder in (one for screen in self.screen_stack for one in screen.query("ToastHolder")):
+    def toast(self, text: str, *, good: bool, secs: float = _TOAST_SECS) -> None:
+        """Show a message in a corner of the screen for `secs` seconds."""
+        # When a toast expires below another screen, Textual removes it but leaks its holder.
+        for holder in (holder for screen in self.screen_stack for holder in screen.query("ToastHolder")):
             if holder.is_mounted and not holder.children:
                 holder.remove()
-        self.post_message(Notify(alerts.Toast(words, severity="information" if good else "error", timeout=secs)))
+        self.post_message(Notify(alerts.Toast(text, severity="information" if good else "error", timeout=secs)))
 
     def _to_terminal(self, sequence: str) -> None:
         if self._driver is not None and not self.is_headless:
@@ -341,29 +340,27 @@ class SotApp(App[None]):
 
     def _said(self) -> None:
         self._awake = _USED_TICKS
-        for place in self._places():
-            place.said()
+        for screen in self._places():
+            screen.said()
 
     def _places(self) -> list[Place[object]]:
         return [screen for screen in self.screen_stack if isinstance(screen, Place) and screen.is_mounted]
 
     def on_worker_state_changed(self, event: Worker.StateChanged) -> None:
-        """Tell a fault of work that outlived its screen; it ends nothing else."""
+        """Show the error of a worker that outlived its screen. The app keeps running."""
         if event.state is WorkerState.ERROR:
             self.desk.refuse(fault_words(event.worker))
 
-    # -- what works everywhere ----------------------------------------------------------------------------------------
+    # -- global actions ------------------------------------------------------------------------------------------------
 
     def action_next_need(self) -> None:
-        """Go to the next agent who needs the person, from any screen."""
         self.nav.terminal.go_to_next_need()
 
     def action_show(self, what: str) -> None:
-        """Show what a count of the top bar counts."""
+        """Show the items behind a count in the top bar."""
         self.nav.show_counted(what)
 
     def action_change_theme(self) -> None:
-        """Choose a theme."""
         from sot_tui.screens.dialogs.theme import ThemePicker
 
         if self.no_color:
@@ -372,18 +369,16 @@ class SotApp(App[None]):
             self.push_screen(ThemePicker(self.desk))
 
     def action_command_palette(self) -> None:
-        """Open the palette, and say what it finds."""
         from sot_tui.screens.dialogs.palette import Palette
 
         if not self.screen.has_class("--textual-command-palette"):
             self.push_screen(Palette(self.desk))
 
     def action_help_quit(self) -> None:
-        """Answer Ctrl+C, which ends other programs: name the key that ends this one."""
+        """On Ctrl+C, tell the user which key closes the dashboard."""
         self.desk.tell("Press q to close the dashboard (esc first, if you are typing)")
 
     def action_keys(self) -> None:
-        """Show the keys that work here."""
         from sot_tui.screens.dialogs.help import HelpScreen
 
         screen = self.screen
@@ -394,7 +389,7 @@ class SotApp(App[None]):
 def main(*, readonly: bool = False) -> int:
     """Open the dashboard on this environment's comm home, with the engine in this process; return the exit code."""
     for name in () if os.environ.get("TEXTUAL_DRIVER") else ("COLUMNS", "LINES"):
-        # A shell that exports its own size says it once and never again; the terminal always knows.
+        # A size exported by the shell goes stale on resize, so ask the terminal instead.
         os.environ.pop(name, None)
     redirect_diagnostics()
     sys.setswitchinterval(_SWITCH_SECS)
@@ -406,10 +401,10 @@ async def _dashboard(*, readonly: bool) -> int:
     connection = Connection(home, os.environ, readonly=readonly)
     marks_file = MarksFile(home, os.environ)
     marks = marks_file.read()
-    chosen = marks.text("theme") if marks.text("instead_of") == config.of("theme") else ""
+    chosen_theme = marks.text("theme") if marks.text("instead_of") == config.of("theme") else ""
     app = SotApp(
         connection,
-        theme=chosen or config.of("theme"),
+        theme=chosen_theme or config.of("theme"),
         editor=config.of("editor"),
         signs=_signs(config),
         osc=config.of("osc"),
@@ -417,12 +412,12 @@ async def _dashboard(*, readonly: bool) -> int:
     )
     app.desk.marks, app.desk.marks_file, app.desk.set_theme = marks, marks_file, config.of("theme")
     app.desk.home, app.desk.viewer = home, config.of("viewer")
-    app.desk.keys, fault = own_keys.read(config)
-    app.desk.refuse(fault or marks.fault)
+    app.desk.keys, error = own_keys.read(config)
+    app.desk.refuse(error or marks.fault)
     for number in _SIGNALS:
-        # Until here nothing was touched that would have to be given back; an app that has not begun begins no more.
+        # Nothing needs restoring before this point. A signal before the app starts keeps it from starting.
         asyncio.get_running_loop().add_signal_handler(number, app.exit)
-    if config.sources["theme"] is Source.DEFAULT and not chosen:
+    if config.sources["theme"] is Source.DEFAULT and not chosen_theme:
         app.suit_terminal()
     starting = asyncio.create_task(_finish_start(app, connection, home))
     watching = asyncio.create_task(_leave_with_terminal(app))
@@ -441,9 +436,9 @@ async def _dashboard(*, readonly: bool) -> int:
 
 
 async def _leave_with_terminal(app: SotApp) -> None:
-    """End the app once its terminal is gone; the kernel tells the first process of the session alone (`make run`)."""
+    """Exit when the terminal is gone. The kernel signals only the session leader, such as `make run`."""
     if os.isatty(0):
-        while os.isatty(0):  # noqa: ASYNC110  (a terminal that is gone can only be asked)
+        while os.isatty(0):  # noqa: ASYNC110  (there is no event for this, so poll)
             await asyncio.sleep(_GONE_SECS)
         app.exit()
 
@@ -467,7 +462,7 @@ async def _finish_start(app: SotApp, connection: Connection, home: Home) -> None
         app.crash = app.crash or error
         connection.start()  # closing the app waits for commands
         app.exit()
-    # Loaded modules stay. Scanning them in every collection would delay a key now and then.
+    # Loaded modules are never freed. Scanning them in every collection would sometimes delay a key.
     gc.freeze()
     gc.enable()
 
@@ -482,9 +477,9 @@ async def _paint_preview(app: SotApp, connection: Connection) -> None:
 
 
 def _signs(config: Config) -> AsciiSigns | None:
-    """Return what draws in ASCII: where the person asks for it, or the locale knows nothing else; else nothing."""
+    """Return the ASCII-only filter if it is configured or the locale is not UTF-8, else None."""
     utf8 = speaks_utf8(os.environ)
-    asked = config.switch("ascii")
-    if asked or (not utf8 and config.sources["ascii"] is Source.DEFAULT):
+    requested = config.switch("ascii")
+    if requested or (not utf8 and config.sources["ascii"] is Source.DEFAULT):
         return AsciiSigns(every_sign=not utf8)
     return None

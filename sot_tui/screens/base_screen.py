@@ -1,7 +1,7 @@
-"""What every screen of the dashboard has: the desk, its keys, and a way to show the newest fleet.
+"""Base classes for all screens and dialogs: shared window state, key bindings and update hooks.
 
-A screen is told that something changed and reads the fleet itself. It is also told that time has passed: each second,
-or every five while the list is left alone. It changes only what says something else than before.
+A screen is notified that the fleet changed, and reads it itself. It is also notified that time has passed: every
+second, or every five while the list is idle. It redraws only the parts that changed.
 """
 
 from __future__ import annotations
@@ -38,29 +38,29 @@ R = TypeVar("R")
 W = TypeVar("W", bound=Widget)
 
 OPENING = "opening"
-"""The group of workers that lead to another screen. Keys wait for them."""
+"""The worker group for jobs that open another screen. Key presses are queued until they finish."""
 
 NARROW, MEDIUM, WIDE = "-narrow", "-medium", "-wide"
 MEDIUM_FROM, WIDE_FROM = 60, 100
-"""Columns from which the layouts apply."""
+"""Minimum widths of the medium and wide layouts, in columns."""
 
 _LAYOUTS: list[tuple[int, str]] | None = [(0, NARROW), (MEDIUM_FROM, MEDIUM), (WIDE_FROM, WIDE)]
 LOW, HIGH = "-low", "-high"
 HIGH_FROM = 24
-"""Rows below which what stands above and below a list gives way to it: those of the smallest usual terminal."""
+"""Below this height, that of a standard terminal, the areas around a list shrink to make room for it."""
 
 _HEIGHTS: list[tuple[int, str]] | None = [(0, LOW), (HIGH_FROM, HIGH)]
 
 
 class Place(Screen[T]):
-    """A screen that shows a part of the fleet."""
+    """Base class of every dashboard screen. It binds keys from the action table and adds the top bar."""
 
     WHERE: ClassVar[Where]
     HORIZONTAL_BREAKPOINTS = _LAYOUTS
     VERTICAL_BREAKPOINTS = _HEIGHTS
 
     def __init_subclass__(cls) -> None:
-        """Bind the keys that the table has for its `WHERE`, before Textual collects them."""
+        """Bind the keys that the action table lists for `WHERE`, before Textual collects the bindings."""
         if "WHERE" in vars(cls):
             cls.BINDINGS = [*actions.bindings(cls.WHERE)]
         super().__init_subclass__()
@@ -70,24 +70,24 @@ class Place(Screen[T]):
         self.desk = desk
         self._pieces: dict[str, Widget] = {}
         self.askers: set[object] = set()
-        """The workers that wait for the person: keys must not wait for them."""
+        """Workers that are waiting for the user's answer. Key presses must not be queued behind them."""
 
     def piece(self, name: str, kind: type[W]) -> W:
-        """Return the piece of this screen with an id; a notice may come while the screen is being taken apart."""
-        found = self._pieces.get(name)
-        if found is None:
-            found = self._pieces[name] = self.query_one(f"#{name}", kind)
-        if not isinstance(found, kind):
+        """Return the child widget with this id. Cached, because an update may arrive while the screen is closing."""
+        widget = self._pieces.get(name)
+        if widget is None:
+            widget = self._pieces[name] = self.query_one(f"#{name}", kind)
+        if not isinstance(widget, kind):
             raise TypeError(f"{name} is no {kind.__name__}")
-        return found
+        return widget
 
     def put(self, name: str, content: Content) -> None:
-        """Show content in the words with an id."""
+        """Show content in the text widget with this id."""
         self.piece(name, show.Words).say(content)
 
     @work(exit_on_error=False)
     async def start_worker(self, job: Callable[[], Awaitable[None]]) -> None:
-        """Run a job in the background. An error in it is shown on the message line, and ends nothing."""
+        """Run a job in the background. An error in it is shown on the message line and does not end the app."""
         await job()
 
     async def wait_for(self, screen: Screen[R]) -> R:
@@ -100,11 +100,11 @@ class Place(Screen[T]):
 
     @property
     def is_open(self) -> bool:
-        """Tell whether it is on the screen, or below a dialog: an answer may come after a screen was closed."""
+        """Whether the screen is still on the stack. A reply may arrive after it was closed."""
         return self.is_mounted and self in self.app.screen_stack
 
     def on_screen_suspend(self) -> None:
-        """Let a closed screen go: a memo of Textual's would keep what was painted for its last 1,024 widgets."""
+        """Clear Textual's style cache when the screen closes: it would keep the last 1,024 widgets in memory."""
         if not self.is_open:
             StylesCache.get_inner_outer.cache_clear()
 
@@ -112,46 +112,45 @@ class Place(Screen[T]):
 
     @property
     def where(self) -> Where:
-        """Return whose keys work now."""
+        """The key context whose bindings are active now."""
         return self.WHERE
 
     def _extend_compose(self, widgets: list[Widget]) -> None:
-        """Put the top bar above every screen, and take its layout now: later, every piece would be styled again."""
+        """Add the top bar, and set the layout classes now. Setting them later would restyle every widget."""
         for cells, steps in zip(self.app.size, (_LAYOUTS, _HEIGHTS), strict=True):
             self.add_class(*self._get_breakpoint_classes(cells, steps or []), update=False)
         widgets.insert(0, TopBar(self.desk, self.has_list))
         super()._extend_compose(widgets)
 
     def _screen_resized(self, size: Size) -> None:
-        """Lay out only for another size: the terminal tells its size at the start, too."""
+        """Skip the layout if the size is unchanged. The terminal also reports its size at startup."""
         if size != self.outer_size:
             super()._screen_resized(size)
 
     def has_list(self) -> bool:
-        """Tell whether the list of agents has the keys."""
         return False
 
     def tells_push(self, words: str, *, good: bool) -> bool:
-        """Tell of a push in a way of this screen's own, and whether there is one; without, it is a toast."""
+        """Show a push notification in a screen-specific way. Return False to have it shown as a toast instead."""
         del words, good
         return False
 
     async def action_act(self, name: str, key: str = "") -> None:
-        """Do what the table calls `name`, or say why not; keys, clicks and the palette all come here."""
+        """Run the named action, or show why it is refused. Keys, clicks and the palette all go through here."""
         if self.may(name):
-            done = getattr(self, f"action_{name}")(*([key] if key else []))
-            if isawaitable(done):
-                await done
+            result = getattr(self, f"action_{name}")(*([key] if key else []))
+            if isawaitable(result):
+                await result
 
     def may(self, name: str) -> bool:
-        """Tell whether an action can do something now; when it cannot, say why."""
-        why = self.why_not(name)
-        if why:
-            self.desk.refuse(why)
-        return not why
+        """Return whether an action is possible now. If it is not, show the reason on the message line."""
+        reason = self.why_not(name)
+        if reason:
+            self.desk.refuse(reason)
+        return not reason
 
     def why_not(self, name: str) -> str:
-        """Return why an action can do nothing now, in one sentence; empty when it can."""
+        """Return one sentence on why an action is not possible now, or an empty string if it is."""
         fleet = self.desk.fleet
         if actions.named(self.WHERE, name).writes and fleet.stance is not Stance.HOST:
             return fleet.stance_why
@@ -164,23 +163,18 @@ class Place(Screen[T]):
         return ""
 
     def action_recover(self) -> None:
-        """Look at the registry lock, to recover it."""
         self.desk.open.recover()
 
     def action_compose(self) -> AwaitMount:
-        """Write to anybody."""
         return self.desk.open.new_message()
 
     def action_broadcast(self) -> AwaitMount:
-        """Write to everybody."""
         return self.desk.open.new_message(to_all=True)
 
     def action_unsent(self) -> None:
-        """Show what is not sent."""
         self.desk.open.drafts()
 
     def action_back(self) -> None:
-        """Go back."""
         self.dismiss()
 
     @on(MouseDown)
@@ -189,63 +183,66 @@ class Place(Screen[T]):
 
     @on(ScreenResume)
     def _came_back(self, event: ScreenResume) -> None:
-        """What was closed may have left a draft, which the top bar counts."""
+        """Update the top bar's draft count, since the closed screen may have left a draft."""
         if not self.stack_updates and len(self.app.screen_stack) == 1:
-            event.refresh_styles = False  # the first frame: every piece was styled a moment ago
+            event.refresh_styles = False  # first frame: every widget has just been styled
         self.show_keys()
         if top := self.query_one_optional(TopBar):
             top.tell()
 
     @on(Lines.Missed)
     def _clicked_what_moved(self) -> None:
-        """A click does nothing to a line that only just came under the pointer."""
+        """Explain that a click was ignored because the entry had only just moved under the pointer."""
         self.desk.refuse("The list moved just as you clicked. Please click again")
 
     # -- the help ------------------------------------------------------------------------------------------------------
 
     def signs(self) -> tuple[tuple[str, str], ...]:
-        """Return the signs that stand in this screen's list, each with what it means."""
+        """Return the symbols used in this screen's list and their meanings, for the help."""
         return ()
 
     def shows_handles(self) -> bool:
-        """Tell whether handles stand on this screen, with the shapes of their states."""
+        """Return whether this screen shows agents with their state symbols, so that the help explains them."""
         return False
 
     # -- the key line --------------------------------------------------------------------------------------------------
 
     OFFERS: ClassVar[bool] = False
-    """Whether the key line follows what can be done now; that of a dialog stays as it is."""
+    """Whether the key line shows only the actions that are possible now. A dialog's key line is fixed."""
 
     def typing(self) -> Where | None:
-        """Return what is typed, when a field for words has the keys."""
+        """Return the key context of the focused text field, or None if no field has focus."""
         return Where.FILTER if self.focused is not None and self.focused.id == FILTER_WORDS else None
 
     def offers(self, name: str) -> bool:
-        """Tell whether the key line shows an action: whether it can do something now."""
+        """Return whether the key line should show an action. By default it shows those that are possible now."""
         return not self.why_not(name)
 
     def show_keys(self) -> None:
-        """Show the keys of what can be done now, and while words are typed those that end that."""
+        """Show the keys of the possible actions or, while the user types, the keys that end the input."""
         if not self.OFFERS or not self.is_open:
             return
         if line := self.query_one_optional(KeyLine):
             where = self.where
-            shown = (one for one in labelled(self.typing() or where) if one.where is not where or self.offers(one.name))
+            shown = (
+                action
+                for action in labelled(self.typing() or where)
+                if action.where is not where or self.offers(action.name)
+            )
             line.show(
                 (action._replace(label=self.label_of(action)) for action in shown),
                 () if self.typing() else self.leading_keys(),
             )
 
     def label_of(self, action: actions.Action) -> str:
-        """Return what the key line calls an action now."""
+        """Return an action's current label in the key line."""
         return action.label
 
     def leading_keys(self) -> list[tuple[Content, str]]:
-        """Return what stands first in the key line."""
+        """Return extra (content, action) items for the start of the key line."""
         return []
 
     def on_descendant_focus(self) -> None:
-        """Show what works where the keys are now."""
         self.call_later(self.show_keys)
 
     @on(Lines.Moved)
@@ -253,27 +250,27 @@ class Place(Screen[T]):
         self.show_keys()
 
     def action_typed(self, name: str) -> None:
-        """End the typing by a click on the key line."""
+        """Accept or clear the filter after a click on the key line."""
         for line in self.query(FilterLine):
             if line.display:
                 (line.leave if name == "keep" else line.clear)()
 
-    # -- showing -----------------------------------------------------------------------------------------------------
+    # -- updates -------------------------------------------------------------------------------------------------------
 
     def fleet_changed(self) -> None:
-        """Show the newest fleet, by difference."""
+        """Called when there is a newer fleet snapshot. Subclasses redraw the parts that changed."""
 
     def time_passed(self) -> None:
-        """Show the ages of now, by difference."""
+        """Called periodically so that subclasses can update the ages they show."""
 
     def on_worker_state_changed(self, event: Worker.StateChanged) -> None:
-        """Tell a fault of work that was started here; it ends nothing else."""
+        """Show the error of a worker that this screen started. The app keeps running."""
         if event.state is WorkerState.ERROR:
             self.desk.refuse(fault_words(event.worker))
 
     def said(self) -> None:
-        """Show what was said last, and whether the registry lock is held."""
-        # A dialog has the first alone, and a screen that is not mounted yet has none.
+        """Update the top bar, the lock banner, the message line and the key line."""
+        # A dialog has only the top bar, and an unmounted screen has none of them.
         for line in (
             self.query_one_optional(TopBar),
             self.query_one_optional(LockBanner),
@@ -285,13 +282,12 @@ class Place(Screen[T]):
 
 
 def fault_words(worker: Worker[object]) -> str:
-    """Return what went wrong in a worker, in one line."""
-    fault = worker.error
-    return f"That did not work: {type(fault).__name__}: {fault}"
+    error = worker.error
+    return f"That did not work: {type(error).__name__}: {error}"
 
 
 class Dialog(Place[T], ModalScreen[T]):
-    """A place that lies over another one and takes its keys."""
+    """Base class of modal screens, which are drawn over another screen and capture its keys."""
 
     DEFAULT_CSS = """
     Dialog { align: center middle; background: $background 60%; }
@@ -302,11 +298,11 @@ class Dialog(Place[T], ModalScreen[T]):
     Dialog.-narrow > .frame { width: 100%; }
     """
 
-    def room(self, most: int) -> int:
-        """Return the cells of a line in a frame of at most so many; border and padding take four."""
+    def room(self, max_width: int) -> int:
+        """Return the usable text width of a dialog at most `max_width` wide. Border and padding take four cells."""
         width = self.app.size.width
-        return (width if width < MEDIUM_FROM else min(most, width * 9 // 10)) - 4
+        return (width if width < MEDIUM_FROM else min(max_width, width * 9 // 10)) - 4
 
     async def action_keys(self) -> None:
-        """Show the keys that work here, as `?` does where no field takes it."""
+        """Open the help. A dialog needs its own binding, because a text field would consume `?`."""
         await self.app.run_action("app.keys")

@@ -1,7 +1,7 @@
-"""What all screens of one dashboard share: the engine's client, the drafts, and the last thing that was said.
+"""State shared by all screens of one dashboard: the engine client, the drafts and the last status message.
 
-The desk outlives a screen: a draft stays on it until its message is filed, and an outcome that arrives after its screen
-was closed is still told.
+It outlives any screen: a draft stays here until its message is filed, and an outcome that arrives after its screen has
+closed is still shown.
 """
 
 from __future__ import annotations
@@ -33,11 +33,11 @@ if TYPE_CHECKING:
     from sot_tui.screens.opener import Opener
 
 SAID_FOR_SECS = 8.0
-"""Seconds that an outcome stays on the message line: read twice over, and gone before it is taken for news."""
+"""How long an outcome stays on the message line: long enough to read twice, but gone before it is stale."""
 
 
 _LISTED_SECS, _LISTED_LOOKS = 3.0, 60
-"""How long a command's effect is waited for, and how often it is looked for: the engine may be another process."""
+"""How long to wait for a command's effect, and how many times to poll. The engine may be another process."""
 _STEPS = {
     "watch": "the list may be up to two seconds late",
     "look": "the list may be out of date; run sot-tui doctor",
@@ -47,36 +47,36 @@ _STEPS = {
     "operator": "you cannot send or receive messages for now",
     "socket": "other windows are read-only for now",
 }
-"""What a fault of a duty means for the person, and what can be done, by the duty's name."""
+"""For each background service, what its failure means for the user or how to fix it."""
 
 
 AHEAD_SECS = 20
-"""How far the list is worked out ahead. The clock alone must not change a line and change it back within this time."""
+"""How far ahead the overview is computed. Time alone must not change an entry and change it back within this period."""
 
 
 class _Glanced(NamedTuple):
-    """A list, what it was made of, and the seconds for which it is true."""
+    """A cached overview of the agents, with its inputs and the seconds for which it is valid."""
 
     fleet: Fleet
     marks: Marks
     seconds: range
     seen: Glance
     ahead_from: int
-    """The second from which it is worth looking ahead."""
+    """The earliest second at which computing ahead is worth trying."""
 
 
 def _but_for_looks(fleet: Fleet) -> Fleet:
-    """Return a fleet without the times of the last look, which every tick changes."""
+    """Return a copy of the fleet without the poll timestamps, which change on every tick."""
     return fleet._replace(registry=fleet.registry._replace(read_at=None), lock=fleet.lock._replace(looked_at=0.0))
 
 
 @dataclass(slots=True)
 class Desk:
-    """The things that the screens share."""
+    """The state that all screens of one dashboard window share."""
 
     client: Client
     editor: str = "vi"
-    """The command of the person's editor."""
+    """The command that starts the user's editor."""
     said: Outcome | None = None
     said_at: float = 0.0
     on_said: Callable[[], None] | None = None
@@ -84,32 +84,32 @@ class Desk:
     drafts: DraftBox = field(init=False)
     prompts: PromptSender = field(init=False)
     answered: dict[str, tuple[object, float]] = field(default_factory=dict)
-    """Which blocked handles the person has answered: what each said then, and when."""
+    """For each blocked handle that the user has answered: its verdict at that time, and the time."""
     unsent_answers: dict[str, str] = field(default_factory=dict)
-    """Words that were written for a request and not sent, by the request's id."""
+    """Answer text that was typed but not sent, by request id."""
     ticks: Ticks = field(default_factory=Ticks)
     form: Form | None = None
-    """The form of a new row as it was left; once its row is started, an empty one for the same agent."""
+    """The new-agent form as the user left it. After a start, an empty form for the same kind of agent."""
     keys: OwnKeys = field(default_factory=OwnKeys)
     typed_at: float = 0.0
-    """When the key or click that is being answered was made, by the monotonic clock."""
+    """Monotonic time of the key press or click that is being handled."""
     screen_lag: float = 0.0
-    """Seconds by which the terminal's picture was behind at that time, because its output was blocked."""
+    """How many seconds the display was behind at that time, because terminal output was blocked."""
     clicked_at: float | None = None
     set_theme: str = ""
-    """The theme that the settings name."""
+    """The theme named in the settings."""
     marks: Marks = field(default_factory=Marks)
     marks_file: MarksFile | None = None
     home: Home | None = None
-    """Only the real dashboard has one, and so can set up hooks and pushes."""
+    """Set only in the real dashboard, which can therefore set up hooks and pushes."""
     git: GitWatch | None = None
-    """The facts of git, once the first frame stands."""
+    """Tracks git status. None until the first frame is painted."""
     viewer: str = ""
-    """The command that shows changes in the editor's place."""
+    """The command that shows changes, if it is not the editor."""
     offers: dict[str, str] = field(default_factory=dict)
-    """What a first start offers to set up, each with its words."""
+    """The setup steps offered on first start, each with its hint text."""
     marked: set[str] = field(default_factory=set)
-    """The lines that the person has chosen for the wall or a message, each by its identity."""
+    """Identities of the agents that the user has marked for the wall or for a message."""
     on_marks: Callable[[], object] = lambda: None
     on_answered: Callable[[str], object] = lambda _: None
     on_open_prompt: Callable[[Draft], object] = lambda _: None
@@ -124,21 +124,20 @@ class Desk:
 
     @property
     def fleet(self) -> Fleet:
-        """Return the newest fleet."""
         return self.client.fleet
 
     @property
     def was_clicked(self) -> bool:
-        """Tell whether the latest input was a click, and not a key."""
+        """Whether the latest input was a click rather than a key press."""
         return self.clicked_at == self.typed_at
 
     def now(self) -> float:
-        """Return the moment that ages are taken against."""
+        """Return the current time, from which ages are computed."""
         return self.client.now()
 
     @property
     def glance(self) -> Glance:
-        """Return the list as it is now. If it will be the same a while ahead, it is not worked out until then."""
+        """The current sorted overview of agents. If it will be unchanged a while ahead, it is cached until then."""
         fleet, now, last = self.fleet, self.now(), self._glanced
         second = int(now)
         if last and last.fleet is not fleet and _but_for_looks(last.fleet) == _but_for_looks(fleet):
@@ -161,32 +160,32 @@ class Desk:
 
     @property
     def has_nobody(self) -> bool:
-        """Tell whether the list is empty but for the person."""
-        return all(key == self.fleet.operator and not one.why for key, one in self.glance.lines.items())
+        """Whether the list has no entry other than the user's own."""
+        return all(key == self.fleet.operator and not entry.why for key, entry in self.glance.lines.items())
 
     @property
     def offer(self) -> str:
-        """Return the offers of a first start in one line."""
+        """The first-start setup hints, joined into one line."""
         return f"Press {', '.join(self.offers.values())}" if self.offers else ""
 
     def names(self, keys: Iterable[str]) -> str:
-        """Return what the lines with these keys are called."""
+        """Return the names of the list entries with these keys, sorted and separated by commas."""
         return ", ".join(sorted(line.name for line in map(self.line, keys) if line))
 
     def line(self, key: str | None) -> Line | None:
-        """Return a line by its key or its identity; None when it is gone."""
-        one = rules.line_of(self.fleet, key) if key else None
-        return one and self.glance.lines.get(one.handle)
+        """Return the list entry with this key or identity, or None if it is gone."""
+        agent = rules.line_of(self.fleet, key) if key else None
+        return agent and self.glance.lines.get(agent.handle)
 
     def mark(self, key: str, **values: object) -> None:
-        """Change the person's own marks at once, and save them unless this window is read-only."""
+        """Change the user's marks on an entry at once, and save them unless this window is read-only."""
         self.marks = self.marks.changed(key, values)
         self._unsaved.append((key, values))
         self.on_marks()
         self.share_marks()
 
     def share_marks(self) -> None:
-        """Save what was marked here, and take up what other windows have marked."""
+        """Save this window's marks in the background, and load those made in other windows."""
         if self.marks_file is not None and (self._saving is None or self._saving.done()):
             self._saving = asyncio.create_task(self._share(self.marks_file))
 
@@ -195,63 +194,63 @@ class Desk:
             while self._unsaved:
                 if self.fleet.stance is Stance.READ_ONLY:
                     return
-                if fault := await asyncio.to_thread(file.change, *self._unsaved[0]):
-                    if fault != self.marks.fault:
-                        self.marks = self.marks._replace(fault=fault)
-                        self.refuse(f"Not saved: {fault}")
+                if error := await asyncio.to_thread(file.change, *self._unsaved[0]):
+                    if error != self.marks.fault:
+                        self.marks = self.marks._replace(fault=error)
+                        self.refuse(f"Not saved: {error}")
                     return
                 del self._unsaved[0]
-            found = await asyncio.to_thread(file.read)
+            stored = await asyncio.to_thread(file.read)
             if not self._unsaved:
                 break
-        if not found.fault and found != self.marks:
-            self.marks = found
+        if not stored.fault and stored != self.marks:
+            self.marks = stored
             self.on_marks()
 
     async def settle(self) -> None:
-        """Keep what is not kept yet: the dashboard ends."""
+        """Save pending prompts, drafts and marks before the dashboard exits."""
         await self.prompts.settle()
         await self.drafts.settle()
         if self._saving is not None:
             await self._saving
 
     def have_answered(self, handle: str) -> None:
-        """Take note that a blocked handle was answered just now; one that is not blocked asked nothing."""
-        one = self.fleet.agents.get(handle)
-        if one is not None and rules.verdict(self.fleet, one, self.now()).state is State.BLOCKED:
-            self.answered[handle] = (rules.verdict(self.fleet, one, self.now()), self.now())
+        """Record that the user has just answered an agent. Ignored unless the agent is blocked."""
+        agent = self.fleet.agents.get(handle)
+        if agent is not None and rules.verdict(self.fleet, agent, self.now()).state is State.BLOCKED:
+            self.answered[handle] = (rules.verdict(self.fleet, agent, self.now()), self.now())
             self.on_answered(handle)
 
     def answered_at(self, handle: str) -> float | None:
-        """Return when the person answered a handle, as long as it says what it said then; else None."""
-        said, one = self.answered.get(handle), self.fleet.agents.get(handle)
+        """Return when the user answered an agent, or None if they have not or its verdict has changed since."""
+        answer, agent = self.answered.get(handle), self.fleet.agents.get(handle)
         return (
-            said[1]
-            if said is not None and one is not None and said[0] == rules.verdict(self.fleet, one, self.now())
+            answer[1]
+            if answer is not None and agent is not None and answer[0] == rules.verdict(self.fleet, agent, self.now())
             else None
         )
 
     def say(self, outcome: Outcome) -> None:
-        """Tell an outcome on the message line of whatever screen is open."""
+        """Show an outcome on the message line of the open screen."""
         if outcome.sentence:
             self.said, self.said_at = outcome, self.now()
             if self.on_said is not None:
                 self.on_said()
 
-    def tell(self, words: str) -> None:
-        """Say what an action did."""
-        self.say(Outcome(good=True, sentence=words))
+    def tell(self, text: str) -> None:
+        """Show a success message on the message line."""
+        self.say(Outcome(good=True, sentence=text))
 
-    def report(self, outcome: Outcome, words: str) -> None:
-        """Tell a good outcome in the screen's own words, and any other as it is."""
-        self.say(Outcome(good=True, sentence=words) if outcome.good else outcome)
+    def report(self, outcome: Outcome, success_text: str) -> None:
+        """Show `success_text` if the outcome is good, and otherwise the outcome's own message."""
+        self.say(Outcome(good=True, sentence=success_text) if outcome.good else outcome)
 
     async def listed(self, row: str) -> bool:
-        """Wait until a row that was started has a line: the next key is meant for that one, and no other."""
+        """Wait until a newly started row is in the list, so that the next key press goes to it."""
         return await self.wait_until(lambda: row in self.fleet.rows)
 
     async def wait_until(self, condition: Callable[[], bool]) -> bool:
-        """Wait briefly for the fleet to show a command's effect, and tell whether it did."""
+        """Wait briefly for the fleet to reflect a command, and return whether it did."""
         for _ in range(_LISTED_LOOKS):
             if condition():
                 return True
@@ -259,18 +258,20 @@ class Desk:
         return False
 
     def refuse(self, reason: str) -> None:
-        """Say why an action did nothing."""
+        """Show on the message line why an action did nothing."""
         self.say(Outcome(good=False, sentence=reason))
 
     def standing(self, *, in_list: bool) -> Outcome | None:
-        """Return what the message line says now: an outcome of a moment ago, else a fault of the engine."""
+        """Return the outcome for the message line: a recent one, else an engine error, else a setup hint."""
         if self.said is not None and 0 <= self.now() - self.said_at < SAID_FOR_SECS:
             return self.said
         if self.fleet.faults:
-            *others, fault = self.fleet.faults
+            *others, failure = self.fleet.faults
             more = f" · {len(others)} more: e lists them" if others else ""
-            step = _STEPS.get(fault.duty, "")
-            return Outcome(good=False, sentence=f"{fault.duty}: {fault.sentence}{f' · {step}' if step else ''}{more}")
+            advice = _STEPS.get(failure.duty, "")
+            return Outcome(
+                good=False, sentence=f"{failure.duty}: {failure.sentence}{f' · {advice}' if advice else ''}{more}"
+            )
         if in_list and self.offers and self.said is None and not self.has_nobody:
             return Outcome(good=True, sentence=self.offer)
         return None

@@ -1,7 +1,7 @@
-"""The event log as one window reads it: what is new in it, and whether it is another engine's than before.
+"""Reads the event log incrementally, and detects when it belongs to a different engine.
 
-A window changes its engine when the one it sat at ends. The new one has a log of its own, which may be longer or
-shorter than the old one, so the number of lines tells nothing: the last line that was read, asked for once more, does.
+A window switches engines when its engine exits. The new engine has its own log, which may be longer or shorter, so the
+length proves nothing. Instead the last event read is requested again and compared.
 """
 
 from __future__ import annotations
@@ -18,33 +18,32 @@ if TYPE_CHECKING:
 
 
 class Part(NamedTuple):
-    """What is new in the log."""
+    """The events added to the log since the previous read."""
 
     lines: Sequence[Happening]
     file: str
     anew: bool
-    """Whether this is all of another log than was read before, or of the same one after more than it remembers."""
+    """Whether this is a complete log: a different engine's, or the same one after it dropped the last event read."""
 
 
 class EventLog:
-    """How far a window has read."""
+    """Remembers the last event that a window has read, and fetches those after it."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
         self._last: Happening | None = None
 
     async def new(self) -> Part:
-        """Return what has come since the last time."""
         last = self._last
         events = await self._client.do(ReadEvents(last.number - 1 if last is not None else 0))
-        lines, anew = events.lines, last is not None and events.lines[:1] != (last,)
-        if anew:
+        lines, is_reset = events.lines, last is not None and events.lines[:1] != (last,)
+        if is_reset:
             events = await self._client.do(ReadEvents())
             lines = events.lines
         elif last is not None:
             lines = lines[1:]
         if lines:
             self._last = lines[-1]
-        elif anew:
+        elif is_reset:
             self._last = None
-        return Part(lines, events.file, anew)
+        return Part(lines, events.file, is_reset)

@@ -1,7 +1,7 @@
-"""The event log: everything the engine did and decided, newest last, with a filter of its own.
+"""The event log screen: everything the engine did and decided, newest last, with a filter.
 
-The lines are the engine's; this screen brings those it does not have yet. While the newest line is selected the list
-goes with the log; on any other line it stays where the person reads.
+Only new events are fetched from the engine. While the newest event is selected the list follows the log; otherwise it
+stays where the user is reading.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ _FIELDS = frozenset({"kind"})
 
 
 class EventsScreen(Place[None]):
-    """The log of one engine."""
+    """Shows the engine's event log."""
 
     WHERE = Where.EVENTS
     OFFERS = True
@@ -48,7 +48,6 @@ class EventsScreen(Place[None]):
         self._file = ""
 
     def compose(self) -> ComposeResult:
-        """Lay out the title, the filter, the list, the whole of the selected line, and the two lines at the foot."""
         yield show.Words(id="events-title")
         yield LockBanner(self.desk)
         yield FilterLine("events", id="filter")
@@ -60,30 +59,27 @@ class EventsScreen(Place[None]):
     # -- showing -----------------------------------------------------------------------------------------------------
 
     def on_mount(self) -> None:
-        """Bring the whole log."""
         self._show()
         self._read()
 
     def on_resize(self) -> None:
-        """Lay it out for the new width."""
         self._show()
 
     def fleet_changed(self) -> None:
-        """Bring what is new."""
         if self.is_open and self.desk.fleet.events != self._count:
             self._read()
 
     @work(group="read", exclusive=True, exit_on_error=False)
     async def _read(self) -> None:
         self._count = self.desk.fleet.events
-        part = await self._read_log.new()
+        batch = await self._read_log.new()
         if not self.is_open:
             return
-        self._file = part.file
-        if part.anew:
-            self._all.clear()  # another engine than before has a log of its own; the file has both
-        for line in part.lines:
-            self._all[str(line.number)] = line
+        self._file = batch.file
+        if batch.anew:
+            self._all.clear()  # a different engine has its own log; the file has both
+        for event in batch.lines:
+            self._all[str(event.number)] = event
         for key in list(self._all)[: max(0, len(self._all) - LINES_LIMIT)]:
             del self._all[key]
         self._show()
@@ -91,30 +87,30 @@ class EventsScreen(Place[None]):
     @on(FilterLine.Changed)
     def _show(self) -> None:
         lines, at_end = self.piece("events", Lines), self._is_at_end()
-        wanted = filters.terms(self._filter.text, _FIELDS)
-        shown = tuple(key for key, line in self._all.items() if all(_fits(line, term) for term in wanted))
+        terms = filters.terms(self._filter.text, _FIELDS)
+        shown = tuple(key for key, event in self._all.items() if all(_fits(event, term) for term in terms))
         lines.show(shown)
         if at_end and shown:
             lines.select(shown[-1])
             lines.repaint()
-        wrong = filters.no_fields(self._filter.text, _FIELDS)
+        filter_error = filters.no_fields(self._filter.text, _FIELDS)
         count = Content.styled(f"{len(shown)} of {len(self._all)} · esc shows all", "$second")
-        self._filter.say(show.words(wrong, "$error") if wrong else count)
+        self._filter.say(show.words(filter_error, "$error") if filter_error else count)
         where = f"also in {self._file}" if self._file else "not saved, because this dashboard is read-only"
-        told = f"{len(self._all)} line{'' if len(self._all) == 1 else 's'} · {where}"
-        title = show.ours(" [b]Events[/]  [$faint]$told[/]", told=told)
+        subtitle = f"{len(self._all)} line{'' if len(self._all) == 1 else 's'} · {where}"
+        title = show.ours(" [b]Events[/]  [$faint]$told[/]", told=subtitle)
         self.put("events-title", title)
         self._show_detail()
 
     @on(Lines.Moved, "#events")
     def _show_detail(self) -> None:
-        line = self._line()
-        nothing = "Nothing matches. Try any text, kind:mail or !not. Press esc to show all"
-        if line is None and self._all and self._filter.text:
-            self.put("events-detail", show.hang("  ", nothing, self.size.width - 1, 2, _DETAIL_LINES))
+        event = self._line()
+        no_matches = "Nothing matches. Try any text, kind:mail or !not. Press esc to show all"
+        if event is None and self._all and self._filter.text:
+            self.put("events-detail", show.hang("  ", no_matches, self.size.width - 1, 2, _DETAIL_LINES))
             return
-        said = Content("") if line is None else show.hang("  ", line.text, self.size.width - 1, 2, _DETAIL_LINES)
-        self.put("events-detail", said)
+        detail = Content("") if event is None else show.hang("  ", event.text, self.size.width - 1, 2, _DETAIL_LINES)
+        self.put("events-detail", detail)
 
     def _line(self) -> Happening | None:
         selected = self.piece("events", Lines).selected
@@ -125,58 +121,54 @@ class EventsScreen(Place[None]):
         return lines.selected is None or lines.selected == (lines.keys[-1] if lines.keys else None)
 
     def tells_push(self, words: str, *, good: bool) -> bool:
-        """Say it below the list where it is not the selected line of it: a toast would hide what is read here."""
+        """Use the message line, unless the push is already the selected event. A toast would hide the log."""
         if not self._is_at_end() or self._filter.text:
             self.desk.say(Outcome(good, words))
         return True
 
-    def _paint(self, key: str, width: int, chosen: bool) -> tuple[Piece, ...]:
-        line = self._all.get(key)
-        if line is None:
+    def _paint(self, key: str, width: int, is_selected: bool) -> tuple[Piece, ...]:
+        event = self._all.get(key)
+        if event is None:
             return ()
-        today = time.strftime("%F", time.localtime(self.desk.now())) == time.strftime("%F", time.localtime(line.at))
-        at = time.strftime("%H:%M:%S" if today else "%b %d", time.localtime(line.at))
+        today = time.strftime("%F", time.localtime(self.desk.now())) == time.strftime("%F", time.localtime(event.at))
+        at = time.strftime("%H:%M:%S" if today else "%b %d", time.localtime(event.at))
         kind = _KIND_CELLS if width >= MEDIUM_FROM else 0
         pieces = [
-            Piece("▌ " if chosen else "  ", "bar"),
-            Piece("  " if line.good else "! ", "warn"),
+            Piece("▌ " if is_selected else "  ", "bar"),
+            Piece("  " if event.good else "! ", "warn"),
             Piece(show.fit(at, _TIME_CELLS) + "  ", "dim"),
         ]
         if kind:
-            pieces.append(Piece(show.fit(line.what.value, kind) + " ", "count" if not line.good else "dim"))
+            pieces.append(Piece(show.fit(event.what.value, kind) + " ", "count" if not event.good else "dim"))
         room = max(0, width - 4 - _TIME_CELLS - 2 - (kind + 1 if kind else 0) - 1)
-        pieces.append(Piece(show.fit(show.plain(line.text), room), "" if line.good else "strong"))
+        pieces.append(Piece(show.fit(show.plain(event.text), room), "" if event.good else "strong"))
         return tuple(pieces)
 
-    # -- what a person does --------------------------------------------------------------------------------------------
+    # -- user actions --------------------------------------------------------------------------------------------------
 
     @property
     def _filter(self) -> FilterLine:
         return self.piece("filter", FilterLine)
 
     def why_not(self, name: str) -> str:
-        """Return why an action can do nothing now."""
         nothing = name == "copy" and self._line() is None
         return super().why_not(name) or ("No line is selected" if nothing else "")
 
     def action_filter(self) -> None:
-        """Take the words of a filter."""
         self._filter.open()
         self._show()
 
     def action_copy(self) -> None:
-        """Copy the selected line."""
-        line = self._line()
-        if line is not None:
-            self.app.copy_to_clipboard(show.plain(line.text))
+        event = self._line()
+        if event is not None:
+            self.app.copy_to_clipboard(show.plain(event.text))
             self.desk.say(Outcome(good=True, sentence=show.copied("the line")))
 
     def signs(self) -> tuple[tuple[str, str], ...]:
-        """Return what the sign before a line means."""
         return (("!", "Something failed or was refused."),)
 
     def action_back(self) -> None:
-        """Show every line again; when they are, go back."""
+        """Clear the filter if there is one, else close the screen."""
         if self._filter.display:
             self._filter.clear()
         else:
@@ -184,12 +176,12 @@ class EventsScreen(Place[None]):
 
 
 LINES_LIMIT = 2000
-"""Lines that are shown at most; the engine keeps as many."""
+"""The maximum number of events shown. The engine keeps the same number."""
 
 
-def _fits(line: Happening, term: filters.Term) -> bool:
+def _fits(event: Happening, term: filters.Term) -> bool:
     if term.field == "kind":
-        found = line.what.value.startswith(term.text)
+        is_match = event.what.value.startswith(term.text)
     else:
-        found = term.text in line.text.casefold() or term.text in line.what.value
-    return found is not term.negated
+        is_match = term.text in event.text.casefold() or term.text in event.what.value
+    return is_match is not term.negated

@@ -1,8 +1,8 @@
-"""The signs of a terminal that shows ASCII alone, or of a person who wants nothing else.
+"""ASCII-only output, for terminals without Unicode or users who prefer it.
 
-Shapes, bars, lines and borders are drawn with signs of Unicode everywhere in this room; here each becomes an ASCII sign
-of the same width, at the last step before the terminal, so that no screen has to know of it. Where the locale is not
-UTF-8 the terminal could show no other sign either, so foreign text loses what is not ASCII as well.
+Screens always draw symbols, bars and borders in Unicode. This filter replaces each with ASCII of the same width just
+before output, so no screen has to know. If the locale is not UTF-8, all other non-ASCII characters are replaced too,
+including those in untrusted text.
 """
 
 from __future__ import annotations
@@ -24,20 +24,20 @@ _SIGNS = {
     "→": ">", "←": "<", "↑": "^", "↓": "v", "“": '"', "”": '"', "‘": "'", "’": "'", "•": "*", "🔎": "/ ",
     "▔": "-", "▁": "_", "▀": "-", "▄": "_", "▏": "|", "▎": "|", "▍": "|", "▊": "|", "▕": "|", "▐": "|",
 }  # fmt: skip
-"""Each sign that is drawn here, and what stands for it; every state keeps a shape of its own."""
+"""The ASCII replacement for each symbol that the dashboard draws. Every state keeps a distinct one."""
 _LINES, _BLOCKS = range(0x2500, 0x2580), range(0x2580, 0x25A0)
 _HORIZONTAL, _VERTICAL = frozenset("─━┄┅┈┉╌╍═╴╶╸╺╼╾"), frozenset("│┃┆┇┊┋╎╏║╵╷╹╻╽╿")
 
 
 class AsciiSigns(LineFilter):
-    """Draws with ASCII signs alone; `every_sign` says whether foreign text is held to them too."""
+    """Replaces the dashboard's symbols with ASCII. With `all_characters`, other non-ASCII text is replaced too."""
 
     def __init__(self, *, every_sign: bool) -> None:
         super().__init__()
         self._every_sign = every_sign
 
     def apply(self, segments: list[Segment], background: Color) -> list[Segment]:
-        """Return the segments of a line in ASCII; each keeps its width."""
+        """Return a line's segments in ASCII, each with its width unchanged."""
         del background
         return [
             segment if segment.text.isascii() else Segment(plain(segment.text, self._every_sign), segment.style, None)
@@ -47,11 +47,11 @@ class AsciiSigns(LineFilter):
 
 @lru_cache(4096)
 def plain(text: str, every_sign: bool) -> str:
-    """Return a text in ASCII signs of the same width."""
+    """Replace non-ASCII symbols with ASCII of the same width."""
     return "".join(char if char.isascii() else _sign(char, every_sign) for char in text)
 
 
-def _sign(char: str, every_sign: bool) -> str:
+def _sign(char: str, all_characters: bool) -> str:
     known = _SIGNS.get(char)
     if known is not None:
         return known
@@ -60,4 +60,4 @@ def _sign(char: str, every_sign: bool) -> str:
         return "-" if char in _HORIZONTAL else "|" if char in _VERTICAL else "+"
     if code in _BLOCKS:
         return "#"
-    return "?" * cell_len(char) if every_sign else char
+    return "?" * cell_len(char) if all_characters else char

@@ -1,8 +1,8 @@
-"""The locks: who holds the registry lock and each inbox lock, since when, who waits, and what proves a holder dead.
+"""The locks screen: the holder, age and waiters of the registry and inbox locks, and proof of a dead holder.
 
-Everything is looked at and nothing is tried, so looking keeps nobody waiting; what cannot be seen from
-this box is said. Only a registry lock can be left behind by a dead holder, so only from its line Recover is reached;
-an inbox lock ends with its holder, by the kernel.
+Locks are only inspected, never acquired, so this screen blocks nobody. It reports what cannot be seen from this
+machine. Only the registry lock can outlive its holder, so only it can be recovered; the kernel releases an inbox lock
+when its holder exits.
 """
 
 from __future__ import annotations
@@ -36,12 +36,12 @@ _REGISTRY, _MARKER, _INBOX = "registry", "marker", "inbox"
 _LABEL_CELLS = 10
 _AGE_CELLS = 7
 _MOST_LINES = 6
-"""Lines that one label of the detail may take: on a narrow screen, those of the longest next step."""
+"""The maximum lines per detail field: enough for the longest advice on a narrow screen."""
 _NO_TRACE = "Unknown; this lock keeps no record of that"
 
 
 class Row(NamedTuple):
-    """One line of the list, and its detail."""
+    """The columns and detail fields of one entry in the list of locks."""
 
     shape: str
     part: str
@@ -53,7 +53,7 @@ class Row(NamedTuple):
 
 
 class LocksScreen(Place[None]):
-    """Every lock of the comm home, as the last look found it."""
+    """Lists every lock in the comm home, as of the last inspection."""
 
     WHERE = Where.LOCKS
     OFFERS = True
@@ -65,7 +65,6 @@ class LocksScreen(Place[None]):
         self._rows: dict[str, Row] = {}
 
     def compose(self) -> ComposeResult:
-        """Lay out the title, the list, what cannot be seen, the detail, and the two lines at the foot."""
         yield show.Words(id="locks-title")
         yield show.Words(id="locks-columns")
         yield Lines(self._paint, id="locks")
@@ -76,29 +75,26 @@ class LocksScreen(Place[None]):
         yield MessageLine(self.desk)
         yield KeyLine(Where.LOCKS)
 
-    # -- looking -----------------------------------------------------------------------------------------------------
+    # -- inspecting ----------------------------------------------------------------------------------------------------
 
     def on_mount(self) -> None:
-        """Look."""
         self._show()
         self._look()
 
     def on_resize(self) -> None:
-        """Lay it out for the new width."""
         self._show()
 
     def fleet_changed(self) -> None:
-        """Look again: the registry lock may be another one."""
+        """Inspect again, because the registry lock may have changed."""
         if self.is_open:
             self._look()
 
     def time_passed(self) -> None:
-        """Look again: an inbox lock gives no sign of its own."""
+        """Inspect again, because inbox locks produce no change events."""
         if self.is_open:
             self._look()
 
     def action_reload(self) -> None:
-        """Look again."""
         self._look()
 
     @work(group="look", exclusive=True, exit_on_error=False)
@@ -123,8 +119,8 @@ class LocksScreen(Place[None]):
         self._rows = _rows(locks, self.desk.now())
         lines = self.piece("locks", Lines)
         lines.show(tuple(self._rows))
-        told = [show.hang("  ", line, self.size.width - 1, 2, _MOST_LINES) for line in _notes(locks)]
-        note.say(Content("\n").join(told).stylize_before("$faint"))
+        paragraphs = [show.hang("  ", line, self.size.width - 1, 2, _MOST_LINES) for line in _notes(locks)]
+        note.say(Content("\n").join(paragraphs).stylize_before("$faint"))
         self._show_detail()
         self.show_keys()
 
@@ -136,11 +132,11 @@ class LocksScreen(Place[None]):
             return
         self.put("locks-detail-title", show.ruled(show.plain(row.name), self.size.width))
         room = self.size.width - 1
-        told = [show.hang(f"  {label}", text, room, _LABEL_CELLS + 2, _MOST_LINES) for label, text in row.detail]
-        self.put("locks-detail-body", Content("\n").join(told))
+        paragraphs = [show.hang(f"  {label}", text, room, _LABEL_CELLS + 2, _MOST_LINES) for label, text in row.detail]
+        self.put("locks-detail-body", Content("\n").join(paragraphs))
 
     def _cells(self) -> tuple[int, int, int]:
-        """Return the cells of the name, the holder and the waiters; 0 leaves a column out."""
+        """Return the widths of the name, holder and waiters columns. A width of 0 hides the column."""
         width = self.size.width
         if width < MEDIUM_FROM:
             return max(8, width - 4 - _AGE_CELLS - 1), 0, 0
@@ -156,13 +152,13 @@ class LocksScreen(Place[None]):
         head += show.fit_right("FOR", _AGE_CELLS)
         return head + ("  " + show.fit("WAITING", waits) if waits else "")
 
-    def _paint(self, key: str, width: int, chosen: bool) -> tuple[Piece, ...]:
+    def _paint(self, key: str, width: int, is_selected: bool) -> tuple[Piece, ...]:
         row = self._rows.get(key)
         if row is None or not width:
             return ()
         name, holder, waits = self._cells()
         pieces = [
-            Piece("▌ " if chosen else "  ", "bar"),
+            Piece("▌ " if is_selected else "  ", "bar"),
             Piece(f"{row.shape} ", row.part),
             Piece(show.fit(show.plain(row.name), name), "strong" if row.part == "error" else ""),
         ]
@@ -173,7 +169,7 @@ class LocksScreen(Place[None]):
             pieces.append(Piece("  " + show.fit(show.plain(row.waits), waits), "dim"))
         return tuple(pieces)
 
-    # -- what a person does --------------------------------------------------------------------------------------------
+    # -- user actions --------------------------------------------------------------------------------------------------
 
     @on(Lines.Opened, "#locks")
     def _opened(self) -> None:
@@ -181,17 +177,16 @@ class LocksScreen(Place[None]):
             self.action_recover()
 
     def why_not(self, name: str) -> str:
-        """Return why an action can do nothing now: only the registry lock is ever recovered."""
+        """Also refuse to recover an inbox lock: only the registry lock can be recovered."""
         if name == "recover" and (self.piece("locks", Lines).selected or _REGISTRY).startswith(_INBOX):
             return "An inbox lock needs no clearing: it is released when its holder ends"
         return super().why_not(name)
 
     def offers(self, name: str) -> bool:
-        """Offer to recover only what this box proves dead; for any other lock the dialog says who can."""
+        """Suggest recovery only if this machine can prove the holder dead. Otherwise the dialog says who can."""
         return super().offers(name) and (name != "recover" or self.desk.fleet.lock.dead)
 
     def signs(self) -> tuple[tuple[str, str], ...]:
-        """Return what the signs before a lock mean."""
         return (
             ("●", "The address book is not locked."),
             ("◐", "Locked for a moment, as for every write."),
@@ -201,7 +196,7 @@ class LocksScreen(Place[None]):
 
 
 def _rows(locks: Locks, now: float) -> dict[str, Row]:
-    """Return every line of the list by its key: the registry lock, its markers, the inbox locks that are held."""
+    """Return the list entries by key: the registry lock, its markers, and the inbox locks that are held."""
     rows = {_REGISTRY: _registry_row(locks.registry, now)}
     for number, marker in enumerate(locks.markers.chain):
         rows[f"{_MARKER} {number}"] = _marker_row(marker)
@@ -213,8 +208,16 @@ def _rows(locks: Locks, now: float) -> dict[str, Row]:
 def _registry_row(lock: LockState, now: float) -> Row:
     if lock.phase in {LockPhase.FREE, LockPhase.UNKNOWN}:
         free = lock.phase is LockPhase.FREE
-        words = "nobody" if free else lock.phase.value
-        return Row("●" if free else "·", "done" if free else "dim", "address book", words, "", "", (("holder", words),))
+        holder_text = "nobody" if free else lock.phase.value
+        return Row(
+            "●" if free else "·",
+            "done" if free else "dim",
+            "address book",
+            holder_text,
+            "",
+            "",
+            (("holder", holder_text),),
+        )
     holder = lock.holder or lock.phase.value
     age = age_text(lock.held_s(now))
     detail = (
@@ -263,17 +266,17 @@ def _whole(process: Process) -> str:
 
 
 def _notes(locks: Locks) -> list[str]:
-    """Return what is said below the list: what is not held, and what cannot be seen."""
+    """Return the notes below the list: which locks are free, and what cannot be seen from here."""
     inboxes, others = locks.inboxes, locks.markers.others
-    told = []
+    notes = []
     if inboxes.unknown:
-        told.append(f"Cannot tell who holds inbox locks: {inboxes.unknown}")
+        notes.append(f"Cannot tell who holds inbox locks: {inboxes.unknown}")
     elif not inboxes.held:
-        told.append("No inbox is locked" + (", as far as this machine can see" if inboxes.unseen else ""))
+        notes.append("No inbox is locked" + (", as far as this machine can see" if inboxes.unseen else ""))
     if inboxes.unseen:
-        told.append(inboxes.unseen)
+        notes.append(inboxes.unseen)
     if others is None:
-        told.append("Old clearing markers could not be counted")
+        notes.append("Old clearing markers could not be counted")
     elif others:
-        told.append(f"{others} old clearing marker{'s' if others > 1 else ''} (harmless)")
-    return told
+        notes.append(f"{others} old clearing marker{'s' if others > 1 else ''} (harmless)")
+    return notes

@@ -26,8 +26,8 @@ FIRST_SHEETS = (_FOLDER / "app.tcss", _FOLDER / "list/nav.tcss")
 
 def later_sheets() -> list[Path]:
     """Return the style sheets that the first frame does not need. The widgets' come first, so screens override them."""
-    sheets = (sheet for sheet in _FOLDER.rglob("*.tcss") if sheet not in FIRST_SHEETS)
-    return sorted(sheets, key=lambda sheet: (sheet.parent.name != "widgets", sheet))
+    paths = (path for path in _FOLDER.rglob("*.tcss") if path not in FIRST_SHEETS)
+    return sorted(paths, key=lambda path: (path.parent.name != "widgets", path))
 
 
 async def import_all() -> None:
@@ -37,7 +37,7 @@ async def import_all() -> None:
 
 
 class Opener:
-    """Opens a screen over the current one."""
+    """Opens screens on behalf of code that cannot import them without an import cycle."""
 
     def __init__(self, app: App[None], desk: Desk) -> None:
         self._app, self._desk = app, desk
@@ -49,25 +49,23 @@ class Opener:
         return self._app.push_screen(RecoverDialog(self._desk, self._desk.fleet.lock))
 
     def new_message(self, *, to_all: bool = False) -> AwaitMount:
-        """Open a message to anybody, or to all agents."""
+        """Open the dialog for a new message, to one recipient or to all agents."""
         from sot_tui.screens.messages import compose
 
         return self._app.push_screen((compose.to_all if to_all else compose.anew)(self._desk))
 
     def drafts(self) -> AwaitMount:
-        """Open the list of drafts."""
         from sot_tui.screens.messages.unsent import UnsentScreen
 
         return self._app.push_screen(UnsentScreen(self._desk))
 
     def mail_search(self) -> AwaitMount:
-        """Open the search in all inboxes."""
         from sot_tui.screens.messages.mail_search import SearchScreen
 
         return self._app.push_screen(SearchScreen(self._desk))
 
     def threads(self, owner: str) -> AwaitMount:
-        """Open the threads of an address."""
+        """Open the list of an address's message threads."""
         from sot_tui.screens.messages.mail_search import ThreadsScreen
 
         return self._app.push_screen(ThreadsScreen(self._desk, owner))

@@ -23,7 +23,7 @@ class _ToWarningsLog(logging.Handler):
 
 
 def redirect_diagnostics() -> None:
-    """Send them to the warnings log for the rest of the process's life."""
+    """Send log records, warnings and uncaught thread exceptions to the warnings log until the process exits."""
     logging.getLogger().addHandler(_ToWarningsLog(logging.WARNING))
     warnings.showwarning = lambda message, category, filename, lineno, file=None, line=None: crash_log.warn(  # noqa: ARG005
         os.environ, f"{category.__name__} at {filename}:{lineno}"

@@ -1,8 +1,8 @@
-"""The one place where text becomes something on the screen.
+"""Sanitises and formats text for display. All text on the screen passes through here.
 
-Foreign text (summaries, mail, host names, records, sentences that quote them) can hold anything. Here it loses every
-control byte, is never parsed as markup, and gets a width on which all terminals agree, so that columns stay columns.
-No other module of this room hands a string to a widget: it hands over a `Content` made here.
+Untrusted text (summaries, mail, host names, records, messages that quote them) can contain anything. Here control
+characters are removed, markup is never parsed, and characters of ambiguous width are replaced so that columns stay
+aligned. Other modules in this package never pass a string to a widget, only a `Content` made here.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ SHAPES = {
     State.ENDED: "–",
     State.STALE: "╌",
 }
-"""The shape of each state: it can be told without its colour and without its word."""
+"""The symbol of each state, which identifies it without colour or text."""
 
 _LOOKS_LIKE = {
     State.LIMITED: State.WAITING,
@@ -55,12 +55,12 @@ PARTS = {state: _LOOKS_LIKE.get(state, state).name.lower() for state in State}
 """The name of each state's colour in the style sheet."""
 
 NEW, UNREAD, READ, FAILED = "●", "○", "✓", "✗"
-"""The signs before a message: not opened by the person, not read by its reader, read by it, refused."""
+"""Message symbols: not opened by the user, not read by the recipient, read by the recipient, refused."""
 
 ELLIPSIS = "…"
 
 _SHORT_CHARS = 400
-"""Characters up to which a text is remembered as it is shown."""
+"""Strings up to this length are cached after sanitising."""
 _MARKS_IN_A_ROW = 2
 _REGIONAL_A = 0x1F1E6
 _SKIN_TONES = range(0x1F3FB, 0x1F400)
@@ -69,42 +69,42 @@ _LOOSE_JAMO = range(0x1160, 0x1200)
 
 
 def plain(text: str) -> str:
-    """Return foreign text as one line that can act on nothing and has one width everywhere."""
+    """Return untrusted text as one line without control characters, with the same width in every terminal."""
     return _plain_again(text) if len(text) <= _SHORT_CHARS else _even(visible(text))
 
 
 @lru_cache(2048)
 def _plain_again(text: str) -> str:
-    """Return what a look shows that the next look asks for again: handles, summaries, hosts."""
+    """Sanitise with a cache, since handles, summaries and host names recur on every refresh."""
     return _even(visible(text))
 
 
 def paragraph(text: str) -> str:
-    """Return one line of a foreign message, of any length, as `plain` would show it, its tabs as blanks."""
-    return _even(visible_lines(text, 4 * len(text) + 1))  # a tab becomes four blanks
+    """Sanitise one line of an untrusted message without truncating it. Tabs become spaces."""
+    return _even(visible_lines(text, 4 * len(text) + 1))  # a tab becomes four spaces
 
 
 def written(text: str) -> str:
-    """Return a text that a person goes on writing: its tabs are meant, whatever else could act becomes a sign."""
+    """Sanitise text that the user will edit: keep tabs, and replace other control characters with symbols."""
     return "\t".join(visible_lines(part, len(part) + 1) for part in text.split("\t"))
 
 
 def first_line(text: str) -> str:
-    """Return what a list shows of a message: its first words that are not a quote, nor who is quoted."""
+    """Return a message's preview: its first line that is neither a quote nor a quote's attribution."""
     lines = [line for line in text.split("\n") if line.strip()]
-    said = [
+    unquoted = [
         line
         for line, below in zip(lines, [*lines[1:], ""], strict=False)
         if not line.startswith(">") and not (line.endswith(":") and below.startswith(">"))
     ]
-    return (said or lines or [""])[0]
+    return (unquoted or lines or [""])[0]
 
 
 def _even(text: str) -> str:
-    """Return a visible text without the signs whose width is a matter of opinion.
+    """Replace or drop characters whose width differs between terminals.
 
-    Terminals count emoji with a variation selector, joined emoji, skin tones and flags in different ways, and know
-    different versions of Unicode; each of these becomes something that all of them count alike.
+    Terminals disagree on emoji with variation selectors, joined emoji, skin tones and flags, and support different
+    Unicode versions.
     """
     if text.isascii():
         return text
@@ -115,7 +115,7 @@ def _even(text: str) -> str:
         code = ord(char)
         if category in {"Mn", "Me", "Mc"}:
             marks += 1
-            # A mark with nothing before it would join the column to its left.
+            # A leading combining mark would attach to the previous column.
             if shown and marks <= _MARKS_IN_A_ROW and not 0xFE00 <= code <= 0xFE0F:
                 shown.append(char)
             continue
@@ -132,7 +132,7 @@ def _even(text: str) -> str:
 
 
 def fit(text: str, cells: int) -> str:
-    """Return `text`, which is fit to be shown, in exactly `cells` cells: padded, or cut with an ellipsis."""
+    """Pad or truncate sanitised text to exactly `cells` cells. Truncated text ends in an ellipsis."""
     if cells <= 0:
         return ""
     if cell_len(text) <= cells:
@@ -141,7 +141,7 @@ def fit(text: str, cells: int) -> str:
 
 
 def fit_right(text: str, cells: int) -> str:
-    """Return `text` at the right end of exactly `cells` cells."""
+    """Right-align text in exactly `cells` cells."""
     if cells <= 0:
         return ""
     missing = cells - cell_len(text)
@@ -149,154 +149,153 @@ def fit_right(text: str, cells: int) -> str:
 
 
 def hang(label: str, text: str, cells: int, label_cells: int, lines: int = 1, style: str = "$faint") -> Content:
-    """Return a label and a foreign text beside it, wrapped under itself, in at most `lines` lines of `cells` cells."""
-    room = max(1, cells - label_cells)
-    told: list[Content] = []
-    for number, line in enumerate(_wrapped(plain(text), room, lines)):
+    """Return a label followed by untrusted text with a hanging indent, in at most `lines` lines of `cells` cells."""
+    text_width = max(1, cells - label_cells)
+    rows: list[Content] = []
+    for number, line in enumerate(_wrapped(plain(text), text_width, lines)):
         before = fit(label, label_cells) if not number else " " * label_cells
-        told.append(Content.assemble((before, style), line))
-    return Content("\n").join(told)
+        rows.append(Content.assemble((before, style), line))
+    return Content("\n").join(rows)
 
 
 def ruled(name: str, cells: int) -> Content:
-    """Return a name that is fit to be shown, in a rule of so many cells."""
+    """Return a horizontal rule `cells` wide with a sanitised title in it."""
     rule = "─" * max(0, cells - width(name) - 4)
     return Content.assemble(("── ", "$foreground 30%"), (name, "b"), (f" {rule}", "$foreground 30%"))
 
 
 def copied(what: str) -> str:
-    """Return how a copy is told: the terminal is asked to keep it, answers nothing, and may be told not to (tmux)."""
+    """Return the message shown after a copy. The terminal never confirms one, and may ignore it (tmux)."""
     return f"Copied {what} (if your terminal allows it)"
 
 
-def _wrapped(text: str, room: int, lines: int) -> list[str]:
-    """Return a text in lines of at most `room` cells, broken at blanks where there are some; the last one is cut."""
-    told: list[str] = []
-    while len(told) < lines - 1 and cell_len(text) > room:
-        head = set_cell_size(text, room).rstrip()
-        blank = head.rfind(" ")
-        at = blank if blank > 0 and len(text) > len(head) and text[len(head)] != " " else len(head)
-        told.append(text[:at])
+def _wrapped(text: str, max_width: int, lines: int) -> list[str]:
+    """Wrap text into at most `lines` lines of `max_width` cells, at spaces if possible. The last is truncated."""
+    rows: list[str] = []
+    while len(rows) < lines - 1 and cell_len(text) > max_width:
+        head = set_cell_size(text, max_width).rstrip()
+        space = head.rfind(" ")
+        at = space if space > 0 and len(text) > len(head) and text[len(head)] != " " else len(head)
+        rows.append(text[:at])
         text = text[at:].lstrip()
-    return [*told, fit(text, room).rstrip() if cell_len(text) > room else text]
+    return [*rows, fit(text, max_width).rstrip() if cell_len(text) > max_width else text]
 
 
-def folded(text: str, room: int) -> Iterator[str]:
-    """Yield a text that is fit to be shown in lines of at most `room` cells, broken at a blank where there is one."""
-    room = max(2, room)  # a wide sign takes two
+def folded(text: str, max_width: int) -> Iterator[str]:
+    """Wrap sanitised text into lines of at most `max_width` cells, at spaces if possible."""
+    max_width = max(2, max_width)  # a wide character takes two cells
     if not text.isascii():
-        yield from _folded_by_cells(text, room)
+        yield from _folded_by_cells(text, max_width)
         return
     at = 0
-    while len(text) - at > room:
-        blank = text.rfind(" ", at + 1, at + room + 1)
-        end = blank if blank > 0 else at + room
+    while len(text) - at > max_width:
+        space = text.rfind(" ", at + 1, at + max_width + 1)
+        end = space if space > 0 else at + max_width
         yield text[at:end]
-        at = end + (blank > 0)
+        at = end + (space > 0)
     yield text[at:]
 
 
-def _folded_by_cells(text: str, room: int) -> Iterator[str]:
-    """Look at each sign once: a message may be one line of a hundred thousand of them."""
-    start, blank, used, since_blank = 0, -1, 0, 0
+def _folded_by_cells(text: str, max_width: int) -> Iterator[str]:
+    """Wrap non-ASCII text in a single pass, since a message may be one line of 100,000 characters."""
+    start, space, used, since_space = 0, -1, 0, 0
     for at, char in enumerate(text):
         cells = get_character_cell_size(char)
-        if used + cells > room:
+        if used + cells > max_width:
             if char == " ":
                 yield text[start:at]
-                start, blank, used, since_blank = at + 1, -1, 0, 0
+                start, space, used, since_space = at + 1, -1, 0, 0
                 continue
-            end = blank if blank > start else at
+            end = space if space > start else at
             yield text[start:end]
-            start = end + (end == blank)
-            used = since_blank if end == blank else 0
-            blank, since_blank = -1, 0
+            start = end + (end == space)
+            used = since_space if end == space else 0
+            space, since_space = -1, 0
         used += cells
         if char == " ":
-            blank, since_blank = at, 0
+            space, since_space = at, 0
         else:
-            since_blank += cells
+            since_space += cells
     yield text[start:]
 
 
 def width(text: str) -> int:
-    """Return how many cells a text takes that is fit to be shown."""
+    """Return the width of sanitised text in terminal cells."""
     return cell_len(text)
 
 
 def words(text: str, style: str = "") -> Content:
-    """Return foreign text of one line as content, never as markup."""
+    """Return one line of untrusted text as `Content`, without parsing markup."""
     return Content.styled(plain(text), style) if style else Content(plain(text))
 
 
 def ours(markup: str, **values: str) -> Content:
-    """Return content of our own markup; every `$name` in it is foreign text, made visible and never parsed."""
+    """Parse trusted markup. Each `$name` value is untrusted, so it is sanitised and never parsed."""
     return Content.from_markup(markup, **{name: plain(value) for name, value in values.items()})
 
 
-def counted(count: int, thing: str) -> str:
-    """Return a count with its noun."""
-    return f"{count:,} {thing}{'' if count == 1 else 's'}"
+def counted(count: int, noun: str) -> str:
+    """Return a count with its noun in singular or plural, such as "3 lines"."""
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
 def age(since: float | None, now: float) -> str:
-    """Return the age of a moment, or `–` when it is not known."""
+    """Return the time elapsed since `since` as short text, or `–` if it is unknown."""
     return "–" if since is None else age_text(now - since)
 
 
 class Words(Static):
-    """A piece of the screen that shows content; it takes no string, so nothing foreign slips into it."""
+    """A text widget that accepts only `Content`, so that no untrusted string is shown unsanitised."""
 
-    def __init__(self, content: Content | None = None, *, id: str | None = None, classes: str | None = None) -> None:  # noqa: A002  (Textual's own name)
+    def __init__(self, content: Content | None = None, *, id: str | None = None, classes: str | None = None) -> None:  # noqa: A002  (Textual's parameter name)
         super().__init__(content if content is not None else Content(""), id=id, classes=classes, markup=False)
         self._said: Content | None = content
 
     def say(self, content: Content) -> None:
-        """Show `content`; the same again costs nothing."""
+        """Show `content`, unless it is already shown."""
         if self._said is None or not content.is_same(self._said):
             self._said = content
-            # A piece of fixed size moves nothing around it, so nothing has to be laid out again.
+            # A fixed-size widget cannot move its neighbours, so it needs no new layout.
             self.update(content, layout=self.styles.auto_dimensions)
 
     def update(self, content: VisualType = "", *, layout: bool = True) -> None:
-        """Show content. A string is a mistake of ours, so it is refused here once more."""
+        """Show content. Raises TypeError for anything but `Content`, such as a string."""
         if not isinstance(content, Content):
             raise TypeError("only a Content may be shown")
         super().update(content, layout=layout)
 
 
 class Covered(Vertical):
-    """What its children cover. Textual would else paint it below each line of theirs that changes."""
+    """A container that its children cover completely. It is left blank so that Textual does not repaint it."""
 
     BLANK = True
 
 
 class Clickable(Words):
-    """Words on which a click does something."""
+    """A text widget that calls a function when clicked."""
 
-    def __init__(self, clicked: Callable[[], None], *, id: str) -> None:  # noqa: A002  (Textual's own name)
+    def __init__(self, clicked: Callable[[], None], *, id: str) -> None:  # noqa: A002  (Textual's parameter name)
         super().__init__(id=id)
         self._clicked = clicked
 
     def on_click(self) -> None:
-        """Do it."""
         self._clicked()
 
 
 class Buttons(Words):
-    """One line of words, each part with an action for a click. Textual's links would all have one colour."""
+    """A line of text whose parts each run an action when clicked. Textual's links would all share one colour."""
 
     ALLOW_SELECT = False
     _ends: Sequence[tuple[int, str]] = ()
 
     def offer(self, parts: Sequence[tuple[Content, str]], gap: int = 0) -> None:
-        """Show the parts side by side."""
-        ends = accumulate(words.cell_length + gap for words, _ in parts)
+        """Show (content, action) pairs side by side, `gap` cells apart."""
+        ends = accumulate(content.cell_length + gap for content, _ in parts)
         self._ends = [(end, action) for end, (_, action) in zip(ends, parts, strict=True)]
-        self.say(Content(" " * gap).join(words for words, _ in parts))
+        self.say(Content(" " * gap).join(content for content, _ in parts))
 
     async def on_click(self, event: Click) -> None:
-        """Do what the part under the pointer stands for."""
+        """Run the action of the clicked part."""
         event.stop()
         if action := next((action for end, action in self._ends if event.x - self.gutter.left < end), ""):
             self.app.call_later(self.app.run_action, action, self.screen)

@@ -39,12 +39,12 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import Key
 
 _AT_ONCE_BYTES = 4096
-"""What one read takes; a paste comes in several."""
+"""Bytes per read. A large paste takes several reads."""
 _IDLE_S = 0.1
-"""Seconds after which a lone ESC is the key and not the start of a sequence."""
+"""Seconds after which a lone ESC counts as the Escape key and not as the start of a sequence."""
 _ESCAPE_S = 0.02
-"""The same while keys are meant for a row: its agent is to hear of the key at once, and a terminal sends a sequence in
-one piece."""
+"""The same timeout while keys go to an agent, which should get Escape at once. Terminals send sequences in one piece.
+"""
 _BEHIND_WRITES = 12
 """Frames are skipped while this many writes are queued; a frame takes up to three."""
 _QUEUED_WRITES = 1024
@@ -69,7 +69,7 @@ def _ignore_signal(*_: object) -> None:
 
 
 class TerminalOutput:
-    """The file that Textual's writer thread writes to. It drops what is meant for a closed or foreign terminal.
+    """The file that Textual's writer thread writes to. It drops output if the terminal is closed or in other use.
 
     It is unbuffered: a thread that is blocked in `sys.stderr` holds a lock that the interpreter needs to exit.
     """
@@ -82,7 +82,7 @@ class TerminalOutput:
         self._last_stall = (0.0, 0.0)
 
     def lag(self, at: float) -> float:
-        """Return how far the terminal's picture was behind when a key arrived at the monotonic time `at`."""
+        """Return how many seconds the display was behind when a key arrived at the monotonic time `at`."""
         since, (stall_start, stall_end) = self._writing_since, self._last_stall
         if stall_start < at < stall_end + _STALL_S:
             return at - stall_start
@@ -104,7 +104,7 @@ class TerminalOutput:
 
 
 class _Renamed(events.Key):
-    """A key that Textual takes for another. Keys before it may still lead into a row, which gets the `pressed` one."""
+    """A key event that Textual maps to a different key. It keeps the real key, in case it ends up at an agent."""
 
     def __init__(self, named: events.Key, pressed: Key) -> None:
         super().__init__(named.key, named.character)
@@ -115,12 +115,12 @@ _Renamed.handler_name = events.Key.handler_name
 
 
 def key_for_row(event: events.Key) -> Key | None:
-    """Return the key that was pressed; None for one that no agent can be told of."""
+    """Return the key that was really pressed, or None if it cannot be sent to an agent."""
     return event.pressed if isinstance(event, _Renamed) else key_values.named(event.key, event.character)
 
 
 class KeyParser(XTermParser):
-    """Textual's parser; while keys are meant for a row, each is the very key that was pressed."""
+    """Textual's input parser, changed to report the exact key pressed while keys go to an agent."""
 
     exact = False
 
@@ -129,7 +129,7 @@ class KeyParser(XTermParser):
         key = key_values.key_of("\x1b" * alt + sequence, whole=alt) if alt or len(sequence) > 1 else None
         if key is None:
             return named
-        if not self.exact and len(sequence) == 2:  # else Textual waits for more, and may make a `^` of the ESC
+        if not self.exact and len(sequence) == 2:  # else Textual waits for more, and may turn the ESC into `^`
             named = [*named] or super()._sequence_to_key_events(sequence[1], alt=True)
         event = None if self.exact else next(iter(named), None)
         if event is None:
@@ -137,13 +137,13 @@ class KeyParser(XTermParser):
         return [event if key_for_row(event) == key else _Renamed(event, key)]
 
     def hasten(self) -> None:
-        """Wait for less time than otherwise for what may follow a lone ESC."""
+        """Shorten the wait for the bytes that may follow a lone ESC."""
         if self._timeout_time is not None:
             self._timeout_time = min(self._timeout_time, get_time() + _ESCAPE_S)
 
     @property
     def patience(self) -> float | None:
-        """Return for how long to wait for more input before the parser has to be asked again."""
+        """Seconds to wait for more input before the parser must be ticked. None if nothing is pending."""
         if self._timeout_time is None:
             return None
         if not self.exact:
@@ -152,7 +152,7 @@ class KeyParser(XTermParser):
 
 
 def pressed(message: Message) -> Message:
-    """Return a message as it is meant while keys are for a row: Shift+F3 and a cursor's place are the same bytes."""
+    """While typing to an agent, read a cursor position report as the key with the same bytes (Shift+F3)."""
     if isinstance(message, events.CursorPosition) and message.y == 0 and message.x > 0:
         key = key_values.key_of(f"\x1b[1;{message.x + 1}R")
         if key is not None:
@@ -161,7 +161,7 @@ def pressed(message: Message) -> Message:
 
 
 class _Stop(threading.Event):
-    """Textual's signal to the input thread, with a pipe: so the thread can sleep until there is something to do."""
+    """Textual's stop event for the input thread, plus a pipe, so that the thread can block in `select`."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -175,7 +175,7 @@ class _Stop(threading.Event):
 
 
 class TerminalDriver(LinuxDriver):
-    """Reads keys, mouse and pastes, whatever bytes they come in, and writes whether or not the terminal is there."""
+    """A terminal driver that tolerates any input bytes, and a terminal that is blocked or gone."""
 
     def __init__(
         self, app: App[object], *, debug: bool = False, mouse: bool = True, size: tuple[int, int] | None = None
@@ -191,10 +191,10 @@ class TerminalDriver(LinuxDriver):
         self._loop = asyncio.get_running_loop()
         self.exit_event = self._stop = _Stop()
         self.exact = False
-        """Whether keys are meant for a row just now."""
+        """Whether keys currently go to an agent's terminal."""
 
     def start_application_mode(self) -> None:
-        """Take the terminal, or wait for it in the background."""
+        """Take over the terminal or, in a background job, wait until it is in the foreground."""
         if _in_background(self.fileno):
             self._poll_for_foreground()
         else:
@@ -218,7 +218,7 @@ class TerminalDriver(LinuxDriver):
             super().disable_input()
 
     def _sigtstp_application(self, *_: object) -> None:
-        """Keep running."""
+        """Ignore SIGTSTP and keep running."""
 
     def _sigcont_application(self, *_: object) -> None:
         """Set the terminal up again after SIGSTOP, from the loop: a signal handler can interrupt anything."""
@@ -241,7 +241,7 @@ class TerminalDriver(LinuxDriver):
         self._foreground_poll = self._loop.call_later(_FOREGROUND_POLL_S, self._retake_terminal)
 
     def skips_frame(self) -> bool:
-        """Tell whether the terminal is too far behind for another frame. If so, a full repaint will follow."""
+        """Return whether the terminal is too far behind for another frame. If so, a full repaint will follow."""
         if self._writer_thread is None:
             return True
         queue = self._writer_thread._queue  # noqa: SLF001  (Textual is pinned)
@@ -266,7 +266,7 @@ class TerminalDriver(LinuxDriver):
             self._app.call_later(self._app._handle_exception, error)  # noqa: SLF001
 
     def run_input_thread(self) -> None:
-        """Turn what comes from the terminal into messages, until the app ends."""
+        """Parse terminal input into Textual messages until the app exits."""
         signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTTIN})  # a read from the background fails instead
         parser = KeyParser(self._debug)
         decode = getincrementaldecoder("utf-8")("replace").decode
@@ -289,7 +289,7 @@ class TerminalDriver(LinuxDriver):
                         data = b""
                     if not data:
                         return  # the terminal is gone and the app will end, or SIGCONT will start a new thread
-                    # The first byte of a letter is none yet, and to the parser no text is the end of all text.
+                    # An incomplete UTF-8 character decodes to "", which the parser would take as end of input.
                     if text := decode(data):
                         parser = self._take(parser, parser.feed(text))
                         if parser.exact and text[-1] == "\x1b":
@@ -297,15 +297,15 @@ class TerminalDriver(LinuxDriver):
                 parser = self._take(parser, parser.tick())
 
     def _take(self, parser: KeyParser, messages: Iterable[Message]) -> KeyParser:
-        """Hand messages on, and return the parser to go on with: one that failed at a sequence has stopped within it.
+        """Dispatch parsed messages, and return the parser to use next: a new one if this one raised.
 
-        A key beyond Unicode, or one with the event that some terminals add to it, is such a sequence.
+        It raises on a key code beyond Unicode, or on a key with the event type that some terminals append.
         """
-        coming = iter(messages)
+        iterator = iter(messages)
         while True:
             try:
-                message = next(coming, None)
-            except Exception:  # noqa: BLE001  (another's parser, and any bytes: whatever it raises, they were no key)
+                message = next(iterator, None)
+            except Exception:  # noqa: BLE001  (third-party parser on arbitrary bytes: any error means they were not a key)
                 return KeyParser(self._debug)
             if message is None:
                 return parser

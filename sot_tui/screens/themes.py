@@ -1,8 +1,8 @@
-"""The colours: a dark, a light, a 16-colour and a colourless theme of ours, beside those that Textual brings.
+"""The dashboard's dark, light, 16-colour and monochrome themes, offered alongside Textual's.
 
-A state's colour is a variable of its own, so that a theme may choose it and any other theme still has one. Colour is
-never the only sign: shapes and words say the same. The 16-colour theme takes the terminal's own colours, whatever
-ground they are made for; the colourless one says everything by bold, dim and reverse, and is used for `NO_COLOR`.
+Each state's colour is its own variable, which a theme may set and which has a default in every other theme. Colour is
+never the only cue: symbols and text carry the same information. The 16-colour theme uses the terminal's own colours,
+whatever its background. The monochrome theme uses only bold, dim and reverse, and is used for `NO_COLOR`.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ MONO = "sot-mono"
 """The theme without any colour, for `NO_COLOR`."""
 
 _ROLES = {"error": 1, "done": 2, "working": 4, "waiting": 4, "you": 5, "idle": 8, "silent": 8, "ended": 8, "stale": 8}
-"""Which of a terminal's sixteen colours each state has. Amber is none of them: it belongs to who asks."""
+"""The ANSI colour number of each state. Amber is not among them: it is reserved for agents that ask a question."""
 _OWN = {"state-blocked": ("#f2b45c", "#a84c00"), "second": ("#a3aebc", "#4d5661"), "faint": ("#8b95a4", "#5f6873")}
-"""On a dark ground, and on a light one."""
+"""Custom colours, each for a dark and for a light background."""
 _OWN["literal"] = ("#6fcbd3", "#0d6a76")
 _NAMES = (*_OWN, *(f"state-{role}" for role in _ROLES))
 _IN_ANSI = {
@@ -130,12 +130,14 @@ OURS = (_DARK, _LIGHT, _ANSI, _MONO)
 
 
 def palette_of(theme: Theme) -> colours.Palette | None:
-    """Return the colours of terminals in a theme; None where they are the person's terminal's own."""
+    """Return the palette for agent terminals in a theme, or None if the theme uses the user's terminal colours."""
     if theme.ansi:
         return None
     if theme.name not in _PALETTES:
-        said = theme.to_color_system().generate()
-        _PALETTES[theme.name] = colours.palette(said["background"], said["foreground"], said["panel"], dark=theme.dark)
+        variables = theme.to_color_system().generate()
+        _PALETTES[theme.name] = colours.palette(
+            variables["background"], variables["foreground"], variables["panel"], dark=theme.dark
+        )
     return _PALETTES[theme.name]
 
 
@@ -143,11 +145,12 @@ _PALETTES: dict[str, colours.Palette] = {}
 
 
 def state_colours(theme: Theme) -> dict[str, str]:
-    """Return our own variables for any theme, each readable on its ground."""
+    """Return the dashboard's colour variables for any theme, adjusted to be readable on its background."""
     palette = palette_of(theme)
     if palette is None:
         return {name: f"ansi_{_IN_ANSI.get(name.removeprefix('state-'), 'default')}" for name in _NAMES}
-    found = {
-        name: colours.readable(Color.parse(both[not theme.dark]), palette.ground).hex for name, both in _OWN.items()
+    custom = {
+        name: colours.readable(Color.parse(variants[not theme.dark]), palette.ground).hex
+        for name, variants in _OWN.items()
     }
-    return found | {f"state-{role}": palette.sixteen[number].hex for role, number in _ROLES.items()}
+    return custom | {f"state-{role}": palette.sixteen[number].hex for role, number in _ROLES.items()}
