@@ -1,1 +1,1 @@
-"""Pieces that more than one screen is made of."""
+"""Widgets shared by several screens."""

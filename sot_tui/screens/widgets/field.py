@@ -1,4 +1,4 @@
-"""A field for one line of words, whose owner may answer some keys itself."""
+"""A single-line text input whose owner can intercept some keys."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class Field(Input):
-    """`ending` is asked about the keys of `keys`, and tells whether it has answered one."""
+    """Passes the keys in `intercepted_keys` to `key_handler`, which returns whether it handled the key."""
 
     keys: frozenset[str] = frozenset()
     ending: Callable[[str], bool] | None = None
@@ -26,5 +26,5 @@ class Field(Input):
             event.prevent_default()
 
     def _on_paste(self, event: Paste) -> None:
-        """Keep every line of a paste, and none of its control signs; an input takes only the first."""
+        """Join pasted lines and strip control characters. Textual's `Input` would keep only the first line."""
         event.text = show.written(" ".join(event.text.splitlines()))

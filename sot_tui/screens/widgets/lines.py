@@ -1,8 +1,8 @@
-"""A list of any length, one line each, that is painted only where it is seen and where it changed.
+"""A virtual list with one line per entry. Only visible lines that have changed are repainted.
 
-Every line has a key. The selection is a key and not a number: when the order changes, it goes with its line. A click, a
-second click and a double click are three things a person may mean, so a click is told apart from a move by keys, and a
-double click opens what its first click hit, even when the line has moved away meanwhile.
+Every line has a key. The selection is stored as a key, so it follows its line when the order changes. Keyboard moves,
+clicks and double clicks post different messages. A double click opens the line that its first click hit, even if that
+line has moved in between.
 """
 
 from __future__ import annotations
@@ -33,20 +33,20 @@ if TYPE_CHECKING:
 
 
 MOVED_SECS = 0.4
-"""Seconds for which a click may be meant for the line that stood there before: a hand takes as long to hold back."""
+"""For this long after lines move, a click may still be aimed at the old line (human reaction time)."""
 _MOST_PAINTED = 1000
-"""Lines that are remembered as they were painted; no screen shows as many at once."""
+"""Size limit of the cache of painted lines; larger than any screen."""
 
 
 class Piece(NamedTuple):
-    """A part of a line: text that is fit to be shown, and the name of its part in the style sheet."""
+    """A span of a line: sanitized text and the name of its component class in the style sheet."""
 
     text: str
     part: str = ""
 
 
 class Numbered(Sequence[str]):
-    """The keys `1` to the number of lines, of which none is made before it is asked for."""
+    """The keys `"1"` to `str(count)`, generated lazily."""
 
     def __init__(self, count: int) -> None:
         self._all = range(1, count + 1)
@@ -71,7 +71,7 @@ class Numbered(Sequence[str]):
 
 
 class _Ranks(Mapping[str, int]):
-    """Which line a number is on."""
+    """Maps each key of a `NumberedKeys` to its zero-based index, without building a dict."""
 
     def __init__(self, keys: Numbered) -> None:
         self._keys = keys
@@ -89,16 +89,16 @@ class _Ranks(Mapping[str, int]):
 
 
 class _Stands(NamedTuple):
-    """Which line stands on which row of the screen."""
+    """A snapshot of which line is on which screen row."""
 
     top: int
-    """The screen's row of the first line in sight."""
+    """Screen row of the first visible line."""
     first: int
-    """The first line in sight."""
+    """Index of the first visible line."""
     keys: Sequence[str | None]
 
     def at(self, row: int) -> str | None:
-        """Return the key of the line on a row of the screen; None where none was, so that none was aimed at."""
+        """Return the key of the line on a screen row, or None if the row was empty."""
         line = row - self.top + self.first
         return self.keys[line] if row >= self.top and line < len(self.keys) else None
 
@@ -110,7 +110,7 @@ class _Painted(NamedTuple):
 
 
 class Lines(StepKeys, ScrollView, can_focus=True):
-    """The list. `paint` is asked for the pieces of a line: its key, the width, whether it is selected."""
+    """A scrollable list. The callback `paint(key, width, is_selected)` returns the spans of a line."""
 
     ALLOW_SELECT = False
     BINDINGS: ClassVar[list[BindingType]] = [*actions.bindings(actions.Where.LINES)]
@@ -170,7 +170,7 @@ class Lines(StepKeys, ScrollView, can_focus=True):
     """
 
     class Moved(Message):
-        """The selection is on another line; nobody clicked it."""
+        """Posted when the selection moves to another line."""
 
         def __init__(self, lines: Lines, key: str) -> None:
             super().__init__()
@@ -179,17 +179,16 @@ class Lines(StepKeys, ScrollView, can_focus=True):
 
         @property
         def control(self) -> Lines:
-            """The list."""
             return self.lines
 
     class Clicked(Moved):
-        """A line was clicked: a person looks at it. Sent for the first click as for any other."""
+        """Posted on every single click on a line, including the first click of a double click."""
 
     class Opened(Moved):
-        """A line was clicked twice in a row."""
+        """Posted when a line is double-clicked."""
 
     class Missed(Message):
-        """A click came just after another line than before had come under the pointer: it did nothing."""
+        """Posted when a click is ignored because the line under the pointer had just changed."""
 
     def __init__(
         self,
@@ -208,65 +207,63 @@ class Lines(StepKeys, ScrollView, can_focus=True):
         self._styles: dict[tuple[str, str], Style] = {}
         self._stands = _Stands(0, 0, ())
         self._stood: list[tuple[float, _Stands]] = []
-        """How the lines stood on the screen before they moved by themselves, and until when."""
+        """Recent layouts from before the lines moved without user input, each with the time it was replaced."""
 
-    # -- what it shows --------------------------------------------------------------------------------------------
+    # -- content -------------------------------------------------------------------------------------------------------
 
     @property
     def selected(self) -> str | None:
-        """Return the key of the selected line; None only while there is no line."""
+        """The key of the selected line, or None if the list is empty."""
         return self._selected
 
     @property
     def keys(self) -> Sequence[str]:
-        """Return the keys, in the order of the lines."""
         return self._keys
 
     def show(self, keys: Sequence[str], first: str = "") -> None:
-        """Show the lines of these keys in this order; the selection goes with its line, or begins with `first`."""
-        wanted = keys if isinstance(keys, Numbered) else tuple(keys)
-        if wanted != self._keys:
-            was = self._stands
-            before = self._rank.get(self._selected, 0) if self._selected is not None else 0
-            self._keys = wanted
+        """Replace the lines. The selection follows its key; if that is gone, select `first` or the nearest line."""
+        new_keys = keys if isinstance(keys, Numbered) else tuple(keys)
+        if new_keys != self._keys:
+            old_layout = self._stands
+            old_index = self._rank.get(self._selected, 0) if self._selected is not None else 0
+            self._keys = new_keys
             self._rank = (
-                _Ranks(wanted) if isinstance(wanted, Numbered) else {key: rank for rank, key in enumerate(wanted)}
+                _Ranks(new_keys) if isinstance(new_keys, Numbered) else {key: rank for rank, key in enumerate(new_keys)}
             )
             self._measure()
             if self._hover is not None and self._hover not in self._rank:
                 self._hover = None
             if self._selected is None or self._selected not in self._rank:
-                near = self._keys[min(before, len(self._keys) - 1)] if self._keys else None
-                self._select(first if first in self._rank else near)
+                nearest = self._keys[min(old_index, len(self._keys) - 1)] if self._keys else None
+                self._select(first if first in self._rank else nearest)
             self._keep_in_sight()
-            self._have_moved(was)
+            self._have_moved(old_layout)
         self.repaint()
 
     def select(self, key: str) -> None:
-        """Select the line of a key, and bring it into sight; a key that is not there is left alone."""
+        """Select a line and scroll it into view. An unknown key is ignored."""
         if key in self._rank and key != self._selected:
             self._select(key)
         self._keep_in_sight()
         self.repaint()
 
     def repaint(self) -> None:
-        """Paint again what is in sight and says something else than it did."""
+        """Repaint the visible lines whose content has changed."""
         top, (width, height) = self.scroll_offset.y, self.size
         for y in range(top, top + height):
             if y not in self._painted or self._painted[y] != self._line(y, width):
-                self._painted.pop(y, None)  # it is not worked out again until it is painted
+                self._painted.pop(y, None)  # recomputed when the line is painted
                 self.refresh_line(y)
 
     def render_line(self, y: int) -> Strip:
-        """Return one line of what is in sight."""
         line = y + self.scroll_offset.y
         painted = self._line(line, self.size.width)
         if len(self._painted) > _MOST_PAINTED:
             self._painted.clear()
         self._painted[line] = painted
         segments = [
-            Segment("".join([piece.text for piece in alike]), self._style(painted.base, part))
-            for part, alike in groupby(painted.pieces, lambda piece: piece.part)
+            Segment("".join([piece.text for piece in group]), self._style(painted.base, part))
+            for part, group in groupby(painted.pieces, lambda piece: piece.part)
         ]
         used = sum(cells(segment.text) for segment in segments)
         return Strip(segments, used).adjust_cell_length(painted.width, self._style(painted.base, ""))
@@ -281,7 +278,6 @@ class Lines(StepKeys, ScrollView, can_focus=True):
         return _Painted(pieces, base, width)
 
     def _pieces_at(self, row: int, width: int) -> tuple[str | None, tuple[Piece, ...]]:
-        """Return the key and the pieces of a row."""
         if not 0 <= row < len(self._keys):
             return None, ()
         key = self._keys[row]
@@ -289,18 +285,18 @@ class Lines(StepKeys, ScrollView, can_focus=True):
 
     @property
     def _rows(self) -> Sequence[str | None]:
-        """The key of each row, None for one without a line."""
+        """The key on each row, or None for a row that is not a list entry."""
         return self._keys
 
     def row_of(self, key: str) -> int:
-        """Return the row that a line stands on, from the top of the widget."""
+        """Return a line's row, counted from the top of the widget."""
         return self._rows.index(key) - self.scroll_offset.y
 
     def _measure(self) -> None:
         self.virtual_size = Size(self.size.width, len(self._keys))
 
     def notify_style_update(self) -> None:
-        """Look every style up anew."""
+        """Clear the style cache."""
         super().notify_style_update()
         self._styles.clear()
 
@@ -312,16 +308,16 @@ class Lines(StepKeys, ScrollView, can_focus=True):
 
     def _style_of(self, base: str, part: str) -> Style:
         if base and self.get_component_styles(base).text_style.reverse:
-            # The terminal's own colours, reversed: with its part's colour each piece would stand on another ground.
+            # With reversed terminal colours, a span's own colour would become its background, so drop it.
             bold = part and self.get_component_styles(f"lines--{part}").text_style.bold
             return self.get_visual_style(base).rich_style + RichStyle(reverse=True, bold=bool(bold))
-        # As one visual style, so that a colour that lets the background through is mixed with the line's own.
+        # Resolve both as one visual style, so that a translucent colour blends with the line's background.
         names = [base] if base else []
         if part:
             names.append(f"lines--{part}")
         return self.get_visual_style(*names).rich_style
 
-    # -- the selection --------------------------------------------------------------------------------------------
+    # -- selection -----------------------------------------------------------------------------------------------------
 
     def _select(self, key: str | None) -> None:
         self._selected = key
@@ -332,7 +328,7 @@ class Lines(StepKeys, ScrollView, can_focus=True):
         if self._selected is None or not self.size.height:
             return
         line, top, height = self._rank[self._selected], self.scroll_offset.y, self.size.height
-        # By force: when a list has grown only now, its scrollbar is not there yet.
+        # Force the scroll: a list that has just grown has no scrollbar yet.
         if line < top:
             self.scroll_to(y=line, animate=False, immediate=True, force=True)
         elif line >= top + height:
@@ -342,69 +338,63 @@ class Lines(StepKeys, ScrollView, can_focus=True):
         """Move the selection down, or up for a negative number."""
         if not self._keys:
             return
-        at = self._rank.get(self._selected or "", 0)
-        self.select(self._keys[max(0, min(len(self._keys) - 1, at + lines))])
+        index = self._rank.get(self._selected or "", 0)
+        self.select(self._keys[max(0, min(len(self._keys) - 1, index + lines))])
 
     def action_first(self) -> None:
-        """Select the first line."""
         self.step(-len(self._keys))
 
     def action_last(self) -> None:
-        """Select the last line."""
         self.step(len(self._keys))
 
-    # -- what happens to it -----------------------------------------------------------------------------------------
+    # -- events --------------------------------------------------------------------------------------------------------
 
     def on_resize(self) -> None:
-        """Paint everything for the new width."""
-        was = self._stands
+        old_layout = self._stands
         self._measure()
         self._painted.clear()
         self._keep_in_sight()
-        self._have_moved(was)
+        self._have_moved(old_layout)
         self.refresh()
 
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
-        """Take note of where the lines are: whoever scrolls aims anew."""
+        """Record the new layout. Scrolling is the user's own action, so it does not block clicks."""
         super().watch_scroll_y(old_value, new_value)
         self._stands = self._stand()
 
     def _stand(self) -> _Stands:
-        # What was not laid out yet, nobody has seen.
+        # Before the first layout, no line has been visible.
         return _Stands(self.region.y, self.scroll_offset.y, self._rows if self.region.height else ())
 
-    def _have_moved(self, was: _Stands) -> None:
-        """Keep how the lines stood, for as long as a click may still be meant for that."""
-        now = self._stands = self._stand()
-        if was.keys and was != now:
-            at = monotonic()
-            self._stood = [one for one in self._stood if at - one[0] < MOVED_SECS] + [(at, was)]
+    def _have_moved(self, old_layout: _Stands) -> None:
+        """Remember the previous layout for as long as a click may still be aimed at it."""
+        layout = self._stands = self._stand()
+        if old_layout.keys and old_layout != layout:
+            now = monotonic()
+            self._stood = [entry for entry in self._stood if now - entry[0] < MOVED_SECS] + [(now, old_layout)]
 
     def _has_just_come(self, y: int, key: str) -> bool:
-        """Tell whether another line stood here a moment ago."""
-        row, at = self.region.y + y, monotonic()
-        return any(at - until < MOVED_SECS and was.at(row) not in {key, None} for until, was in self._stood)
+        """Return whether a different line was on this row within the last `CLICK_GRACE_SECS`."""
+        row, now = self.region.y + y, monotonic()
+        return any(now - until < MOVED_SECS and layout.at(row) not in {key, None} for until, layout in self._stood)
 
     def on_focus(self) -> None:
-        """Show that keys arrive here."""
         self.repaint()
 
     def on_blur(self) -> None:
-        """Show that keys go elsewhere."""
         self.repaint()
 
     def on_mouse_move(self, event: events.MouseMove) -> None:
-        """Show which line a click would hit."""
+        """Highlight the line under the pointer."""
         self._hover = self._at(event.y)
         self.repaint()
 
     def on_leave(self) -> None:
-        """Show that no click would hit a line."""
         self._hover = None
         self.repaint()
 
     def on_click(self, event: events.Click) -> None:
-        """Select what was clicked, and say so; a double click opens what its first click hit."""
+        """Select the clicked line. A double click opens the line that its first click hit."""
         if event.button != 1:
             return
         if event.chain > 1:

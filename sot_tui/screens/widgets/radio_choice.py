@@ -1,4 +1,4 @@
-"""One of a few things, all of them in sight: the arrows or a click choose, and the chosen one has a mark of its own."""
+"""An inline radio group, operated with the arrow keys or the mouse."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ _STEPS = {"left": -1, "right": 1, "space": 1}
 
 
 class Option(NamedTuple):
-    """One thing to choose; its word may be foreign."""
+    """One option of a radio group. Its label may be untrusted text."""
 
     key: str
     word: str
 
 
 class Pick(show.Words, can_focus=True):
-    """The choice, in as many lines as it needs."""
+    """A row of radio options that wraps onto as many lines as it needs."""
 
     ALLOW_SELECT = False
     DEFAULT_CSS = """
@@ -45,29 +45,29 @@ class Pick(show.Words, can_focus=True):
         *,
         id: str | None = None,  # noqa: A002  (Textual's own name)
     ) -> None:
-        """`changed` is called at once with what is chosen: keys that follow may be meant for what it brings up.
+        """Create the group.
 
-        `leave` gives the keys to what comes behind it.
+        `changed` is called synchronously with the new key, because queued keys may be meant for a field that the choice
+        reveals. `leave` moves focus to the next widget.
         """
         super().__init__(id=id)
         self._options = tuple(options)
         self.chosen = chosen
-        """The key of the chosen one."""
+        """The key of the selected option."""
         self._changed, self._leave = changed, leave
 
     def on_mount(self) -> None:
-        """Show which one is chosen."""
         self._tell()
 
     on_resize = on_mount
 
     def preset(self, key: str) -> None:
-        """Show another one as chosen, without calling `changed`."""
+        """Select an option without calling `changed`."""
         self.chosen = key
         self._tell()
 
     def add(self, options: Iterable[Option]) -> None:
-        """Offer these too, behind those that are there."""
+        """Append the options that are not in the group yet."""
         keys = {option.key for option in self._options}
         self._options += tuple(option for option in options if option.key not in keys)
         self._tell()
@@ -86,7 +86,6 @@ class Pick(show.Words, can_focus=True):
         event.prevent_default()
 
     def action_choose(self, key: str) -> None:
-        """Choose the one that was clicked."""
         self.screen.set_focus(self)
         self._choose(key)
 
@@ -99,10 +98,10 @@ class Pick(show.Words, can_focus=True):
         lines: list[Content] = []
         for option in self._options:
             mark, style = ("●", "b") if option.key == self.chosen else ("○", "$second")
-            one = show.ours(f"[@click=choose('{option.key}')][{style}]$words[/][/]", words=f"{mark} {option.word}")
-            # Textual would break a line at any blank, even at a no-break one.
-            if lines and lines[-1].cell_length + len(_GAP) + one.cell_length <= (self.size.width or inf):
-                lines[-1] += Content(_GAP) + one
+            item = show.ours(f"[@click=choose('{option.key}')][{style}]$words[/][/]", words=f"{mark} {option.word}")
+            # Wrap manually: Textual would break a line at any space, even a no-break space.
+            if lines and lines[-1].cell_length + len(_GAP) + item.cell_length <= (self.size.width or inf):
+                lines[-1] += Content(_GAP) + item
             else:
-                lines.append(one)
+                lines.append(item)
         self.say(Content("\n").join(lines))

@@ -1,7 +1,7 @@
-"""A long foreign text that is read line by line: wrapped to its width, and painted only where it is seen.
+"""A scrollable viewer for long untrusted text. It wraps the text and paints only the visible lines.
 
-A message may have millions of characters. It is wrapped in parts, each between two turns of the loop, so that keys are
-answered meanwhile; what is quoted is dimmed and what was searched for is marked. Everything passes through `show`.
+A message can have millions of characters, so it is wrapped in chunks, one per event loop iteration, to keep the UI
+responsive. Quoted lines are dimmed and search terms are highlighted. All text is sanitized through `show`.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ if TYPE_CHECKING:
     from textual.selection import Selection
 
 PART_CHARS = 8000
-"""Characters that are wrapped in one turn of the loop: a few milliseconds."""
+"""Characters wrapped per event loop iteration; this takes a few milliseconds."""
 
 
 class Reader(StepKeys, ScrollView, can_focus=True):
-    """The text; keys scroll it while it has them."""
+    """A read-only text view that scrolls with the list keys while it has focus."""
 
     BINDINGS: ClassVar[list[BindingType]] = [*actions.bindings(actions.Where.LINES)]
     COMPONENT_CLASSES: ClassVar[set[str]] = {"reader--quote", "reader--hit", "reader--note", "reader--selected"}
@@ -48,12 +48,12 @@ class Reader(StepKeys, ScrollView, can_focus=True):
         self._text = self._note = ""
         self._words: tuple[str, ...] = ()
         self._lines: list[tuple[str, str]] = []
-        """Each line with its part in the style sheet."""
+        """Each wrapped line with the name of its component class."""
         self._left: Iterator[list[tuple[str, str]]] = iter(())
         self._turn = 0
 
     def read(self, text: str, *, note: str = "", words: tuple[str, ...] = ()) -> None:
-        """Show a foreign text from its beginning, a note of ours below it, with these words marked in it."""
+        """Show untrusted text from the top, with an optional note below it and search terms highlighted."""
         if (text, note, words) != (self._text, self._note, self._words):
             self._text, self._note, self._words = text, note, tuple(word.lower() for word in words if word)
             self.scroll_to(y=0, animate=False, immediate=True)
@@ -61,16 +61,15 @@ class Reader(StepKeys, ScrollView, can_focus=True):
 
     @property
     def shown(self) -> str:
-        """Return what it shows, as far as it is wrapped."""
+        """The text that has been wrapped so far."""
         return "\n".join(line for line, _ in self._lines)
 
     @property
     def room(self) -> int:
-        """Return the cells of a line: the scrollbar has its own, whether or not it is shown."""
+        """The line width in cells. Space for the scrollbar is always reserved."""
         return self.scrollable_content_region.width
 
     def on_resize(self) -> None:
-        """Wrap it for the new width."""
         self._wrap()
 
     # -- wrapping ----------------------------------------------------------------------------------------------------
@@ -81,33 +80,32 @@ class Reader(StepKeys, ScrollView, can_focus=True):
         self._left = _wrapped(self._text, self._note, self.room)
         self._go_on(self._turn)
 
-    def _go_on(self, turn: int) -> None:
-        """Wrap the next part, if this is still what is shown."""
-        if turn != self._turn:
+    def _go_on(self, generation: int) -> None:
+        """Wrap the next chunk, unless the text or width has changed since this run started."""
+        if generation != self._turn:
             return
-        part = next(self._left, None)
-        if part is not None:
-            self._lines += part
-            self.call_later(self._go_on, turn)
+        chunk = next(self._left, None)
+        if chunk is not None:
+            self._lines += chunk
+            self.call_later(self._go_on, generation)
         self.virtual_size = Size(self.room, len(self._lines))
         self.refresh()
 
     # -- painting ----------------------------------------------------------------------------------------------------
 
     def render_line(self, y: int) -> Strip:
-        """Return one line of what is in sight."""
-        width, at = self.room, y + self.scroll_offset.y
-        if at >= len(self._lines):
+        width, index = self.room, y + self.scroll_offset.y
+        if index >= len(self._lines):
             return Strip.blank(width, self.rich_style)
-        line, part = self._lines[at]
+        line, part = self._lines[index]
         base = self._style(part) if part else self.rich_style
-        strip = Strip(self._segments(line, base, at), show.width(line)).adjust_cell_length(width, self.rich_style)
-        return strip.apply_offsets(0, at)
+        strip = Strip(self._segments(line, base, index), show.width(line)).adjust_cell_length(width, self.rich_style)
+        return strip.apply_offsets(0, index)
 
-    def _segments(self, line: str, base: Style, at: int) -> list[Segment]:
-        """Return a line in pieces: what is selected by the mouse, else what was searched for, stands out."""
+    def _segments(self, line: str, base: Style, index: int) -> list[Segment]:
+        """Split a line into segments, highlighting the mouse selection or, without one, the search matches."""
         selection = self.text_selection
-        span = selection.get_span(at) if selection is not None else None
+        span = selection.get_span(index) if selection is not None else None
         if span is not None:
             start, end = span[0], len(line) if span[1] == -1 else span[1]
             spans, style = [(start, end)], base + self._style("selected")
@@ -124,22 +122,18 @@ class Reader(StepKeys, ScrollView, can_focus=True):
         return self.get_visual_style(f"reader--{part}").rich_style
 
     def get_selection(self, selection: Selection) -> tuple[str, str] | None:
-        """Return what the mouse has selected."""
         return selection.extract(self.shown), "\n"
 
     def selection_updated(self, selection: Selection | None) -> None:
-        """Paint it."""
         del selection
         self.refresh()
 
-    # -- what a person does --------------------------------------------------------------------------------------------
+    # -- actions -------------------------------------------------------------------------------------------------------
 
     def action_first(self) -> None:
-        """Scroll to the beginning."""
         self.step(-len(self._lines))
 
     def action_last(self) -> None:
-        """Scroll to the end."""
         self.step(len(self._lines))
 
     def step(self, lines: int) -> None:
@@ -147,43 +141,43 @@ class Reader(StepKeys, ScrollView, can_focus=True):
         self.scroll_to(y=self.scroll_offset.y + lines, animate=False, immediate=True)
 
 
-def _wrapped(text: str, note: str, room: int) -> Iterator[list[tuple[str, str]]]:
-    """Yield the lines of a text, a part of it at a time, and then those of the note."""
-    if not room:
+def _wrapped(text: str, note: str, width: int) -> Iterator[list[tuple[str, str]]]:
+    """Yield the wrapped lines of the text in chunks, followed by those of the note."""
+    if not width:
         return
-    done: list[tuple[str, str]] = []
+    chunk: list[tuple[str, str]] = []
     chars = 0
     for paragraph in text.replace("\r\n", "\n").split("\n"):
         part = "quote" if paragraph.startswith(">") else ""
         carried = ""
         for start in range(0, max(1, len(paragraph)), PART_CHARS):
             piece = carried + show.paragraph(paragraph[start : start + PART_CHARS])
-            lines = list(show.folded(piece, room))
-            # What fills no line yet goes on with the next piece of its paragraph.
+            lines = list(show.folded(piece, width))
+            # Carry an incomplete last line over to the paragraph's next chunk.
             carried = lines.pop() if start + PART_CHARS < len(paragraph) else ""
-            done += [(line, part) for line in lines]
+            chunk += [(line, part) for line in lines]
             chars += len(piece)
             if chars > PART_CHARS:
-                yield done
-                done, chars = [], 0
+                yield chunk
+                chunk, chars = [], 0
     if note:
-        done += [("", ""), *((line, "note") for line in show.folded(show.plain(note), room))]
-    yield done
+        chunk += [("", ""), *((line, "note") for line in show.folded(show.plain(note), width))]
+    yield chunk
 
 
 def _hits(line: str, words: tuple[str, ...]) -> list[tuple[int, int]]:
-    """Return where the words stand in a line, from left to right, none within another."""
+    """Return the non-overlapping spans where the search terms occur in a line, from left to right."""
     lowered = line.lower()
     if not words or len(lowered) != len(line):
         return []
-    found: list[tuple[int, int]] = []
+    matches: list[tuple[int, int]] = []
     for word in words:
         at = lowered.find(word)
         while at >= 0:
-            found.append((at, at + len(word)))
+            matches.append((at, at + len(word)))
             at = lowered.find(word, at + len(word))
-    kept: list[tuple[int, int]] = []
-    for start, end in sorted(found):
-        if not kept or start >= kept[-1][1]:
-            kept.append((start, end))
-    return kept
+    spans: list[tuple[int, int]] = []
+    for start, end in sorted(matches):
+        if not spans or start >= spans[-1][1]:
+            spans.append((start, end))
+    return spans

@@ -1,4 +1,4 @@
-"""A list and what is selected in it: side by side where there is room for both, else one above the other."""
+"""A container for a list and its detail pane: side by side if wide enough, otherwise stacked."""
 
 from __future__ import annotations
 
@@ -10,12 +10,11 @@ if TYPE_CHECKING:
     from textual import events
 
 SPLIT_FROM = 100
-"""Columns of its own from which the two stand side by side: each has fifty then."""
+"""Minimum width, in columns, for the side-by-side layout."""
 
 
 class Split(Container):
-    """The two; its style sheet lays them out by the class `split`."""
+    """Sets the CSS class `split` on itself when it is wide enough for two columns."""
 
     def on_resize(self, event: events.Resize) -> None:
-        """Lay them out for the room there is."""
         self.set_class(event.size.width >= SPLIT_FROM, "split")

@@ -18,11 +18,9 @@ class StepKeys(_Base):
         raise NotImplementedError
 
     def action_up(self) -> None:
-        """Move up one line."""
         self.step(-1)
 
     def action_down(self) -> None:
-        """Move down one line."""
         self.step(1)
 
     def action_page_up(self) -> None:

@@ -1,7 +1,6 @@
-"""What a field may mean, in a list below it: the arrows mark one, and a key or a click takes it.
+"""An autocomplete list below a text input. The arrow keys select a suggestion; a key or a click accepts it.
 
-The field keeps the keys all along, so what is listed follows what is typed. Which things are listed, and what is done
-with the one that is taken, is its owner's.
+The input keeps focus, so the list follows the typing. The owner supplies the suggestions and handles the accepted one.
 """
 
 from __future__ import annotations
@@ -18,37 +17,36 @@ if TYPE_CHECKING:
 
 
 class Completion:
-    """The list of one field."""
+    """Connects a text input to its list of suggestions."""
 
-    def __init__(self, field: Field, lines: Lines, taken: Callable[[str], str], around: Widget | None = None) -> None:
-        """`taken` is told what was taken, and returns what the field then holds; `around` is hidden with the list."""
-        self._field, self._lines, self._taken = field, lines, taken
-        self._around = around or lines
+    def __init__(
+        self, field: Field, lines: Lines, on_accept: Callable[[str], str], container: Widget | None = None
+    ) -> None:
+        """`on_accept` maps an accepted suggestion to the input's new value. `container` hides with the list."""
+        self._field, self._lines, self._taken = field, lines, on_accept
+        self._around = container or lines
         lines.can_focus = False
         self._around.display = False
 
     @property
     def is_open(self) -> bool:
-        """Tell whether anything is listed."""
         return bool(self._around.display)
 
-    def show(self, found: Sequence[str], most: int) -> None:
-        """List what the field may mean, in so many lines at most; nothing while the field has not the keys."""
-        self._around.display = bool(found) and self._field.has_focus
+    def show(self, suggestions: Sequence[str], max_lines: int) -> None:
+        """Show the suggestions in at most `max_lines` lines. The list stays hidden unless the input has focus."""
+        self._around.display = bool(suggestions) and self._field.has_focus
         if self.is_open:
-            self._lines.styles.height = min(most, len(found))
-            self._lines.show(found)
+            self._lines.styles.height = min(max_lines, len(suggestions))
+            self._lines.show(suggestions)
 
     def up(self) -> None:
-        """Mark the one above."""
         self._lines.action_up()
 
     def down(self) -> None:
-        """Mark the one below."""
         self._lines.action_down()
 
     def take(self) -> bool:
-        """Put the marked one into the field, if any is listed; tell whether it was."""
+        """Put the selected suggestion into the input. Return False if no suggestion is shown."""
         if not (self._field.has_focus and self.is_open and self._lines.selected):
             return False
         self._field.value = self._taken(self._lines.selected)
@@ -57,6 +55,6 @@ class Completion:
         return True
 
     def take_clicked(self) -> None:
-        """Take the one that was clicked, and give the keys back to the field."""
+        """Accept the clicked suggestion and return focus to the input."""
         self._field.focus()
         self.take()

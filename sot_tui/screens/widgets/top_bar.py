@@ -1,4 +1,4 @@
-"""The bar on top of every screen: who needs the person, their messages, and how much of their plan is used."""
+"""The bar at the top of every screen: agents that need the user, unread messages, drafts and plan usage."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class TopBar(show.Buttons):
-    """`has_list` tells whether the list has the keys, where the key line names the way to the next need."""
+    """The top bar. `has_list` returns whether the agent list has focus, whose key hints already show the "next" key."""
 
     DEFAULT_CSS = "TopBar { dock: top; height: 1; background: $panel; text-wrap: nowrap; text-overflow: clip; }"
 
@@ -27,13 +27,11 @@ class TopBar(show.Buttons):
         self._desk, self._has_list = desk, has_list
 
     def on_mount(self) -> None:
-        """Say what is so."""
         self.tell()
 
     on_resize = on_mount
 
     def tell(self) -> None:
-        """Show the counts of now."""
         desk, fleet = self._desk, self._desk.fleet
         needs, mail, unsent = desk.glance.needs, fleet.mail_of(fleet.operator).for_person, desk.drafts.unsent()
         parts = [(glance.needs_words(needs), "b reverse $state-blocked" if needs else "$faint", "app.show('needs')")]
@@ -47,12 +45,12 @@ class TopBar(show.Buttons):
             parts.append((show.counted(mail, "message"), "b", "app.show('messages')"))
         if unsent:
             failed = any(draft.refused for draft in unsent)
-            words = f"{len(unsent)} not sent" if failed else show.counted(len(unsent), "draft")
-            parts.append((words, "b $error" if failed else "$second", "app.show('unsent')"))
+            text = f"{len(unsent)} not sent" if failed else show.counted(len(unsent), "draft")
+            parts.append((text, "b $error" if failed else "$second", "app.show('unsent')"))
         if fleet.stance is not Stance.HOST:
             parts.append(("Read-only", "$second", ""))
-        room = self.size.width - sum(show.width(words) + 3 for words, _, _ in parts) - 2
+        free_width = self.size.width - sum(show.width(text) + 3 for text, _, _ in parts) - 2
         choices, is_high = usage.headlines(fleet, desk.now())
-        if used := next((words for words in map(show.plain, choices) if show.width(words) <= room), ""):
-            parts.append((" " * (room - show.width(used)) + used, "b" if is_high else "$faint", ""))
-        self.offer([(Content.styled(f" {words} ", style), action) for words, style, action in parts], gap=1)
+        if usage_text := next((text for text in map(show.plain, choices) if show.width(text) <= free_width), ""):
+            parts.append((" " * (free_width - show.width(usage_text)) + usage_text, "b" if is_high else "$faint", ""))
+        self.offer([(Content.styled(f" {text} ", style), action) for text, style, action in parts], gap=1)
