@@ -1,9 +1,9 @@
-"""The messages and prompts that are not sent yet: what a person is writing, and what was refused.
+"""Unsent messages and prompts: those being written, and those that failed to send.
 
-Every one of them is kept under the state root (by the engine) until its message is filed, so neither a refusal, nor a
-closed window, nor the end of the dashboard loses what a person has written. There is one for each thing that is
-answered, or handle that is written to; a second try takes it up again. Windows share what is not sent: each keeps what
-was written in it under a name of its own, so none writes over another's, and what one has sent is gone from the rest.
+The engine stores each draft under the state root until its message is filed, so a failed send, a closed dialog or
+quitting never loses text. There is one draft per slot (a recipient, or a message being replied to), and writing to that
+slot again resumes it. Dashboard windows share drafts. Each stores its edits under its own name, so none overwrites
+another's, and a draft sent from one window disappears from the others.
 """
 
 from __future__ import annotations
@@ -35,105 +35,100 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import Client, Letter
 
 TO_ALL = "all"
-"""The slot of the broadcast."""
+"""The draft slot for a broadcast."""
 
 
 def slot_of_handle(handle: str) -> str:
-    """Return the slot of what is written to a handle; the empty one is of a message whose receiver is still open."""
+    """Return the draft slot for a message to a handle. The empty slot is for a message with no recipient yet."""
     return f"to:{handle}" if handle else ""
 
 
-def slot_of_reply(letter: Letter) -> str:
-    """Return the slot of the reply to a message."""
-    return f"re:{letter.inbox}:{letter.line}:{letter.mark}"
+def slot_of_reply(message: Letter) -> str:
+    return f"re:{message.inbox}:{message.line}:{message.mark}"
 
 
 def slot_of_several(handles: tuple[str, ...]) -> str:
-    """Return the slot of what is written to several handles."""
     return f"{_SEVERAL}{zlib.crc32(' '.join(sorted(handles)).encode())}"
 
 
 _SEVERAL, _PROMPT, _EDIT = "several:", "prompt:", "prompt-edit:"
 _OF = "#"
-"""What stands between a slot and the window that a draft was begun in; no slot has one."""
+"""Separates the slot from the window id in a stored draft's name. Slot names do not contain it."""
 _SENT_ELSEWHERE = "Not sent: another window has already sent or deleted it. Send again if you still want to"
 
 
 @dataclass(slots=True)
 class Draft:
-    """A message that is not filed yet."""
+    """A message or prompt that has not been delivered yet."""
 
     slot: str
     to: str = ""
     text: str = ""
     about: str = ""
-    """In one line: what a message answers, or whom a prompt was written for."""
+    """One line of context: the message being replied to, or the agent that a prompt was written for."""
     refused: str = ""
-    """What came of the last try, a line for each receiver it failed for; empty when none was made."""
+    """Errors from the last send attempt, one line per failed recipient. Empty before the first attempt."""
     to_all: bool = False
-    """It goes to everybody."""
     left: tuple[str, ...] = ()
-    """Whom a broadcast has not reached, empty before the first try; or the recipients of a prompt."""
+    """A prompt's recipients, or the handles that a broadcast has not reached (empty before the first attempt)."""
     reached: int = 0
-    """How many the last try of a broadcast reached."""
+    """How many recipients the last broadcast attempt reached."""
     prefill: str = ""
-    """The text it began with; as long as it says nothing else, there is nothing to keep."""
+    """The initial text. The draft is not saved until its text differs from this."""
     sending: bool = False
     writing: bool = False
-    """Whether a person has it open: then it is not yet among what is not sent, unless it was refused."""
+    """Whether the draft is open for editing. An open draft is listed as unsent only if sending it failed."""
     at: str = ""
-    """When it was last kept, as a stamp."""
+    """Timestamp of the last save."""
     kept: KeptDraft | None = None
-    """As it is kept; None while it is not."""
+    """The version on disk, or None if the draft has not been saved."""
     name: str = ""
-    """The name under which it is kept."""
+    """The name under which the draft is stored."""
 
     @property
     def empty(self) -> bool:
-        """Tell whether there is nothing in it that a person has written."""
+        """Whether the draft has no text that the user wrote."""
         return not self.text.strip() or (self.text.strip() == self.prefill.strip() and not self.refused)
 
     @property
     def to_several(self) -> bool:
-        """Tell whether it goes to those in `left` as a message of their own, of which each is told."""
+        """Whether the draft is sent as a separate direct message to each handle in `recipients`."""
         return self.slot.startswith(_SEVERAL)
 
     @property
     def is_prompt(self) -> bool:
-        """Tell a prompt from a message."""
         return self.slot.startswith((_PROMPT, _EDIT, UNSENT_PROMPT))
 
     @property
     def source(self) -> str:
-        """Return what identifies this draft in every window and after a restart."""
+        """An id for this draft that is the same in every window and after a restart."""
         return self.slot.rstrip(_OF)
 
     def frozen(self) -> KeptDraft:
-        """Return it as the engine keeps it."""
+        """Return the immutable record that the engine stores."""
         return KeptDraft(self.name or self.slot, self.to, self.text, self.about, self.refused, self.to_all, self.left)
 
 
 class DraftBox:
-    """All drafts of one dashboard."""
+    """Loads, saves and sends the drafts of one dashboard window."""
 
     def __init__(
-        self, client: Client, say: Callable[[Outcome], None], filed: Callable[[str], None] = lambda _: None
+        self, client: Client, report: Callable[[Outcome], None], on_filed: Callable[[str], None] = lambda _: None
     ) -> None:
-        """`filed` is told to whom a message was filed."""
+        """`report` shows an outcome to the user. `on_filed` is called with the recipient of each filed message."""
         self._client = client
-        self._say, self._filed = say, filed
+        self._say, self._filed = report, on_filed
         self._by_slot: dict[str, Draft] = {}
         self._window = os.urandom(4).hex()
         self._in_order = asyncio.Lock()
-        """Held while a draft is written, removed or looked for: over the socket, commands can overtake each other."""
+        """Serializes saving, deleting and checking drafts, because commands on the socket can overtake each other."""
         self._dropping: set[str] = set()
 
     def get(self, slot: str) -> Draft | None:
-        """Return the draft of a slot, if there is one."""
         return self._by_slot.get(slot)
 
     def open(self, fresh: Draft) -> Draft:
-        """Return the draft of a slot as it was left, else the fresh one, which then is the draft of its slot."""
+        """Return the existing draft in `fresh`'s slot, or register and return `fresh` if the slot is free."""
         fresh.name = f"{fresh.slot}{_OF}{self._window}"
         return self._by_slot.setdefault(fresh.slot, fresh)
 
@@ -161,64 +156,69 @@ class DraftBox:
         return prompt
 
     def _new_prompt(self, recipients: tuple[str, ...]) -> Draft:
-        # The random slot goes into the prompt's id, so the same words can be sent again as a new prompt.
+        # The random slot goes into the prompt's id, so the same text can be sent again as a new prompt.
         return self.open(Draft(f"{_PROMPT}{os.urandom(8).hex()}", left=recipients))
 
     def unsent(self) -> list[Draft]:
-        """Return what is not sent: what was refused first, then what was only begun, each with the newest first."""
-        written = (one for one in self._by_slot.values() if not one.empty and not (one.is_prompt and one.sending))
-        found = [one for one in written if one.refused or not one.writing]
-        return sorted(found, key=lambda draft: (bool(draft.refused), draft.at), reverse=True)
+        """Return the unsent drafts: failed ones first, then unfinished ones, each newest first."""
+        written = (
+            draft for draft in self._by_slot.values() if not draft.empty and not (draft.is_prompt and draft.sending)
+        )
+        listed = [draft for draft in written if draft.refused or not draft.writing]
+        return sorted(listed, key=lambda draft: (bool(draft.refused), draft.at), reverse=True)
 
-    # -- keeping -----------------------------------------------------------------------------------------------------
+    # -- storage -------------------------------------------------------------------------------------------------------
 
     async def load(self, *, again: bool = False) -> None:
-        """Take up what other windows keep, or kept; `again` also forgets what one of them has sent or deleted."""
-        idle = {one.name: one.kept for one in self._by_slot.values() if not (one.writing or one.sending)}
-        # A draft that is sent meanwhile may still be in the answer, and must not come back.
+        """Load the drafts that any window has stored. With `reload`, also drop those sent or deleted elsewhere."""
+        idle = {draft.name: draft.kept for draft in self._by_slot.values() if not (draft.writing or draft.sending)}
+        # A draft that is sent during the request may still be in the response, and must not reappear.
         names = self._dropping | {draft.name for draft in self._by_slot.values()}
         loaded = await self._client.do(LoadDrafts())
         names |= {draft.name for draft in self._by_slot.values()}
-        for kept in loaded.drafts:
-            if kept.slot not in names:
-                slot = kept.slot.partition(_OF)[0]
-                while slot in self._by_slot:  # there is another one for the same thing
+        for stored in loaded.drafts:
+            if stored.slot not in names:
+                slot = stored.slot.partition(_OF)[0]
+                while slot in self._by_slot:  # another draft already has this slot
                     slot += _OF
-                to = kept.to if is_handle(kept.to) else ""
-                text = show.written(kept.text)
-                draft = Draft(slot, to, text, kept.about, kept.refused, kept.to_all, kept.left, name=kept.slot)
-                draft.at, draft.kept = kept.at, replace(kept, at="")
+                to = stored.to if is_handle(stored.to) else ""
+                text = show.written(stored.text)
+                draft = Draft(
+                    slot, to, text, stored.about, stored.refused, stored.to_all, stored.left, name=stored.slot
+                )
+                draft.at, draft.kept = stored.at, replace(stored, at="")
                 self._by_slot[slot] = draft
         if not again:
-            for fault in loaded.faults:
-                self._say(Outcome(good=False, sentence=fault))
+            for error in loaded.faults:
+                self._say(Outcome(good=False, sentence=error))
         elif not loaded.faults:
-            there = {kept.slot for kept in loaded.drafts}
+            stored_names = {stored.slot for stored in loaded.drafts}
             for draft in list(self._by_slot.values()):
-                as_kept = draft.kept is not None and draft.kept is idle.get(draft.name) and draft.kept == draft.frozen()
-                if as_kept and draft.name not in there:
+                is_unchanged = (
+                    draft.kept is not None and draft.kept is idle.get(draft.name) and draft.kept == draft.frozen()
+                )
+                if is_unchanged and draft.name not in stored_names:
                     del self._by_slot[draft.slot]
 
     async def keep(self, draft: Draft) -> None:
-        """Keep a draft as it is now; one that a person wrote nothing into, or that is filed, is not kept."""
-        now = draft.frozen()
-        if now == draft.kept or draft.empty or self._by_slot.get(draft.slot) is not draft:
+        """Save a draft, unless it is unchanged, empty or already sent."""
+        record = draft.frozen()
+        if record == draft.kept or draft.empty or self._by_slot.get(draft.slot) is not draft:
             return
-        taken = "" if draft.kept is None or draft.name.endswith(f"{_OF}{self._window}") else draft.name
-        if taken:  # written on here, it is this window's: the one it was taken from goes on with its own
+        previous_name = "" if draft.kept is None or draft.name.endswith(f"{_OF}{self._window}") else draft.name
+        if previous_name:  # another window's draft was edited here: store it under this window's name
             draft.name = f"{draft.slot}{_OF}{self._window}"
-            now = draft.frozen()
-        draft.kept, draft.at = now, stamp(self._client.now())
+            record = draft.frozen()
+        draft.kept, draft.at = record, stamp(self._client.now())
         async with self._in_order:
-            outcome = await self._client.do(KeepDraft(now))
-        if outcome.good and taken:
-            outcome = await self._remove(taken)
+            outcome = await self._client.do(KeepDraft(record))
+        if outcome.good and previous_name:
+            outcome = await self._remove(previous_name)
         if not outcome.good:
             draft.kept = None
             self._say(outcome)
 
     async def drop(self, draft: Draft) -> None:
-        """Remove a draft."""
         if self._by_slot.get(draft.slot) is draft:
             del self._by_slot[draft.slot]
         if draft.kept is not None:
@@ -234,41 +234,45 @@ class DraftBox:
             self._dropping.discard(name)
 
     async def settle(self) -> None:
-        """Keep what is not kept yet: the dashboard ends."""
+        """Save all unsaved drafts. Called when the dashboard exits."""
         for draft in list(self._by_slot.values()):
             await self.keep(draft)
 
     # -- sending -----------------------------------------------------------------------------------------------------
 
     async def send(self, draft: Draft) -> bool:
-        """Send a draft, once, and tell whether its message is filed; it is kept until it is."""
+        """Send a draft and return whether its message was filed. On failure the draft stays stored."""
         if draft.sending:
             return False
         if await self.was_handled_elsewhere(draft):
             self._say(Outcome(good=False, sentence=draft.refused))
             return False
-        sent, draft.sending, draft.refused = draft.text, True, ""
+        sent_text, draft.sending, draft.refused = draft.text, True, ""
         try:
-            good, sentence, lines = await (self._send_to_all(draft) if draft.to_all else self._send(draft))
+            succeeded, summary, errors = await (self._send_to_all(draft) if draft.to_all else self._send(draft))
         finally:
             draft.sending = False
-        if good and draft.text == sent:
+        if succeeded and draft.text == sent_text:
             await self.drop(draft)
         else:
-            draft.refused = "\n".join(lines)
+            draft.refused = "\n".join(errors)
             await self.keep(draft)
-        # A broadcast that has reached some is no failure; whom it did not reach is kept, and named there.
-        some = draft.to_all and not good and draft.reached > 0
-        self._say(Outcome(good or some, f"{sentence} Press u for those it did not reach." if some else sentence))
-        return good
+        # A partly delivered broadcast counts as a success. The draft keeps the recipients it did not reach.
+        is_partial = draft.to_all and not succeeded and draft.reached > 0
+        self._say(
+            Outcome(
+                succeeded or is_partial, f"{summary} Press u for those it did not reach." if is_partial else summary
+            )
+        )
+        return succeeded
 
     async def was_handled_elsewhere(self, draft: Draft) -> bool:
-        """Tell whether another window has sent or deleted a draft. If so it is marked as refused, once."""
+        """Return whether another window has sent or deleted the draft. If so, fail it once; a retry sends it."""
         if draft.kept is None:
             return False
         async with self._in_order:
             loaded = await self._client.do(LoadDrafts())
-        if loaded.faults or draft.name in {kept.slot for kept in loaded.drafts}:
+        if loaded.faults or draft.name in {stored.slot for stored in loaded.drafts}:
             return False
         draft.kept, draft.refused = None, _SENT_ELSEWHERE
         return True
@@ -281,19 +285,19 @@ class DraftBox:
         return False, outcome.sentence, [outcome.sentence]
 
     async def _send_to_all(self, draft: Draft) -> tuple[bool, str, list[str]]:
-        done = await (
+        result = await (
             self._send_to_each(draft) if draft.to_several else self._client.do(Broadcast(draft.text, draft.left))
         )
-        draft.left, draft.reached = done.left, done.reached
-        tried = done.reached + len(done.failed)
-        words = f"Delivered to {done.reached} of {show.counted(tried, 'agent')}." if tried else done.sentence
-        return done.good, words, [] if done.good else [words, *done.failed]
+        draft.left, draft.reached = result.left, result.reached
+        tried = result.reached + len(result.failed)
+        summary = f"Delivered to {result.reached} of {show.counted(tried, 'agent')}." if tried else result.sentence
+        return result.good, summary, [] if result.good else [summary, *result.failed]
 
     async def _send_to_each(self, draft: Draft) -> BroadcastDone:
-        text, wanted, failed = draft.text, draft.left, {}
-        for handle in wanted:
+        text, recipients, failed = draft.text, draft.left, {}
+        for handle in recipients:
             outcome = await self._client.do(Send(handle, text))
             if not outcome.good:
                 failed[handle] = outcome.sentence
-        reached = len(wanted) - len(failed)
-        return BroadcastDone(not failed, "", tuple(failed.values()), tuple(failed) or wanted, reached)
+        reached = len(recipients) - len(failed)
+        return BroadcastDone(not failed, "", tuple(failed.values()), tuple(failed) or recipients, reached)

@@ -28,57 +28,55 @@ if TYPE_CHECKING:
     from sot_tui.screens.desk import Desk
 
 WAKE_SECS = 0.2
-"""Seconds between two looks whether the editor was stopped."""
+"""How often to check whether the editor process has been stopped."""
 
 
 def words_of(command: str) -> list[str] | str:
-    """Return the words of an editor's command, or why it is none."""
-    whole = typed_values.path(command, os.environ)
-    if os.path.isabs(whole) and os.path.isfile(whole):  # its path may have blanks
-        return [whole]
+    """Split the editor command into arguments. Return an error message if it is empty or malformed."""
+    expanded = typed_values.path(command, os.environ)
+    if os.path.isabs(expanded) and os.path.isfile(expanded):  # the path may contain spaces
+        return [expanded]
     try:
-        words = typed_values.command(command, os.environ)
+        argv = typed_values.command(command, os.environ)
     except ValueError as error:
         return f"the editor's command cannot be split into words ({error}): {command}"
-    return words or "No editor is set. Set VISUAL, EDITOR or the setting `editor`"
+    return argv or "No editor is set. Set VISUAL, EDITOR or the setting `editor`"
 
 
 async def edit(app: App[None], command: str, path: str) -> str:
-    """Open a file in the editor and wait for its end; return what went wrong, or nothing."""
-    words = words_of(command)
-    return words if isinstance(words, str) else await run(app, [*words, path])
+    """Open a file in the editor and wait for it to exit. Return an error message, or an empty string."""
+    argv = words_of(command)
+    return argv if isinstance(argv, str) else await run(app, [*argv, path])
 
 
 async def edit_text(app: App[None], desk: Desk, text: str) -> tuple[str, str]:
-    """Let the user edit a text. Return the result, which is unchanged if it cannot be read back, and any error."""
-    sheet = await desk.client.do(LayOut(text))
-    if sheet.fault:
-        return text, sheet.fault
-    fault = await edit(app, desk.editor, sheet.path)
-    body = await desk.client.do(TakeUp(sheet))
-    return text if body.fault else show.written(body.text), fault or body.fault
+    """Edit text in the external editor. Return the new text (or the original, if unreadable) and any error."""
+    editor_file = await desk.client.do(LayOut(text))
+    if editor_file.fault:
+        return text, editor_file.fault
+    error = await edit(app, desk.editor, editor_file.path)
+    body = await desk.client.do(TakeUp(editor_file))
+    return text if body.fault else show.written(body.text), error or body.fault
 
 
-async def run(app: App[None], words: list[str], folder: str | None = None) -> str:
-    """Give the terminal to a program until it ends; return what went wrong, or nothing."""
+async def run(app: App[None], argv: list[str], folder: str | None = None) -> str:
+    """Suspend the dashboard and run a program in its terminal. Return an error message, or an empty string."""
     try:
         with _unmoved(), app.batch_update(), app.suspend():
             terminal = _terminal()
-            fault = await _run(words, terminal, folder)
+            error = await _run(argv, terminal, folder)
             if terminal is not None and _is_gone(terminal):
-                app.exit()  # the signal that says so went to the editor
-            return fault
+                app.exit()  # the hangup signal went to the editor instead of this process
+            return error
     except SuspendNotSupported:
         return "An editor cannot be opened from this window"
 
 
-async def _run(words: list[str], terminal: int | None, folder: str | None) -> str:
+async def _run(argv: list[str], terminal: int | None, folder: str | None) -> str:
     try:
-        process = await asyncio.create_subprocess_exec(
-            *words, cwd=folder, process_group=None if terminal is None else 0
-        )
+        process = await asyncio.create_subprocess_exec(*argv, cwd=folder, process_group=None if terminal is None else 0)
     except (OSError, ValueError) as error:
-        return f"{words[0]} could not be started: {getattr(error, 'strerror', None) or error}"
+        return f"{argv[0]} could not be started: {getattr(error, 'strerror', None) or error}"
     try:
         if terminal is not None:
             _give(terminal, process.pid)
@@ -94,28 +92,28 @@ async def _run(words: list[str], terminal: int | None, folder: str | None) -> st
     finally:
         if terminal is not None:
             _give(terminal, os.getpgrp())
-    return "" if code == 0 else f"{words[0]} ended with {code}" if code > 0 else f"{words[0]} was ended by a signal"
+    return "" if code == 0 else f"{argv[0]} ended with {code}" if code > 0 else f"{argv[0]} was ended by a signal"
 
 
 @contextmanager
 def _unmoved() -> Iterator[None]:
-    """Go on at SIGQUIT: just before and after the editor has the terminal, that key of it signals us.
+    """Ignore SIGQUIT, which the quit key sends to this process just before and after the editor owns the terminal.
 
-    A handler and not SIG_IGN, which the editor would inherit. SIGINT ends the dashboard cleanly, whenever it comes.
+    Uses a handler rather than SIG_IGN, which the editor would inherit. SIGINT still exits the dashboard cleanly.
     """
-    was = signal.signal(signal.SIGQUIT, _go_on)
+    previous = signal.signal(signal.SIGQUIT, _go_on)
     try:
         yield
     finally:
-        signal.signal(signal.SIGQUIT, was)
+        signal.signal(signal.SIGQUIT, previous)
 
 
 def _go_on(*_: object) -> None:
-    """Do nothing."""
+    """Do nothing. Unlike SIG_IGN, this handler is not inherited by child programs."""
 
 
 def _terminal() -> int | None:
-    """Return the descriptor of our terminal, None where there is none to hand over."""
+    """Return the terminal's file descriptor, or None if this process is not in the foreground of a terminal."""
     for descriptor in (0, 2):
         with suppress(OSError):
             if os.isatty(descriptor) and os.tcgetpgrp(descriptor) == os.getpgrp():
@@ -132,25 +130,25 @@ def _is_gone(terminal: int) -> bool:
 
 
 def _give(terminal: int, group: int) -> None:
-    """Make a process group the one that the terminal's keys go to."""
+    """Make a process group the terminal's foreground group."""
     # A background process may do this only with SIGTTOU blocked. Blocking affects this thread alone, whereas SIG_IGN
     # would be inherited by whatever the engine thread starts meanwhile.
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTTOU})
     try:
-        with suppress(OSError):  # the editor has ended already
+        with suppress(OSError):  # the editor has already exited
             os.tcsetpgrp(terminal, group)
     finally:
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
 
 async def _keep_awake(process: Process) -> None:
-    """Wake the editor whenever it is stopped: by Ctrl+Z, or because it read before the terminal was its own."""
+    """Resume the editor whenever it stops, whether by Ctrl+Z or by reading the terminal before it owned it."""
     while True:
         await asyncio.sleep(WAKE_SECS)
         _wake(process.pid)
 
 
 def _wake(pid: int) -> None:
-    with suppress(OSError):  # it has ended
+    with suppress(OSError):  # the process has exited
         if os.waitid(os.P_PID, pid, os.WSTOPPED | os.WNOHANG) is not None:
             os.killpg(pid, signal.SIGCONT)

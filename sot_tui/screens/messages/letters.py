@@ -1,8 +1,8 @@
-"""What every list of messages is made of: an index on the left, the selected message on the right, and what one does.
+"""The base class of the message screens: a list on the left, the selected message on the right.
 
-A message that lies in an inbox is filed; it is read when the reader's cursor has
-passed it; whatever else is not known is unknown. That a person has opened a message is a mark of our own. Of a long
-message the beginning comes with the index and the rest when it is looked at. All of it is foreign text.
+A message in an inbox is filed. It is read once the recipient's cursor has passed it. "Opened" is the dashboard's own
+flag for messages that the user has viewed. The list holds only the start of a long message, and the rest is loaded when
+it is selected. All message content is untrusted text.
 """
 
 from __future__ import annotations
@@ -37,9 +37,9 @@ if TYPE_CHECKING:
     from sot_tui.screens.desk import Desk
 
 OPENED_SECS = 1.0
-"""Seconds after which a message that is shown counts as opened; who only passes by has not opened it."""
+"""A message counts as opened after being displayed this long, so scrolling past it does not open it."""
 COPY_BYTES = 70_000
-"""Bytes that are copied at most: in base64 they are what terminals take in one OSC 52 sequence (xterm: 100 kB)."""
+"""Maximum bytes to copy. In base64 this fits one OSC 52 clipboard sequence (xterm allows 100 kB)."""
 
 _AGE_CELLS = 5
 _LABEL_CELLS = 7
@@ -50,49 +50,49 @@ _NOTES = {
 
 
 class LettersScreen(Place[None]):
-    """A list of messages. A subclass says which, in what order, and what it is called."""
+    """A list of messages with a reading pane. Subclasses supply the messages, their order and the title."""
 
     WHERE = Where.MAIL
     OFFERS = True
     AUTO_FOCUS = "#index"
     WHO_CELLS: ClassVar[int] = 20
-    """Cells for who stands beside a message, where there is room."""
+    """Maximum width of the sender or recipient column."""
 
     def __init__(self, desk: Desk) -> None:
         super().__init__(desk)
         self._body: tuple[Letter, Body] | None = None
-        """The text of the selected message, when more of it than its beginning was brought."""
+        """The full text of the most recently loaded long message."""
         self._shown: Letter | None = None
         self._shown_since = 0.0
         self.words: tuple[str, ...] = ()
-        """What is marked in the messages: the words of a search."""
+        """Search terms to highlight in the message text."""
 
-    # -- what a subclass knows -----------------------------------------------------------------------------------------
+    # -- hooks for subclasses ------------------------------------------------------------------------------------------
 
     @abstractmethod
     def letter_of(self, key: str) -> Letter | None:
-        """Return the message of a line of the index; None while it is not known."""
+        """Return the message for a list key, or None if it is not loaded yet."""
 
     @abstractmethod
     def say_title(self) -> None:
-        """Say in the title what is listed."""
+        """Update the title line."""
 
     @abstractmethod
-    def opened(self, letter: Letter) -> None:
-        """Keep in the list that a message was opened."""
+    def opened(self, message: Letter) -> None:
+        """Replace the cached copy of a message that has just been marked as opened."""
 
     def above(self) -> list[Widget]:
-        """Return what stands between the title and the index."""
+        """Return extra widgets to place between the title and the message list."""
         return []
 
-    def sign(self, letter: Letter) -> str:
-        """Return the sign before a message: in one's own mail what is new, elsewhere whether its reader has read it."""
-        if letter.inbox == self.desk.fleet.operator:
-            return "" if letter.opened else show.NEW
-        return show.READ if letter.read else show.UNREAD
+    def sign(self, message: Letter) -> str:
+        """Return a message's status symbol: new or not in the user's inbox, read or unread in any other."""
+        if message.inbox == self.desk.fleet.operator:
+            return "" if message.opened else show.NEW
+        return show.READ if message.read else show.UNREAD
 
     def signs(self) -> tuple[tuple[str, str], ...]:
-        """Return what the signs before a message mean."""
+        """Return the status symbols and their meanings, for the help screen."""
         return (
             (show.NEW, "A message to you that you have not opened."),
             ("no sign", "A message to you that you have opened."),
@@ -100,22 +100,21 @@ class LettersScreen(Place[None]):
             (show.READ, "The agent has read it."),
         )
 
-    def who(self, letter: Letter) -> str:
-        """Return who stands beside a message in the index."""
-        return self.called(letter.sender) or "?"
+    def who(self, message: Letter) -> str:
+        """Return the text for a message's name column; by default, the sender."""
+        return self.called(message.sender) or "?"
 
     def called(self, handle: str) -> str:
-        """Return what an address is called here: the person's own is "you"."""
+        """Return "you" for the user's own handle, and any other handle unchanged."""
         return "you" if handle and handle == self.desk.fleet.operator else handle
 
     def empty_words(self) -> str:
-        """Return what is said in the place of a message when there is none."""
+        """Return the placeholder for the reading pane when no message is selected."""
         return "No messages"
 
     # -- layout --------------------------------------------------------------------------------------------------------
 
     def compose(self) -> ComposeResult:
-        """Lay out the title, the index beside or above the message, and the two lines at the foot."""
         yield MailTitle(id="mail-title")
         yield LockBanner(self.desk)
         yield from self.above()
@@ -124,153 +123,155 @@ class LettersScreen(Place[None]):
         yield KeyLine(Where.MAIL)
 
     def time_passed(self) -> None:
-        """Show the ages of now; a message that was looked at long enough counts as opened."""
+        """Refresh the message ages, and mark the displayed message as opened after `MARK_OPENED_SECS`."""
         if not self.is_open:
             return
         self.piece("index", Lines).repaint()
-        letter = self._shown
-        if letter is not None:
-            self._say_head(letter)
+        message = self._shown
+        if message is not None:
+            self._say_head(message)
             if self.is_current and self.desk.now() - self._shown_since >= OPENED_SECS:
-                self.mark(letter)
+                self.mark(message)
 
-    # -- the index -----------------------------------------------------------------------------------------------------
+    # -- message list --------------------------------------------------------------------------------------------------
 
     def letter(self) -> Letter | None:
-        """Return the selected message."""
         selected = self.piece("index", Lines).selected
         return self.letter_of(selected) if selected is not None else None
 
-    def _paint(self, key: str, width: int, chosen: bool) -> tuple[Piece, ...]:
-        letter = self.letter_of(key)
-        bar = Piece("▌ " if chosen else "  ", "bar")
-        if letter is None:
+    def _paint(self, key: str, width: int, selected: bool) -> tuple[Piece, ...]:
+        message = self.letter_of(key)
+        bar = Piece("▌ " if selected else "  ", "bar")
+        if message is None:
             return (bar, Piece(show.fit("  …", width - 2), "dim"))
-        return (bar, *self.pieces(letter, width - 2))
+        return (bar, *self.pieces(message, width - 2))
 
-    def pieces(self, letter: Letter, width: int) -> tuple[Piece, ...]:
-        """Return the line of a message: its sign, who, how it begins, its age."""
-        who = min(self.WHO_CELLS, max(8, width * self.WHO_CELLS // (self.WHO_CELLS + 40)))
-        rest = max(0, width - 2 - who - 2 - _AGE_CELLS - 1)
-        sign = self.sign(letter)
+    def pieces(self, message: Letter, width: int) -> tuple[Piece, ...]:
+        """Return the spans of a message's list entry: status symbol, name, first line and age."""
+        name_width = min(self.WHO_CELLS, max(8, width * self.WHO_CELLS // (self.WHO_CELLS + 40)))
+        text_width = max(0, width - 2 - name_width - 2 - _AGE_CELLS - 1)
+        symbol = self.sign(message)
         return (
-            Piece(show.fit(sign, 2), "count" if sign == show.NEW else "dim"),
-            Piece(show.fit(show.plain(self.who(letter)), who), self._weight(letter)),
-            Piece("  " + show.fit(show.plain(show.first_line(letter.text)), rest), "dim" if self._weak(letter) else ""),
-            Piece(show.fit_right(show.age(seconds_of(letter.at), self.desk.now()), _AGE_CELLS), "dim"),
+            Piece(show.fit(symbol, 2), "count" if symbol == show.NEW else "dim"),
+            Piece(show.fit(show.plain(self.who(message)), name_width), self._weight(message)),
+            Piece(
+                "  " + show.fit(show.plain(show.first_line(message.text)), text_width),
+                "dim" if self._weak(message) else "",
+            ),
+            Piece(show.fit_right(show.age(seconds_of(message.at), self.desk.now()), _AGE_CELLS), "dim"),
             Piece(" "),
         )
 
-    def _weight(self, letter: Letter) -> str:
-        """Return the part of a name: bold when it is mail for the person that was not opened."""
-        if letter.inbox == self.desk.fleet.operator:
-            return "" if letter.opened else "strong"
-        return "dim" if letter.opened else ""
+    def _weight(self, message: Letter) -> str:
+        """Return the style of the name column: bold for unopened messages to the user."""
+        if message.inbox == self.desk.fleet.operator:
+            return "" if message.opened else "strong"
+        return "dim" if message.opened else ""
 
-    def _weak(self, letter: Letter) -> bool:
-        return letter.kind is not Kind.DIRECTED or (letter.opened and letter.inbox != self.desk.fleet.operator)
+    def _weak(self, message: Letter) -> bool:
+        return message.kind is not Kind.DIRECTED or (message.opened and message.inbox != self.desk.fleet.operator)
 
-    # -- the message ---------------------------------------------------------------------------------------------------
+    # -- reading pane --------------------------------------------------------------------------------------------------
 
     @on(Lines.Moved, "#index")
     def show_letter(self) -> None:
-        """Show the selected message, its beginning at once."""
+        """Show the selected message. For a long one, show the start at once and load the rest."""
         if not self.is_open:
             return
-        letter = self.letter()
-        if letter is None:
+        message = self.letter()
+        if message is None:
             self._shown = None
             self.put("letter-head", show.words(self.empty_words(), "$faint"))
             self.piece("letter-text", Reader).read("")
             return
-        if not self._shows(letter):
+        if not self._shows(message):
             self._shown_since = self.desk.now()
             self.piece("mail", Split).remove_class("reading")
-        self._shown = letter
-        self._say_head(letter)
-        if letter.whole:
-            self.piece("letter-text", Reader).read(letter.text, words=self.words)
-        elif self._body is not None and _place(self._body[0]) == _place(letter):
-            self._say_body(letter, self._body[1])
+        self._shown = message
+        self._say_head(message)
+        if message.whole:
+            self.piece("letter-text", Reader).read(message.text, words=self.words)
+        elif self._body is not None and _place(self._body[0]) == _place(message):
+            self._say_body(message, self._body[1])
         else:
-            self.piece("letter-text", Reader).read(letter.text, note="Loading the rest …", words=self.words)
-            self._bring(letter)
+            self.piece("letter-text", Reader).read(message.text, note="Loading the rest …", words=self.words)
+            self._bring(message)
 
     @work(group="body", exclusive=True, exit_on_error=False)
-    async def _bring(self, letter: Letter) -> None:
-        body = await self.desk.client.do(ReadLetter(letter))
-        self._body = (letter, body)
-        if self._shows(letter) and self.is_open:
-            self._say_body(letter, body)
+    async def _bring(self, message: Letter) -> None:
+        body = await self.desk.client.do(ReadLetter(message))
+        self._body = (message, body)
+        if self._shows(message) and self.is_open:
+            self._say_body(message, body)
 
-    def _shows(self, letter: Letter) -> bool:
-        return self._shown is not None and _place(self._shown) == _place(letter)
+    def _shows(self, message: Letter) -> bool:
+        return self._shown is not None and _place(self._shown) == _place(message)
 
-    def _say_body(self, letter: Letter, body: Body) -> None:
-        text = body.text or letter.text
-        left = body.chars - len(body.text)
-        note = body.fault or (f"… and {left:,} more characters. Press o to open it all in your editor" if left else "")
+    def _say_body(self, message: Letter, body: Body) -> None:
+        text = body.text or message.text
+        omitted = body.chars - len(body.text)
+        note = body.fault or (
+            f"… and {omitted:,} more characters. Press o to open it all in your editor" if omitted else ""
+        )
         self.piece("letter-text", Reader).read(text, note=note, words=self.words)
 
-    def _say_head(self, letter: Letter) -> None:
+    def _say_head(self, message: Letter) -> None:
         now = self.desk.now()
-        at = seconds_of(letter.at)
-        sent = f"{letter.at or 'unknown'}{f' · {show.age(at, now)} ago' if at is not None else ''}"
-        receiver = "everybody" if letter.kind is Kind.BROADCAST else self.called(letter.to) or "unknown"
-        ended = explanation.has_ended(self.desk.fleet, letter.inbox, self.desk.now())
+        sent_at = seconds_of(message.at)
+        sent = f"{message.at or 'unknown'}{f' · {show.age(sent_at, now)} ago' if sent_at is not None else ''}"
+        recipient = "everybody" if message.kind is Kind.BROADCAST else self.called(message.to) or "unknown"
+        ended = explanation.has_ended(self.desk.fleet, message.inbox, self.desk.now())
         if self.size.width < MEDIUM_FROM:
-            told = [
-                ("", f"{self.called(letter.sender) or '?'} → {self.called(letter.to) or 'all'}"),
-                ("", f"{sent} · {known(letter, ended=ended)}"),
+            fields = [
+                ("", f"{self.called(message.sender) or '?'} → {self.called(message.to) or 'all'}"),
+                ("", f"{sent} · {known(message, ended=ended)}"),
             ]
         else:
-            repo = f" ({letter.repo})" if letter.repo and letter.sender != self.desk.fleet.operator else ""
-            told = [
-                ("from", f"{self.called(letter.sender) or 'unknown'}{repo}"),
-                ("to", receiver),
+            repo = f" ({message.repo})" if message.repo and message.sender != self.desk.fleet.operator else ""
+            fields = [
+                ("from", f"{self.called(message.sender) or 'unknown'}{repo}"),
+                ("to", recipient),
                 ("sent", sent),
-                ("status", known(letter, ended=ended)),
+                ("status", known(message, ended=ended)),
             ]
-        if letter.kind in _NOTES:
-            told.append(("note" if told[0][0] else "", _NOTES[letter.kind]))
-        room = max(10, self.piece("letter-head", show.Words).size.width)
-        lines = [show.hang(label, said, room, _LABEL_CELLS if label else 0, 2) for label, said in told]
+        if message.kind in _NOTES:
+            fields.append(("note" if fields[0][0] else "", _NOTES[message.kind]))
+        width = max(10, self.piece("letter-head", show.Words).size.width)
+        lines = [show.hang(label, value, width, _LABEL_CELLS if label else 0, 2) for label, value in fields]
         self.put("letter-head", Content("\n").join(lines))
 
-    # -- opening -------------------------------------------------------------------------------------------------------
+    # -- marking as opened ---------------------------------------------------------------------------------------------
 
-    def mark(self, letter: Letter) -> None:
-        """Mark a message as opened."""
-        if not letter.opened and letter.mark:
-            self._mark(letter)
+    def mark(self, message: Letter) -> None:
+        if not message.opened and message.mark:
+            self._mark(message)
 
     @work(group="mark", exit_on_error=False)
-    async def _mark(self, letter: Letter) -> None:
-        self.desk.say(await self.desk.client.do(MarkOpened(letter)))
-        opened = replace(letter, opened=True)
+    async def _mark(self, message: Letter) -> None:
+        self.desk.say(await self.desk.client.do(MarkOpened(message)))
+        opened = replace(message, opened=True)
         self.opened(opened)
-        if self._shows(letter):
+        if self._shows(message):
             self._shown = opened
         if self.is_open:
             self.piece("index", Lines).repaint()
 
     @on(Lines.Clicked, "#index")
     def _clicked(self) -> None:
-        letter = self.letter()
-        if letter is not None:
-            self.mark(letter)
+        message = self.letter()
+        if message is not None:
+            self.mark(message)
 
     @on(Lines.Opened, "#index")
     def _twice_clicked(self) -> None:
         if self.may("open_letter"):
             self.action_open_letter()
 
-    # -- what a person does --------------------------------------------------------------------------------------------
+    # -- actions -------------------------------------------------------------------------------------------------------
 
     def why_not(self, name: str) -> str:
-        """Return why an action can do nothing now."""
-        if why := super().why_not(name):
-            return why
+        if reason := super().why_not(name):
+            return reason
         if name == "pane_left" and not self.piece("letter-text", Reader).has_focus:
             return "There is nothing further left"
         if name == "pane_right" and self.piece("letter-text", Reader).has_focus:
@@ -281,104 +282,97 @@ class LettersScreen(Place[None]):
             return "" if self.owner() else "You have no address here yet"
         if name not in _ABOUT_ONE:
             return ""
-        letter = self.letter()
-        if letter is None:
+        message = self.letter()
+        if message is None:
             return "No message is selected"
-        return _why_no_reply(letter, self.desk.fleet.operator) if name == "reply" else ""
+        return _why_no_reply(message, self.desk.fleet.operator) if name == "reply" else ""
 
     def action_open_letter(self) -> None:
-        """Open the selected message: it gets the keys, so that they scroll it."""
         self.into_letter()
 
     def into_letter(self) -> None:
-        """Give the selected message the keys."""
-        letter = self.letter()
-        if letter is not None:
-            self.mark(letter)
+        """Mark the selected message as opened and focus the reading pane."""
+        message = self.letter()
+        if message is not None:
+            self.mark(message)
             self.piece("mail", Split).add_class("reading")
             self.piece("letter-text", Reader).focus()
 
     def out_of_letter(self) -> None:
-        """Give the index the keys."""
         self.piece("mail", Split).remove_class("reading")
         self.piece("index", Lines).focus()
 
     def action_pane_left(self) -> None:
-        """Give the keys to what is on the left."""
         self.out_of_letter()
 
     def action_pane_right(self) -> None:
-        """Give the keys to what is on the right."""
         self.into_letter()
 
     def action_reply(self) -> AwaitMount | None:
-        """Reply to the selected message."""
-        letter = self.letter()
-        if letter is None:
+        message = self.letter()
+        if message is None:
             return None
-        self.mark(letter)
-        return self.app.push_screen(compose.reply(self.desk, letter))
+        self.mark(message)
+        return self.app.push_screen(compose.reply(self.desk, message))
 
     def action_next_need(self) -> None:
-        """Go to the next message to the person that they have not opened: an inbox has them."""
+        """Select the user's next unopened message. Only the inbox screen implements this."""
 
     def action_search(self) -> AwaitMount | None:
-        """Search in all inboxes."""
         return self.desk.open.mail_search()
 
     def action_threads(self) -> None:
-        """Show what was said with each peer."""
         self.desk.open.threads(self.owner())
 
     def action_sent(self) -> None:
-        """Show what was sent."""
         self.desk.open.sent(self.owner())
 
     def owner(self) -> str:
-        """Return whose mail this is: the person's, unless it is somebody's inbox."""
+        """Return the handle whose mail is shown; by default, the user's."""
         return self.desk.fleet.operator
 
     def action_copy(self) -> None:
-        """Copy the selected message."""
-        letter = self.letter()
-        if letter is not None:
-            self.mark(letter)
-            self._copy(letter)
+        message = self.letter()
+        if message is not None:
+            self.mark(message)
+            self._copy(message)
 
     @work(group="copy", exclusive=True, exit_on_error=False)
-    async def _copy(self, letter: Letter) -> None:
-        body = Body(letter.text, letter.chars) if letter.whole else await self.desk.client.do(ReadLetter(letter))
+    async def _copy(self, message: Letter) -> None:
+        body = Body(message.text, message.chars) if message.whole else await self.desk.client.do(ReadLetter(message))
         if body.fault:
             self.desk.refuse(body.fault)
             return
-        # What is pasted into a shell must not act there either.
-        whole = visible_lines(body.text, 4 * len(body.text) + 1)
-        copied = whole.encode("utf-8", "replace")[:COPY_BYTES].decode("utf-8", "ignore")
+        # Strip control characters, so that the text is safe to paste into a shell.
+        text = visible_lines(body.text, 4 * len(body.text) + 1)
+        copied = text.encode("utf-8", "replace")[:COPY_BYTES].decode("utf-8", "ignore")
         self.app.copy_to_clipboard(copied)
-        cut = len(copied) < len(whole) or len(body.text) < body.chars
-        what = f"the first {len(copied):,} of {body.chars:,} characters" if cut else f"{len(copied):,} characters"
-        self.desk.say(Outcome(good=not cut, sentence=show.copied(what)))
+        is_truncated = len(copied) < len(text) or len(body.text) < body.chars
+        description = (
+            f"the first {len(copied):,} of {body.chars:,} characters" if is_truncated else f"{len(copied):,} characters"
+        )
+        self.desk.say(Outcome(good=not is_truncated, sentence=show.copied(description)))
 
     @work(group="editor", exclusive=True, exit_on_error=False)
     async def action_open_outside(self) -> None:
-        """Open the whole of the selected message in the person's editor."""
-        letter = self.letter()
-        if letter is None:
+        """Open the full text of the selected message in the user's editor."""
+        message = self.letter()
+        if message is None:
             return
-        self.mark(letter)
-        sheet = await self.desk.client.do(LayOut(letter=letter))
-        if sheet.fault:
-            self.desk.refuse(sheet.fault)
+        self.mark(message)
+        editor_file = await self.desk.client.do(LayOut(letter=message))
+        if editor_file.fault:
+            self.desk.refuse(editor_file.fault)
             return
         try:
-            fault = await editor.edit(self.app, self.desk.editor, sheet.path)
+            error = await editor.edit(self.app, self.desk.editor, editor_file.path)
         finally:
-            await self.desk.client.do(TakeUp(sheet))
-        if fault:
-            self.desk.refuse(fault)
+            await self.desk.client.do(TakeUp(editor_file))
+        if error:
+            self.desk.refuse(error)
 
     def action_back(self) -> None:
-        """Give the keys back to the index, or leave."""
+        """Return focus to the list, or close the screen if the list already has focus."""
         if self.piece("letter-text", Reader).has_focus:
             self.out_of_letter()
         else:
@@ -386,40 +380,39 @@ class LettersScreen(Place[None]):
 
 
 class MailTitle(show.Words):
-    """What is listed, and what is new for the person out of sight; a click goes to the next of that."""
+    """The title line of a message screen. Clicking it selects the next unopened message."""
 
     def on_click(self) -> None:
-        """Go to the next message to the person that they have not opened."""
         screen = self.screen
         if isinstance(screen, LettersScreen) and not screen.why_not("next_need"):
             screen.action_next_need()
 
 
 _ABOUT_ONE = frozenset({"open_letter", "pane_right", "reply", "copy", "open_outside"})
-"""The actions on the selected message."""
+"""Actions that need a selected message."""
 
 
 def with_letter(index: Lines) -> Split:
-    """Return an index beside or above the place where its selected message is read."""
+    """Return a split view of the message list and a reading pane."""
     return Split(index, Vertical(show.Words(id="letter-head"), Reader(id="letter-text"), id="letter"), id="mail")
 
 
-def _why_no_reply(letter: Letter, me: str) -> str:
-    if not is_handle(letter.sender):
+def _why_no_reply(message: Letter, me: str) -> str:
+    if not is_handle(message.sender):
         return "The sender has no valid address to reply to"
-    return "This is your own message" if letter.sender == me else ""
+    return "This is your own message" if message.sender == me else ""
 
 
-def known(letter: Letter, *, ended: bool = False) -> str:
-    """Return what is known of a message; what is not known is left out."""
-    if letter.kind is Kind.UNPARSED:
+def known(message: Letter, *, ended: bool = False) -> str:
+    """Describe a message's delivery status, such as "Delivered, agent told, read". Unknown facts are omitted."""
+    if message.kind is Kind.UNPARSED:
         return "In the inbox"
     facts = ["Delivered"]
-    if letter.rung is not Known.UNKNOWN:
-        facts.append("agent told" if letter.rung is Known.YES else "agent not told yet")
-    facts.append("read" if letter.read else explanation.READER_ENDED if ended else "not read yet")
+    if message.rung is not Known.UNKNOWN:
+        facts.append("agent told" if message.rung is Known.YES else "agent not told yet")
+    facts.append("read" if message.read else explanation.READER_ENDED if ended else "not read yet")
     return ", ".join(facts)
 
 
-def _place(letter: Letter) -> tuple[str, int, str]:
-    return (letter.inbox, letter.line, letter.mark)
+def _place(message: Letter) -> tuple[str, int, str]:
+    return (message.inbox, message.line, message.mark)

@@ -1,6 +1,6 @@
-"""What is not sent: prompts and messages that were refused or only begun, and the queues of removed agents.
+"""The drafts screen: prompts and messages that failed or are unfinished, and the queues of removed agents.
 
-Nothing here is lost but by a person's own word: sending again files it, deleting asks first.
+A draft disappears only when the user sends it or confirms deleting it.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ _AGE_CELLS = 5
 
 
 class UnsentScreen(Place[None]):
-    """The list of drafts, and the selected one."""
+    """Lists the drafts, with a preview of the selected one."""
 
     WHERE = Where.UNSENT
     OFFERS = True
@@ -45,17 +45,16 @@ class UnsentScreen(Place[None]):
         self._drafts: dict[str, Draft] = {}
 
     def compose(self) -> ComposeResult:
-        """Lay out the title, the list beside or above the text, and the two lines at the foot."""
         yield show.Words(id="mail-title")
         yield LockBanner(self.desk)
         yield letters.with_letter(Lines(self._paint, id="index"))
         yield MessageLine(self.desk)
         yield KeyLine(Where.UNSENT)
 
-    # -- showing -----------------------------------------------------------------------------------------------------
+    # -- display -------------------------------------------------------------------------------------------------------
 
     def on_mount(self) -> None:
-        """Show what there is, and what other windows have kept or sent meanwhile."""
+        """Show the known drafts, then load those that other windows have saved or sent."""
         self._show()
         self._look_again()
 
@@ -65,16 +64,16 @@ class UnsentScreen(Place[None]):
         self._show()
 
     def on_screen_resume(self) -> None:
-        """Show what there is after one was written on."""
+        """Refresh the list after a draft was edited."""
         self._show()
 
     def said(self) -> None:
-        """Show what came of a try."""
+        """Refresh the list when the result of a send is reported."""
         super().said()
         self._show()
 
     def time_passed(self) -> None:
-        """Show the ages of now."""
+        """Refresh the ages of the drafts."""
         if self.is_open:
             self.piece("index", Lines).repaint()
 
@@ -83,11 +82,11 @@ class UnsentScreen(Place[None]):
             return
         self._drafts = {f"s{draft.slot}": draft for draft in self.desk.drafts.unsent()}
         count = len(self._drafts)
-        refused = sum(bool(draft.refused) for draft in self._drafts.values())
+        failed = sum(bool(draft.refused) for draft in self._drafts.values())
         title = show.ours(
             " [b]Drafts[/]  [$faint]$refused failed · $begun unfinished[/]",
-            refused=f"{refused}",
-            begun=f"{count - refused}",
+            refused=f"{failed}",
+            begun=f"{count - failed}",
         )
         self.put("mail-title", title)
         index = self.piece("index", Lines)
@@ -123,26 +122,26 @@ class UnsentScreen(Place[None]):
         return names_of(self.desk, draft.left) or "no agent" if draft.is_prompt else receiver_of(draft)
 
     def _has_no_agent(self, draft: Draft) -> bool:
-        """Tell whether a draft is a prompt whose agents have all left the list."""
+        """Return whether a draft is a prompt whose agents have all been removed from the list."""
         return draft.is_prompt and not names_of(self.desk, draft.left)
 
-    def _paint(self, key: str, width: int, chosen: bool) -> tuple[Piece, ...]:
+    def _paint(self, key: str, width: int, selected: bool) -> tuple[Piece, ...]:
         draft = self._drafts.get(key)
         if draft is None:
             return ()
-        who = min(_WHO_CELLS, max(8, width // 3))
-        rest = max(0, width - 4 - who - 2 - _AGE_CELLS - 1)
-        first = next((line for line in draft.text.split("\n") if line.strip() and not line.startswith(">")), "")
+        name_width = min(_WHO_CELLS, max(8, width // 3))
+        text_width = max(0, width - 4 - name_width - 2 - _AGE_CELLS - 1)
+        first_line = next((line for line in draft.text.split("\n") if line.strip() and not line.startswith(">")), "")
         return (
-            Piece("▌ " if chosen else "  ", "bar"),
+            Piece("▌ " if selected else "  ", "bar"),
             Piece(show.fit(show.FAILED if draft.refused else "", 2), "warn"),
-            Piece(show.fit(show.plain(self._receiver(draft)), who), "strong" if draft.refused else ""),
-            Piece("  " + show.fit(show.plain(first), rest), "" if draft.refused else "dim"),
+            Piece(show.fit(show.plain(self._receiver(draft)), name_width), "strong" if draft.refused else ""),
+            Piece("  " + show.fit(show.plain(first_line), text_width), "" if draft.refused else "dim"),
             Piece(show.fit_right(show.age(seconds_of(draft.at), self.desk.now()), _AGE_CELLS), "dim"),
             Piece(" "),
         )
 
-    # -- what a person does --------------------------------------------------------------------------------------------
+    # -- actions -------------------------------------------------------------------------------------------------------
 
     @on(Lines.Opened, "#index")
     def _twice_clicked(self) -> None:
@@ -150,9 +149,8 @@ class UnsentScreen(Place[None]):
             self.action_open_draft()
 
     def why_not(self, name: str) -> str:
-        """Return why an action can do nothing now."""
-        if (why := super().why_not(name)) or name in {"back", "recover"}:
-            return why
+        if (reason := super().why_not(name)) or name in {"back", "recover"}:
+            return reason
         draft = self._draft()
         if draft is None:
             return "There are no drafts"
@@ -166,7 +164,6 @@ class UnsentScreen(Place[None]):
         return "It is being sent" if draft.sending else ""
 
     def action_open_draft(self) -> None:
-        """Take the selected draft up again."""
         draft = self._draft()
         if draft is None:
             return
@@ -178,7 +175,7 @@ class UnsentScreen(Place[None]):
             self.app.push_screen(compose.ComposeScreen(self.desk, draft))
 
     def action_reply(self) -> None:
-        """Make the selected draft a prompt for an agent of the user's choice."""
+        """Turn the selected draft into a prompt for an agent that the user picks."""
         if draft := self._draft():
             self._choose_agent(draft)
 
@@ -191,13 +188,12 @@ class UnsentScreen(Place[None]):
         self.desk.on_open_prompt(draft)
 
     def action_copy(self) -> None:
-        """Copy the text of the selected draft."""
         if draft := self._draft():
             self.app.copy_to_clipboard(draft.text)
             self.desk.tell(show.copied("the draft"))
 
     def action_send(self) -> None:
-        """Send the selected draft as it is; what cannot be sent as it is, is taken up again."""
+        """Send the selected draft. Open a broadcast or an invalid draft for editing instead."""
         draft = self._draft()
         if draft is None:
             return
@@ -207,12 +203,12 @@ class UnsentScreen(Place[None]):
         elif draft.to_all or compose.fault_of(draft):
             self.action_open_draft()
         else:
-            # A worker of the app: the answer takes its time, and closing this screen must not lose it.
+            # The app owns the worker, so that closing this screen does not cancel the send.
             self.app.run_worker(self.desk.drafts.send(draft), group="send", exit_on_error=False)
             self._show_draft()
 
     def action_delete(self) -> None:
-        """Delete the selected draft, if the person says so."""
+        """Delete the selected draft, after confirmation."""
         draft = self._draft()
         if draft is not None:
             self._delete(draft)
@@ -232,12 +228,11 @@ class UnsentScreen(Place[None]):
             self._show()
 
     def signs(self) -> tuple[tuple[str, str], ...]:
-        """Return what the sign before a message means."""
         return ((show.FAILED, "Sending failed. All others are drafts."),)
 
 
 def receiver_of(draft: Draft) -> str:
-    """Return to whom a draft goes, in words."""
+    """Describe a message draft's recipients: "@handle", "3 agents", "all" or "nobody yet"."""
     if draft.to_all:
         return show.counted(len(draft.left), "agent") if draft.left else "all"
     return f"@{draft.to}" if draft.to else "nobody yet"
