@@ -1,1 +1,1 @@
-"""What an agent has changed: its facts in the list, its diff, and the comments on it."""
+"""Reviewing an agent's changes: git status in the agent list, the diff view, and review comments."""

@@ -1,4 +1,4 @@
-"""The comments of one review: saved as they are typed, sent as one prompt or message, and followed from there."""
+"""Review comments: saved as they are typed, sent together as one prompt or message, then tracked for delivery."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ if TYPE_CHECKING:
     from sot_tui.work.review import Comment, Review
 
 _PROMPT = "prompt:"
-"""In `Comment.sent`, the prefix of a prompt's id. Without it, that field is the digest of a message."""
+"""Prefix of a prompt id in `Comment.sent`. Without this prefix, the field holds the digest of a message."""
 
 
 class Comments:
-    """`all` holds them by their ids, the oldest first."""
+    """The comments of one review. `by_id` holds them oldest first."""
 
-    def __init__(self, desk: Desk, kept: Review) -> None:
-        self._desk, self._review = desk, kept
+    def __init__(self, desk: Desk, store: Review) -> None:
+        self._desk, self._review = desk, store
         self.all: dict[str, Comment] = {}
         self._unsaved: dict[str, Callable[[], None]] = {}
         self._saving: asyncio.Task[None] | None = None
@@ -38,28 +38,29 @@ class Comments:
 
     @property
     def ready(self) -> list[Comment]:
-        """Return those that the next message carries."""
-        return [one for one in self.all.values() if not one.sent and not one.draft]
+        """The comments that are finished and not yet sent."""
+        return [comment for comment in self.all.values() if not comment.sent and not comment.draft]
 
     @property
     def is_sending(self) -> bool:
-        """Tell whether a message is on its way."""
         return self.sending is not None and not self.sending.done()
 
-    def state(self, one: Comment) -> str:
-        """Say how far a comment has come."""
-        if one.sent.startswith(_PROMPT):
+    def state(self, comment: Comment) -> str:
+        """Return a comment's status label, such as "Draft", "Queued" or "Delivered"."""
+        if comment.sent.startswith(_PROMPT):
             queued = {prompt.id for queue in self._desk.fleet.queues.values() for prompt in queue.prompts}
-            return "Queued" if one.sent.removeprefix(_PROMPT) in queued else "Sent"
-        return self._fates.get(one.sent, "Delivered") if one.sent else "Draft" if one.draft else "Not sent yet"
+            return "Queued" if comment.sent.removeprefix(_PROMPT) in queued else "Sent"
+        return (
+            self._fates.get(comment.sent, "Delivered") if comment.sent else "Draft" if comment.draft else "Not sent yet"
+        )
 
-    def put(self, one: Comment) -> None:
-        """Take a new or changed comment, and save it."""
-        self.all[one.id] = one
-        self._queue(one.id, partial(self._review.keep, one))
+    def put(self, comment: Comment) -> None:
+        """Add or replace a comment, and save it in the background."""
+        self.all[comment.id] = comment
+        self._queue(comment.id, partial(self._review.keep, comment))
 
     def saw(self, facts: Facts) -> None:
-        """Save what the person has seen, as surely as a comment."""
+        """Record which version of the changes the user has seen, through the same save queue as comments."""
         self._queue("seen", partial(self._review.saw, facts))
 
     def _queue(self, key: str, write: Callable[[], None]) -> None:
@@ -67,10 +68,9 @@ class Comments:
         if self._saving is None or self._saving.done():
             self._saving = asyncio.create_task(self._save())
 
-    def drop(self, one: Comment) -> None:
-        """Delete a comment."""
-        self.put(one._replace(text=""))
-        del self.all[one.id]
+    def drop(self, comment: Comment) -> None:
+        self.put(comment._replace(text=""))
+        del self.all[comment.id]
 
     async def _save(self) -> None:
         while self._unsaved:
@@ -85,7 +85,7 @@ class Comments:
                 del self._unsaved[key]
 
     async def settle(self) -> None:
-        """Wait until all is sent and saved."""
+        """Wait for any send in progress and for all pending saves."""
         if self.sending:
             await asyncio.wait([self.sending])
         if self._saving:
@@ -93,24 +93,24 @@ class Comments:
         await self._save()
 
     async def send(self, recipient: str, name: str) -> None:
-        """Send those that are ready. They take the place of the last round's."""
+        """Send the finished comments. On success, delete the comments of the previous round."""
         ready = self.ready
         text = review.message(ready)
-        outcome = await send_text(self._desk, recipient, text, " ".join(one.id for one in ready))
+        outcome = await send_text(self._desk, recipient, text, " ".join(comment.id for comment in ready))
         if not outcome.good:
             self._desk.refuse(f"Your comments are kept. Not sent: {outcome.sentence}")
             return
         sent = _PROMPT + outcome.id if outcome.id else review.digest(text[:HEAD_CHARS])
-        for one in list(self.all.values()):
-            if one.sent:
-                self.drop(one)
-            elif one in ready:
-                self.put(one._replace(sent=sent))
+        for comment in list(self.all.values()):
+            if comment.sent:
+                self.drop(comment)
+            elif comment in ready:
+                self.put(comment._replace(sent=sent))
         self._desk.tell(describe_sent(outcome, show.counted(len(ready), "comment"), name))
         await self.follow(recipient)
 
     async def follow(self, handle: str) -> None:
-        """Find out whether the agent was told of the message, and has read it."""
-        if any(one.sent and not one.sent.startswith(_PROMPT) for one in self.all.values()):
+        """Read the agent's inbox to update the delivery status of comments that were sent as a message."""
+        if any(comment.sent and not comment.sent.startswith(_PROMPT) for comment in self.all.values()):
             page = await self._desk.client.do(OpenMail(handle))
-            self._fates |= {review.digest(letter.text): letters.known(letter) for letter in page.letters}
+            self._fates |= {review.digest(message.text): letters.known(message) for message in page.letters}

@@ -1,4 +1,4 @@
-"""The command that opens a changed file at a line, in the person's editor or viewer. No shell sees a file name."""
+"""Builds the command that opens a changed file in the user's editor or diff viewer. File names never reach a shell."""
 
 from __future__ import annotations
 
@@ -14,22 +14,22 @@ _AT_LINE = {
     **dict.fromkeys(("subl", "zed", "hx", "helix"), ("{file}:{line}",)),
     **dict.fromkeys(("idea", "pycharm", "kate", "mate"), ("--line", "{line}", "{file}")),
 }
-"""The editors that do not know `+LINE FILE`."""
+"""Arguments for editors that do not support `+LINE FILE`."""
 _PAGERS = ("delta", "diff-so-fancy")
-"""Viewers that want a diff on their input."""
+"""Viewers that read a diff from stdin."""
 
 
 def command(editor: str, viewer: str, **values: str) -> list[str] | str:
-    """Return the words to run in the checkout's top folder, or why there are none."""
-    words = words_of(viewer or editor)
-    if isinstance(words, str):
-        return words
-    program, is_bare = os.path.basename(words[0]), not any(map(_PLACEHOLDER.search, words))
+    """Return the arguments to run in the checkout's root folder, or an error message."""
+    argv = words_of(viewer or editor)
+    if isinstance(argv, str):
+        return argv
+    program, is_bare = os.path.basename(argv[0]), not any(map(_PLACEHOLDER.search, argv))
     if is_bare and not viewer:
         if not os.path.lexists(values["file"]):
             return "That file no longer exists"
-        words += _AT_LINE.get(program, ("+{line}", "{file}"))
+        argv += _AT_LINE.get(program, ("+{line}", "{file}"))
     elif is_bare and program in _PAGERS:
-        pager = f"{shlex.join(words)} {'--paging=always' if program == 'delta' else '| less'}"
-        words = ["env", f"GIT_PAGER={pager}", "LESS=R", "git", "-p", "diff-index", "-p", "-M", "{base}", "--"]
-    return [_PLACEHOLDER.sub(lambda found: values[found[1]], word) for word in words]
+        pager = f"{shlex.join(argv)} {'--paging=always' if program == 'delta' else '| less'}"
+        argv = ["env", f"GIT_PAGER={pager}", "LESS=R", "git", "-p", "diff-index", "-p", "-M", "{base}", "--"]
+    return [_PLACEHOLDER.sub(lambda match: values[match[1]], word) for word in argv]

@@ -1,4 +1,4 @@
-"""The changed files by folder, and below them the comments."""
+"""The sidebar of the changes screen: changed files grouped by folder, followed by the review comments."""
 
 from __future__ import annotations
 
@@ -16,31 +16,33 @@ if TYPE_CHECKING:
 
 
 class FileList(Lines):
-    """A key is a kind of row, a colon, and the number of the file or the id of the comment that the row leads to."""
+    """The sidebar list. Keys have the form `kind:target`, where the target is a file index or a comment id."""
 
     def __init__(self) -> None:
         super().__init__(self._pieces, id="files")
         self._said: dict[str, list[Piece]] = {}
 
-    def fill(self, files: tuple[File, ...], comments: Comments, but: str) -> None:
-        """Show these, without the comment that is being written."""
-        said, above = {}, ""
-        for number, one in enumerate(files):
-            folder, name = os.path.split(one.path)
-            if folder != above:
-                said[f"folder:{number}"], above = [Piece(folder, "dim")], folder
-            said[f"file:{number}"] = [Piece("  " * bool(folder) + name), *file_pieces(one)]
-        written = sorted((one for one in comments.all.values() if one.id != but), key=comments.state, reverse=True)
-        for state, group in groupby(written, comments.state):
-            alike = list(group)
-            said[f"gap:{alike[0].id}"] = [Piece("")]
-            heading = f"{state.removeprefix('Delivered, ').removeprefix('agent ').capitalize()} ({len(alike)})"
-            said[f"heading:{alike[0].id}"] = [Piece(heading, "dim")]
-            for remark in alike:
-                said[f"comment:{remark.id}"] = [Piece(f"{os.path.basename(remark.path)}, {remark.lines}", "second")]
-                said[f"text:{remark.id}"] = [Piece(" ".join(remark.text.split()))]
-        self._said = said
-        self.show(list(said), "file:0")
+    def fill(self, files: tuple[File, ...], comments: Comments, editing_id: str) -> None:
+        """List the files and comments, except the comment that is being edited."""
+        spans, last_folder = {}, ""
+        for number, item in enumerate(files):
+            folder, name = os.path.split(item.path)
+            if folder != last_folder:
+                spans[f"folder:{number}"], last_folder = [Piece(folder, "dim")], folder
+            spans[f"file:{number}"] = [Piece("  " * bool(folder) + name), *file_pieces(item)]
+        listed = sorted(
+            (item for item in comments.all.values() if item.id != editing_id), key=comments.state, reverse=True
+        )
+        for state, group in groupby(listed, comments.state):
+            members = list(group)
+            spans[f"gap:{members[0].id}"] = [Piece("")]
+            heading = f"{state.removeprefix('Delivered, ').removeprefix('agent ').capitalize()} ({len(members)})"
+            spans[f"heading:{members[0].id}"] = [Piece(heading, "dim")]
+            for comment in members:
+                spans[f"comment:{comment.id}"] = [Piece(f"{os.path.basename(comment.path)}, {comment.lines}", "second")]
+                spans[f"text:{comment.id}"] = [Piece(" ".join(comment.text.split()))]
+        self._said = spans
+        self.show(list(spans), "file:0")
 
     def _pieces(self, key: str, width: int, selected: bool) -> tuple[Piece, ...]:
         (text, part), *tail = self._said[key]
@@ -48,10 +50,10 @@ class FileList(Lines):
         return Piece("▌" if selected and self.has_focus else " ", "bar"), Piece(name, part), *tail
 
     def step(self, lines: int) -> None:
-        """Stop at files and comments only."""
+        """Move the selection, skipping rows that are not a file or a comment."""
         stops = [at for at, key in enumerate(self.keys) if key.startswith(("file:", "comment:"))][
             :: 1 if lines > 0 else -1
         ]
-        aim = self._rank.get(self.selected or "", 0) + lines
+        target = self._rank.get(self.selected or "", 0) + lines
         if stops:
-            self.select(self.keys[next((at for at in stops if (at - aim) * lines >= 0), stops[-1])])
+            self.select(self.keys[next((at for at in stops if (at - target) * lines >= 0), stops[-1])])

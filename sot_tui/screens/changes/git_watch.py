@@ -1,7 +1,7 @@
-"""Keeps the facts of git for one window, and words them for the list and the card (decision 0049).
+"""Tracks the git status of agents' folders for one window, and formats it for display (decision 0049).
 
-Git runs for a folder when it is new, when a turn ends there, when its `.git` has changed and when it is selected. The
-selected folder never waits for the others. A daemon without a window runs no git at all.
+Git runs for a folder when it first appears, when a turn ends there, when its `.git` changes and when it is selected.
+The selected folder never waits for the others. A daemon with no window runs no git commands.
 """
 
 from __future__ import annotations
@@ -32,41 +32,41 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 STAT_SECS = 2.0
-"""Seconds between two looks at the times of a few files in each `.git`."""
+"""How often to check the modification times of a few files in each `.git`."""
 _SETTLE_SECS = 0.02
-"""Lets a step of the cursor be painted before git starts."""
+"""A short delay so that a cursor move is painted before git starts."""
 _PANEL_FILES = 4
 
 
-async def off_loop(function: Callable[..., T], *given: object) -> T:
-    """Run a function in a thread that, unlike asyncio's own, does not keep a closed dashboard waiting."""
+async def off_loop(function: Callable[..., T], *args: object) -> T:
+    """Run a function in a daemon thread. Unlike `asyncio.to_thread`, this does not delay the dashboard's exit."""
     future: Future[T] = Future()
     future.set_running_or_notify_cancel()
 
     def run() -> None:
         try:
-            future.set_result(function(*given))
-        except Exception as fault:  # noqa: BLE001  (it is raised where the work was asked for)
-            future.set_exception(fault)
+            future.set_result(function(*args))
+        except Exception as error:  # noqa: BLE001  (re-raised in the awaiting caller)
+            future.set_exception(error)
 
     threading.Thread(target=run, name="sot-git", daemon=True).start()
     return await asyncio.wrap_future(future)
 
 
 def size_pieces(added: int | None, removed: int | None) -> list[Piece]:
-    """Return lines added and removed as two columns."""
+    """Format the counts of added and removed lines as two columns."""
     plus, minus = summary.size(added, removed)
     return [Piece(f" {plus:>3}", "added"), Piece(f" {minus:>3}", "removed")] if plus or minus else []
 
 
-def file_pieces(one: File) -> list[Piece]:
-    """Return what stands behind the name of a file."""
-    sized = size_pieces(one.added, one.removed) if one.note != "submodule" else []
-    return sized or [Piece(f" {one.note or one.status}", "dim")]
+def file_pieces(file: File) -> list[Piece]:
+    """Return the spans shown after a file name: its line counts, or else its status."""
+    sized = size_pieces(file.added, file.removed) if file.note != "submodule" else []
+    return sized or [Piece(f" {file.note or file.status}", "dim")]
 
 
 class GitWatch:
-    """`changed` is called when there is something new to show."""
+    """Keeps git and pull request status up to date, and calls `changed` when there is something new to show."""
 
     def __init__(self, desk: Desk, home: Home, changed: Callable[[], object]) -> None:
         self._desk, self._changed, self._pulls = desk, changed, pull_requests.Pulls(home, os.environ)
@@ -75,38 +75,38 @@ class GitWatch:
         self._turns: dict[str, object] = {}
         self._due: dict[str, None] = {}
         self._wished: dict[str, float] = {}
-        """The folders whose pull request is wanted, and since when."""
+        """The folders whose pull request status is wanted, each with the time of the request."""
         self._selected = ""
         self._moved, self._work, self._wish = asyncio.Event(), asyncio.Event(), asyncio.Event()
 
     async def run(self) -> None:
-        """Keep the facts until the window closes."""
+        """Run the background refresh tasks until the window closes."""
         self._answers = await off_loop(self._pulls.known)
         self._changed()
         async with asyncio.TaskGroup() as group:
-            for duty in (self._read_selected, self._read_due, self._notice_git, self._ask_github):
-                group.create_task(duty())
+            for loop in (self._read_selected, self._read_due, self._notice_git, self._ask_github):
+                group.create_task(loop())
 
-    # -- what has git run ----------------------------------------------------------------------------------------------
+    # -- refreshing git status -----------------------------------------------------------------------------------------
 
     def _folder(self, line: Line | None) -> str:
         here = line and line.state is not State.YOU and rules.is_here(self._desk.fleet, line.one)
         return line.one.root if line and here else ""
 
     def look_at(self, line: Line | None) -> None:
-        """Take note of the line that is in sight."""
+        """Record which agent is selected, so that its folder is refreshed first."""
         if (folder := self._folder(line)) != self._selected:
             self._selected = folder
             self._moved.set()
 
     def fleet_changed(self) -> None:
-        """Find the folders that are new, and those in which a turn has ended."""
-        were, self._turns, folders = self._turns, {}, set()
+        """Schedule a refresh for new folders and for those where a turn has ended."""
+        previous_turns, self._turns, folders = self._turns, {}, set()
         for key, line in self._desk.glance.lines.items():
             if folder := self._folder(line):
                 folders.add(folder)
                 self._turns[key] = turn = (folder, line.state, line.one.status_at)
-                if were.get(key) != turn and (line.state is not State.WORKING or folder not in self.facts):
+                if previous_turns.get(key) != turn and (line.state is not State.WORKING or folder not in self.facts):
                     self._due[folder] = None
                     self._work.set()
         for folder in self.facts.keys() - folders:
@@ -133,21 +133,21 @@ class GitWatch:
             while self._due:
                 began = monotonic()
                 await self._read(self._selected if self._selected in self._due else next(iter(self._due)))
-                await asyncio.sleep(min(STAT_SECS, monotonic() - began))  # the agents need the machine more
+                await asyncio.sleep(min(STAT_SECS, monotonic() - began))  # leave CPU time for the agents
 
     async def _read(self, folder: str) -> None:
         self._due.pop(folder, None)
         self.take(folder, await off_loop(changes.read, folder))
 
     def take(self, folder: str, facts: Facts) -> None:
-        """Take a reading, unless a later one has overtaken it."""
-        was = self.facts.get(folder)
-        if was is None or not facts.at < was.at <= self._desk.now():
+        """Store a folder's git status, unless a newer one is already stored."""
+        previous = self.facts.get(folder)
+        if previous is None or not facts.at < previous.at <= self._desk.now():
             self.facts[folder] = facts
             if facts.where.base and self._is_wanted(folder):
                 self._wished[folder] = facts.at
                 self._wish.set()
-            if facts.files or (was and was.files) or folder == self._selected:
+            if facts.files or (previous and previous.files) or folder == self._selected:
                 self._changed()
 
     # -- GitHub --------------------------------------------------------------------------------------------------------
@@ -157,11 +157,13 @@ class GitWatch:
         return folder == self._selected or folder in finished
 
     def _is_unanswered(self, folder: str) -> bool:
-        """Tell whether GitHub was not asked since the wish, or said that checks are running."""
+        """Return whether to query GitHub: the cached result predates the request, or checks are still running."""
         answer = self.answer(self.facts[folder])
         pull = answer.of(self.facts[folder].where)
-        elsewhere = "git remotes" in answer.fault and self._wished[folder] - answer.asked < pull_requests.LIMITED_S
-        return not elsewhere and (answer.asked < self._wished[folder] or bool(pull and pull.running))
+        is_not_on_github = (
+            "git remotes" in answer.fault and self._wished[folder] - answer.asked < pull_requests.LIMITED_S
+        )
+        return not is_not_on_github and (answer.asked < self._wished[folder] or bool(pull and pull.running))
 
     async def _ask_github(self) -> None:
         while await self._wish.wait():
@@ -173,30 +175,30 @@ class GitWatch:
             self._wish.clear()
             if waiting:
                 where = min(waiting, key=lambda facts: self.answer(facts).asked).where
-                looks = self._desk.fleet.stance is Stance.READ_ONLY
-                answers = await (off_loop(self._pulls.known) if looks else off_loop(self._pulls.ask, where))
+                is_read_only = self._desk.fleet.stance is Stance.READ_ONLY
+                answers = await (off_loop(self._pulls.known) if is_read_only else off_loop(self._pulls.ask, where))
                 if answers != self._answers:
                     self._answers = answers
                     self._changed()
                     self._wish.set()
 
     def answer(self, facts: Facts) -> pull_requests.Answer:
-        """Return what GitHub has said of a checkout's repository."""
+        """Return the cached GitHub pull request data for a checkout's repository."""
         return self._answers.get(facts.where.common, pull_requests.Answer())
 
-    # -- words ---------------------------------------------------------------------------------------------------------
+    # -- formatting ----------------------------------------------------------------------------------------------------
 
     def of(self, line: Line) -> Facts | None:
-        """Return the facts of a line, once they are read."""
+        """Return the git status of an agent's folder, or None if it has not been read yet."""
         return self.facts.get(self._folder(line))
 
     def card(self, line: Line) -> list[str]:
-        """Return what the card says."""
+        """Return the git summary for an agent's card."""
         facts = self.of(line)
         return summary.words(facts, self.answer(facts), self._desk.now()) if facts else []
 
     def details(self, line: Line) -> list[tuple[str, str]]:
-        """Return what the details say."""
+        """Return the git and CI check fields for the details dialog."""
         facts, now = self.of(line), self._desk.now()
         if facts is None:
             return []
@@ -204,27 +206,27 @@ class GitWatch:
         return [("git", " · ".join(summary.words(facts, None, now))), ("checks", pull)]
 
     def tail(self, line: Line) -> list[Piece]:
-        """Return what ends a line of the list."""
+        """Return the pull request status and line counts shown at the end of an agent's list entry."""
         facts = self.of(line)
         if facts is None or facts.files is None:
             return []
         pieces = size_pieces(*changes.totals(facts.files))
         if line.state is State.DONE and (pull := self.answer(facts).of(facts.where)):
-            sign = "✗" if pull.failed else "◌" if pull.running else "✓" if pull.passed else ""
-            sign *= pull.head == facts.where.head
-            pieces.insert(0, Piece(f" #{pull.number}{sign}", "removed" if sign == "✗" else "dim"))
+            symbol = "✗" if pull.failed else "◌" if pull.running else "✓" if pull.passed else ""
+            symbol *= pull.head == facts.where.head
+            pieces.insert(0, Piece(f" #{pull.number}{symbol}", "removed" if symbol == "✗" else "dim"))
         return pieces
 
     def panel(self, line: Line, width: int, messages: Callable[[int], Content]) -> Content:
-        """Return the changed files, and beside them the messages, which are asked for with their width."""
+        """Render the most changed files next to the messages. `messages` renders those for a given width."""
         facts, cells = self.of(line), width * 2 // 5
         if facts is None or not facts.files:
             return messages(width)
         rows = [Content.styled(show.fit(summary.changed(facts.files), cells), "$faint")]
         styles = {"added": "$state-done", "removed": "$state-error", "dim": "$faint"}
-        for one in sorted(facts.files, key=lambda one: -(one.added or 0) - (one.removed or 0))[:_PANEL_FILES]:
-            tail = Content.assemble(*((text, styles[part]) for text, part in file_pieces(one)), "    ")
-            rows.append(Content(show.fit(show.plain(one.path), cells - len(tail))) + tail)
+        for file in sorted(facts.files, key=lambda file: -(file.added or 0) - (file.removed or 0))[:_PANEL_FILES]:
+            tail = Content.assemble(*((text, styles[part]) for text, part in file_pieces(file)), "    ")
+            rows.append(Content(show.fit(show.plain(file.path), cells - len(tail))) + tail)
         rows += [Content(" " * cells)] * (_PANEL_FILES + 1 - len(rows))
         beside = [*messages(width - cells).split("\n"), *[Content("")] * len(rows)]
         return Content("\n").join(left + right for left, right in zip(rows, beside, strict=False))

@@ -1,7 +1,7 @@
-"""The changes of one agent: files on the left, their diffs on the right, and the person's comments in both.
+"""The changes screen for one agent: files on the left, diffs on the right, and review comments in both.
 
-What the person asked to see counts as looked at. What arrives by itself while the screen is open does not, and nothing
-arrives while a comment is written or a range is chosen.
+Changes count as seen only if the user loaded them, not if they arrived by an automatic refresh. Refreshing is suspended
+while the user writes a comment or selects a range.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ _MOST_ROWS, _SLOW_SECS, _SOON_SECS = 8, 0.08, 0.15
 
 
 class ChangesScreen(Place[None]):
-    """`key` is the identity of the agent's line."""
+    """Shows an agent's diff for review. `key` identifies the agent in the list."""
 
     WHERE = Where.CHANGES
     OFFERS = True
@@ -67,7 +67,6 @@ class ChangesScreen(Place[None]):
         self._first = asyncio.create_task(self._open())  # git runs while the screen is built
 
     def compose(self) -> ComposeResult:
-        """Lay out the two sides, and the two lines at the foot."""
         yield LockBanner(self.desk)
         above = (show.Buttons(id="changes-views"), show.Words(id="changes-facts"), show.Words(id="changes-note"))
         yield Container(
@@ -78,15 +77,18 @@ class ChangesScreen(Place[None]):
         yield MessageLine(self.desk)
         yield KeyLine(Where.CHANGES)
 
-    # -- reading -------------------------------------------------------------------------------------------------------
+    # -- loading -------------------------------------------------------------------------------------------------------
 
     async def _open(self) -> Compared:
-        """In a large repository, start from the files that the card knows; the search for others follows."""
+        """Load the comments and the first diff.
+
+        In a large repository, start with the files already known to have changed. A full scan follows.
+        """
         try:
-            found, damaged = await off_loop(self._review.open)
+            comments, damaged = await off_loop(self._review.open)
         except OSError as error:
-            found, damaged = [], [told_by(error)]
-        self.comments.all = {one.id: one for one in found}
+            comments, damaged = [], [told_by(error)]
+        self.comments.all = {comment.id: comment for comment in comments}
         self.desk.refuse("".join(f"Comments could not be read: {path}" for path in damaged[:1]))
         last = self.desk.git.facts.get(self._folder) if self.desk.git else None
         if last and last.files and last.took > _SLOW_SECS:
@@ -98,11 +100,11 @@ class ChangesScreen(Place[None]):
     def _compare(self, facts: changes.Facts) -> Compared:
         try:
             return self._review.compare(facts, self._view)
-        except SotError as fault:
-            return review.Compared(facts, "", (), {}, f"{self._folder}: {fault.sentence}")
+        except SotError as error:
+            return review.Compared(facts, "", (), {}, f"{self._folder}: {error.sentence}")
 
     async def on_mount(self) -> None:
-        """Show the first reading. If it comes soon, no empty screen is painted before it."""
+        """Start loading, and wait briefly for the result to avoid painting an empty screen first."""
         self.watch(self.diff, "scroll_y", self._place_field, init=False)
         self.time_passed()
         self._begin()
@@ -115,43 +117,49 @@ class ChangesScreen(Place[None]):
 
     @work(group="changes", exit_on_error=False)
     async def action_reload(self, *, asked: bool = True) -> None:
-        """Read the folder again. Of several readings that wait, only the last is made."""
-        self._readings = mine = self._readings + 1
+        """Reload the changes from git. If several reloads are waiting, only the last one runs."""
+        self._readings = request = self._readings + 1
         async with self._loading_lock:
-            if mine != self._readings:
+            if request != self._readings:
                 return
-            facts, was = await off_loop(self._review.read), self._shown.facts
+            facts, previous = await off_loop(self._review.read), self._shown.facts
             if self.desk.git:
                 self.desk.git.take(self._folder, facts)
-            if self._shown.old and _version(facts) == _version(was):
+            if self._shown.old and _version(facts) == _version(previous):
                 self._shown = self._shown._replace(facts=facts)
                 self._saw(asked=asked)
             else:
-                found = await off_loop(self._compare, facts)
+                comparison = await off_loop(self._compare, facts)
                 if not (self._writing or self.diff.range_from):
-                    self._take(found, asked=asked)
+                    self._take(comparison, asked=asked)
         self.fleet_changed()
 
     @work(group=OPENING, exit_on_error=False)
     async def action_view(self, number: str = "") -> None:
-        """Show the next comparison, or the one with this number."""
+        """Switch to the next comparison tab, or to the one with the given number."""
         async with self._loading_lock:
             self._view = (int(number) - 1 if number else self._view + 1) % 3
             self._take(await off_loop(self._compare, self._shown.facts))
 
-    def _take(self, found: Compared, *, asked: bool = True) -> None:
-        """Show a comparison, with the cursor at the line that it was on."""
+    def _take(self, comparison: Compared, *, asked: bool = True) -> None:
+        """Display a comparison, keeping the cursor on the same line of code."""
         self.action_typed("back")
         view, spot, row = self.diff, self.diff.spot, self.diff.row(self.diff.spot)
         path, above = view.files[spot.file].path if spot else "", view.at - view.scroll_offset.y
-        self._shown, view.files, view.rows, view.range_from, view.spots = found, found.files, found.rows, None, []
+        self._shown, view.files, view.rows, view.range_from, view.spots = (
+            comparison,
+            comparison.files,
+            comparison.rows,
+            None,
+            [],
+        )
         self._lay_out()
-        if path in found.rows:
-            rows = enumerate(found.rows[path])
-            near = (at for at, one in rows if row and (one.new >= row.new if row.new else one.old >= row.old))
-            view.go(view.find(list(found.rows).index(path), next(near, HEAD)), above)
-        elif found.files:
-            changed = (at for at, one in enumerate(found.rows[found.files[0].path]) if one.sign in "+-")
+        if path in comparison.rows:
+            rows = enumerate(comparison.rows[path])
+            near = (at for at, item in rows if row and (item.new >= row.new if row.new else item.old >= row.old))
+            view.go(view.find(list(comparison.rows).index(path), next(near, HEAD)), above)
+        elif comparison.files:
+            changed = (at for at, item in enumerate(comparison.rows[comparison.files[0].path]) if item.sign in "+-")
             view.go(view.find(0, next(changed, HEAD)), len(view.spots))
         self._saw(asked=asked)
         self.time_passed()
@@ -161,7 +169,7 @@ class ChangesScreen(Place[None]):
             self.comments.saw(self._shown.facts)
 
     def fleet_changed(self) -> None:
-        """Follow the sent comments, and the agent's work."""
+        """Update the delivery status of sent comments, and reload if the agent has made new changes."""
         fleet, line = self.desk.fleet, self.desk.line(self._key)
         if not self.is_open or not self._shown.facts.at:
             return
@@ -180,20 +188,20 @@ class ChangesScreen(Place[None]):
         self._show_comments()
 
     async def on_unmount(self) -> None:
-        """Save what was written, however the screen is closed."""
+        """Save the comments, however the screen was closed."""
         self._first.cancel()
         await self.comments.settle()
         await off_loop(self._review.close)
 
-    # -- showing -------------------------------------------------------------------------------------------------------
+    # -- display -------------------------------------------------------------------------------------------------------
 
     @property
     def _side(self) -> int:
-        """Return the cells of the left side; none in a narrow window, where it stands above."""
+        """The sidebar's width in cells, or 0 in a narrow window, where it is stacked above the diff."""
         return 39 if self.app.size.width >= WIDE_FROM else 25 if self.app.size.width >= MEDIUM_FROM else 0
 
     def time_passed(self) -> None:
-        """Show the lines above the files and the diff."""
+        """Update the headers above the file list and the diff."""
         if not self.diff.is_attached:
             return
         (facts, old, files, _, note), now, width = self._shown, self.desk.now(), self.app.size.width
@@ -222,12 +230,11 @@ class ChangesScreen(Place[None]):
         self.put("changes-note", Content("\n").join(map(show.words, filter(None, (pull, note)))))
 
     def on_screen_resume(self, event: ScreenResume) -> None:
-        """Spare Textual's second round of styling when the screen opens."""
+        """Skip Textual's redundant style refresh when the screen first opens."""
         event.refresh_styles &= self._was_shown
         self._was_shown = True
 
     def on_resize(self) -> None:
-        """Wrap the lines anew."""
         if self._laid_for != self.app.size.width:
             self._lay_out()
             self.time_passed()
@@ -244,20 +251,20 @@ class ChangesScreen(Place[None]):
             self._place_field()
             self.show_keys()
 
-    def _written(self, key: str, room: int) -> list[str]:
-        """Return the rows of a comment; the field lies over those of the one that is being written."""
-        one = self.comments.all.get(key, review.Comment())
-        rows = [row for line in one.text.split("\n") for row in show.folded(show.paragraph(line), room - 2)]
+    def _written(self, key: str, width: int) -> list[str]:
+        """Return the wrapped rows of a comment. While it is being edited, return blank rows for the input to cover."""
+        comment = self.comments.all.get(key, review.Comment())
+        rows = [row for line in comment.text.split("\n") for row in show.folded(show.paragraph(line), width - 2)]
         if key == self._writing:
-            return [f"Your comment on {one.lines}", *[""] * min(len(rows), _MOST_ROWS)]
-        return [*show.folded(f"Your comment on {one.lines} · {self.comments.state(one)}", room), *rows]
+            return [f"Your comment on {comment.lines}", *[""] * min(len(rows), _MOST_ROWS)]
+        return [*show.folded(f"Your comment on {comment.lines} · {self.comments.state(comment)}", width), *rows]
 
     def _place_field(self) -> None:
         if rows := self.diff.rows_of(self._writing)[1:]:
             self._field.styles.offset = (self.diff.margin, rows[0] - self.diff.scroll_offset.y)
             self._field.styles.width, self._field.styles.height = self.diff.room, len(rows)
 
-    # -- moving --------------------------------------------------------------------------------------------------------
+    # -- navigation ----------------------------------------------------------------------------------------------------
 
     @on(Lines.Moved, "#diff")
     def _cursor_moved(self) -> None:
@@ -266,10 +273,10 @@ class ChangesScreen(Place[None]):
 
     @on(Lines.Moved, "#files")
     def _file_chosen(self, event: Lines.Moved) -> None:
-        kind, _, which = event.key.partition(":")
+        kind, _, target = event.key.partition(":")
         if self.focused is self.files and kind in {"file", "folder"}:
-            self.diff.go(self.diff.find(int(which), HEAD), 0)
-        elif self.focused is self.files and (rows := self.diff.rows_of(which)):
+            self.diff.go(self.diff.find(int(target), HEAD), 0)
+        elif self.focused is self.files and (rows := self.diff.rows_of(target)):
             self.diff.go(rows[0], self.diff.size.height // 2)
 
     @on(Lines.Clicked, "#diff")
@@ -282,33 +289,29 @@ class ChangesScreen(Place[None]):
         await self.action_act("comment" if self.diff.chosen() or self._comment() else "fold")
 
     def action_to_files(self) -> None:
-        """Give the keys to the files."""
         self.set_focus(self.files)
 
     def action_to_diff(self) -> None:
-        """Give the keys to the diff."""
         self.set_focus(self.diff)
 
-    def action_next_change(self, by: int = 1) -> None:
-        """Go to the start of the next change."""
+    def action_next_change(self, direction: int = 1) -> None:
         self.action_to_diff()
-        if not self.diff.to_change(by):
-            self.desk.tell(f"That was the {'last' if by > 0 else 'first'} change")
+        if not self.diff.to_change(direction):
+            self.desk.tell(f"That was the {'last' if direction > 0 else 'first'} change")
 
     def action_previous_change(self) -> None:
-        """Go to the start of the change before."""
         self.action_next_change(-1)
 
     @work(group=OPENING, exit_on_error=False)
     async def action_fold(self) -> None:
-        """Show the lines that a fold hides; on the name of a file, fold or unfold the file."""
+        """Expand hidden context lines or, on a file header, collapse or expand the file."""
         view, spot, row = self.diff, self.diff.spot, self.diff.row(self.diff.spot)
         if spot is None or self.focused is self.files:
             self.action_to_diff()
         elif row and row.sign == diff.FOLD:
-            one, rows = view.files[spot.file], view.rows[view.files[spot.file].path]
-            lines = await off_loop(self._review.lines, self._shown.facts, one.blobs[1])
-            rows[:] = [new for was in rows for new in (diff.unfolded(row, lines) if was is row else [was])]
+            file, rows = view.files[spot.file], view.rows[view.files[spot.file].path]
+            lines = await off_loop(self._review.lines, self._shown.facts, file.blobs[1])
+            rows[:] = [new for old in rows for new in (diff.unfolded(row, lines) if old is row else [old])]
             view.range_from = None
             self._lay_out()
         elif spot.row == HEAD:
@@ -316,24 +319,23 @@ class ChangesScreen(Place[None]):
             self._lay_out()
 
     def action_range(self) -> None:
-        """Start a range at the cursor, or give it up."""
+        """Start a range selection at the cursor, or cancel the current one."""
         self.action_to_diff()
         self.diff.range_from = None if self.diff.range_from else self.diff.spot
         self.diff.repaint()
 
     def action_back(self) -> None:
-        """Give up the range, or else go back."""
+        """Cancel the range selection or, without one, close the screen."""
         if self.diff.range_from:
             self.action_range()
             return
-        if count := sum(not one.sent for one in self.comments.all.values()) * (not self.comments.is_sending):
+        if count := sum(not comment.sent for comment in self.comments.all.values()) * (not self.comments.is_sending):
             self.desk.tell(f"{show.counted(count, 'comment')} for {self._called} not sent yet. Press f to go on")
         self.dismiss()
 
-    # -- what can be done ----------------------------------------------------------------------------------------------
+    # -- available actions ---------------------------------------------------------------------------------------------
 
     def why_not(self, name: str) -> str:
-        """Return why an action can do nothing now."""
         line = self.desk.line(self._key)
         reasons = {
             "There are no changes here": name in _ABOUT_CODE and not self.diff.files,
@@ -345,52 +347,50 @@ class ChangesScreen(Place[None]):
             ),
             "Your comments are being sent": name == "send" and self.comments.is_sending,
         }
-        return super().why_not(name) or next((why for why, holds in reasons.items() if holds), "")
+        return super().why_not(name) or next((reason for reason, applies in reasons.items() if applies), "")
 
     def offers(self, name: str) -> bool:
-        """Offer Enter only where it folds or unfolds."""
+        """Show the hint for Enter only where it collapses or expands something."""
         return super().offers(name) and not (name == "fold" and self.diff.chosen())
 
     def typing(self) -> Where | None:
-        """Tell whether a comment is being written."""
+        """Use the comment editor's keys while a comment is being written."""
         return Where.COMMENT if self._writing else None
 
     @work(group="outside", exit_on_error=False)
     async def action_open_outside(self) -> None:
-        """Open the editor or the viewer at the cursor."""
+        """Open the line under the cursor in the external editor or diff viewer."""
         facts, (path, line) = self._shown.facts, self.diff.place_in_file()
         base = facts.where.head if self._view == review.UNCOMMITTED and facts.where.head else facts.fork
         values = {"file": f"{facts.where.top}/{path}", "line": str(line), "base": base, "folder": facts.where.top}
-        words = await off_loop(lambda: editor_command.command(self.desk.editor, self.desk.viewer, **values))
-        self.desk.refuse(words if isinstance(words, str) else await editor.run(self.app, words, facts.where.top))
+        argv = await off_loop(lambda: editor_command.command(self.desk.editor, self.desk.viewer, **values))
+        self.desk.refuse(argv if isinstance(argv, str) else await editor.run(self.app, argv, facts.where.top))
         self.action_reload(asked=False)
 
     def action_merge(self) -> None:
-        """Open the dialog that merges this work."""
         self.app.push_screen(MergeDialog(self.desk, self._key))
 
     # -- comments ------------------------------------------------------------------------------------------------------
 
     def _comment(self) -> Comment | None:
-        """Return the selected comment."""
         if self.focused is self.files:
             return self.comments.all.get((self.files.selected or "").partition(":")[2])
         return self.comments.all.get(self.diff.spot.comment) if self.diff.spot else None
 
     def action_comment(self) -> None:
-        """Write a comment on the line or the range, or go on with the unsent one that is there."""
-        view, one = self.diff, None if self.diff.range_from else self._comment()
-        if one is None or one.sent:
+        """Start a comment on the current line or range, or edit the unsent comment that is already there."""
+        view, comment = self.diff, None if self.diff.range_from else self._comment()
+        if comment is None or comment.sent:
             if not view.chosen():
                 self.desk.refuse("Select lines of code in one file first")
                 return
             new = review.comment_on(view.place_in_file()[0], view.chosen())
-            one = next((old for old in self.comments.all.values() if not old.sent and old[1:6] == new[1:6]), new)
-        if one.path not in view.rows:
+            comment = next((old for old in self.comments.all.values() if not old.sent and old[1:6] == new[1:6]), new)
+        if comment.path not in view.rows:
             self.desk.refuse("That file is not in this view. Press tab for another")
             return
-        self.comments.all[one.id], self._writing, view.range_from = one, one.id, None
-        self._field.load_text(show.written(one.text))
+        self.comments.all[comment.id], self._writing, view.range_from = comment, comment.id, None
+        self._field.load_text(show.written(comment.text))
         self._field.move_cursor(self._field.document.end)
         self._field.display = True
         self.set_focus(self._field, scroll_visible=False)
@@ -412,18 +412,18 @@ class ChangesScreen(Place[None]):
             await self.action_act("send")
 
     def on_descendant_focus(self) -> None:
-        """A click elsewhere ends the writing."""
+        """Stop editing the comment when the user clicks elsewhere."""
         if self.focused in {self.diff, self.files}:
             self.action_typed("back")
 
     def action_typed(self, name: str) -> None:
-        """Do what a key does while a comment is written."""
+        """Run an action of the comment editor: insert a newline, or finish editing."""
         if name == "new_line":
             self._field.insert("\n")
         elif self._writing:
-            one, self._writing = self.comments.all[self._writing], ""
-            one = one._replace(text=self._field.text, draft=one.draft and name == "back")
-            (self.comments.put if one.text.strip() else self.comments.drop)(one)
+            comment, self._writing = self.comments.all[self._writing], ""
+            comment = comment._replace(text=self._field.text, draft=comment.draft and name == "back")
+            (self.comments.put if comment.text.strip() else self.comments.drop)(comment)
             if self.focused is self._field:
                 self.action_to_diff()
             self._field.display = False
@@ -432,22 +432,22 @@ class ChangesScreen(Place[None]):
 
     @work(group="delete", exit_on_error=False)
     async def action_delete(self) -> None:
-        """Delete the selected comment, after a question."""
-        one = self._comment()
-        if one is None:
+        """Delete the selected comment, after confirmation."""
+        comment = self._comment()
+        if comment is None:
             return
-        if await self.wait_for(Confirm(self.desk, "Delete this comment?", (("Comment", one.text),), "Delete")):
-            self.comments.drop(one)
+        if await self.wait_for(Confirm(self.desk, "Delete this comment?", (("Comment", comment.text),), "Delete")):
+            self.comments.drop(comment)
             self._show_comments()
 
     def action_copy(self) -> None:
-        """Copy the message that would be sent."""
+        """Copy the comments as the message that would be sent."""
         self.app.copy_to_clipboard(show.written(review.message(self.comments.ready)))
         self.desk.tell(show.copied("the comments"))
 
     @work(group="send", exit_on_error=False)
     async def action_send(self) -> None:
-        """Send the comments; that goes on if the screen is closed."""
+        """Send the comments. Sending continues if the screen is closed."""
         if line := self.desk.line(self._key):
             self._saw()
             self.comments.sending = asyncio.create_task(
