@@ -1,1 +1,1 @@
-"""The screens of past conversations and of finished work."""
+"""Screens for browsing past conversations and finished work."""

@@ -1,6 +1,6 @@
-"""What both screens of the past have: words to look for, results, the selected one to read, and keys to take it up.
+"""The base class of the two history screens: a search field, a result list and a conversation preview.
 
-The conversations belong to this window's account, so threads of its own read them and no engine is asked.
+Conversation logs belong to the account that runs this window, so they are read in local threads, not by the engine.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ TYPING_SECS = 0.12
 
 
 class Browser(Place[None]):
-    """`terminal` is the size that an agent starts with; `go_to` selects a line in the list of agents."""
+    """A history screen. `terminal` is the terminal size for a resumed agent; `go_to` selects an agent in the list."""
 
     WHERE = Where.HISTORY
     OFFERS = True
@@ -57,7 +57,7 @@ class Browser(Place[None]):
         self._is_starting = False
 
     def compose(self) -> ComposeResult:
-        """Lay it out as the messages are, whose style sheet it shares."""
+        """Use the same widget ids as the message screens, to share their style sheet."""
         yield show.Words(id="mail-title")
         field = Field(id="search-words", placeholder=self.HINT, compact=True, max_length=200)
         field.keys, field.ending = frozenset({"enter", "down"}), self._leave_field
@@ -70,66 +70,62 @@ class Browser(Place[None]):
         yield MessageLine(self.desk)
         yield KeyLine(Where.HISTORY)
 
-    # -- what each screen knows ----------------------------------------------------------------------------------------
+    # -- hooks for subclasses ------------------------------------------------------------------------------------------
 
     async def fill(self, archive: Archive) -> None:
-        """Find and list what fits the words."""
+        """Search the archive for the current terms and fill the result list."""
         raise NotImplementedError
 
     def transcript_of(self, key: str) -> Transcript:
-        """Return what the preview shows for a result."""
+        """Return the transcript to preview for a result."""
         raise NotImplementedError
 
-    def paint(self, key: str, width: int, chosen: bool) -> tuple[Piece, ...]:
-        """Return one line of the results."""
+    def paint(self, key: str, width: int, selected: bool) -> tuple[Piece, ...]:
+        """Return the spans of one entry in the result list."""
         raise NotImplementedError
 
-    # -- showing -------------------------------------------------------------------------------------------------------
+    # -- display -------------------------------------------------------------------------------------------------------
 
     @property
     def lines(self) -> Lines:
-        """Return the results."""
         return self.piece("index", Lines)
 
     @property
     def preview(self) -> ConversationView:
-        """Return the conversation beside them."""
         return self.piece("letter-text", ConversationView)
 
     def show_note(self, text: str) -> None:
-        """Show a sentence in place of a conversation."""
+        """Show a notice in the preview pane instead of a conversation."""
         self.preview.show(Transcript("", excerpt=(Entry(NOTE, text),)))
 
     def entitle(self, state: str, hidden: int = 0) -> None:
-        """Say how much was found, and how many headless runs are hidden."""
+        """Show the search status and the number of hidden headless runs in the title."""
         state += f" · {show.counted(hidden, 'headless run')} hidden" if hidden else ""
         self.put("mail-title", show.ours(" [b]$name[/]  [$faint]$state[/]", name=self.HEADING, state=state))
 
     def on_mount(self) -> None:
-        """Begin."""
         self.action_reload()
 
     def action_reload(self) -> None:
-        """Look again."""
         self._begin(0)
 
     @on(Input.Changed)
     def _typed(self, event: Input.Changed) -> None:
-        if (words := search.words_in(event.value)) != self.words:
-            self.words = words
+        if (terms := search.words_in(event.value)) != self.words:
+            self.words = terms
             self._begin(TYPING_SECS)
 
-    def _begin(self, pause: float) -> None:
-        self.hits = {}  # at once: a quick Enter must not take up a result of other words
+    def _begin(self, delay: float) -> None:
+        self.hits = {}  # clear now, so that a quick Enter cannot resume a result of the previous search
         self.lines.show(())
         self.preview.show(None)
         self.entitle("searching …")
         self._show_selected()
-        self._fill(pause)
+        self._fill(delay)
 
     @work(group="fill", exclusive=True, exit_on_error=False)
-    async def _fill(self, pause: float) -> None:
-        await asyncio.sleep(pause)
+    async def _fill(self, delay: float) -> None:
+        await asyncio.sleep(delay)
         with Archive(self.desk.home or home_here(), os.environ) as archive:
             await self.fill(archive)
         self.desk.refuse(archive.note())
@@ -139,18 +135,17 @@ class Browser(Place[None]):
         key, head = self.lines.selected or "", Content("")
         if hit := self.hits.get(key):
             agent, now = hit.file.source.format.table.name, " · open now" * bool(resuming.open_in(self.desk, hit))
-            form = "[b]$agent[/]$now [$faint]$id[/]\n[$second]$folder[/]"
-            head = show.ours(form, agent=agent, now=now, id=hit.file.id, folder=wording.path(hit.folder)[-200:])
+            template = "[b]$agent[/]$now [$faint]$id[/]\n[$second]$folder[/]"
+            head = show.ours(template, agent=agent, now=now, id=hit.file.id, folder=wording.path(hit.folder)[-200:])
         self.put("letter-head", head)
         if key:
             self.preview.show(self.transcript_of(key))
 
-    # -- what a person does --------------------------------------------------------------------------------------------
+    # -- actions -------------------------------------------------------------------------------------------------------
 
     def why_not(self, name: str) -> str:
-        """Return why an action can do nothing now."""
-        if why := super().why_not(name):
-            return why
+        if reason := super().why_not(name):
+            return reason
         if name in {"take_up", "fork", "copy"} and self.lines.selected not in self.hits:
             return "Select a conversation first"
         if name in {"take_up", "fork"} and self._is_starting:
@@ -158,11 +153,11 @@ class Browser(Place[None]):
         return "You are there already" if name == self.NAME else ""
 
     def typing(self) -> Where | None:
-        """Return that words are typed, while they are."""
+        """Use the text-entry keys while the search field has focus."""
         return Where.WORDS if isinstance(self.focused, Field) else None
 
     def on_descendant_focus(self) -> None:
-        """Give a narrow screen to the preview while it is read."""
+        """Let the preview fill a narrow screen while it has focus."""
         self.piece("mail", Split).set_class(self.focused is self.preview, "reading")
 
     def _leave_field(self, _key: str) -> bool:
@@ -170,50 +165,46 @@ class Browser(Place[None]):
         return True
 
     def action_typed(self, name: str) -> None:
-        """End the typing by a click on the key line."""
+        """Handle a click on a key hint while the search field has focus."""
         (self.action_pane_left if name == "keep" else self.action_back)()
 
     def action_search(self) -> None:
-        """Type other words."""
         self.set_focus(self.piece("search-words", Field))
 
     def action_pane_left(self) -> None:
-        """Go to the results."""
         self.piece("mail", Split).remove_class("reading")
         self.set_focus(self.lines)
 
     def action_pane_right(self) -> None:
-        """Go to the preview."""
         self.set_focus(self.preview)
 
     def action_back(self) -> None:
-        """Go from the preview to the results, and from there to the list of agents."""
+        """Move from the preview to the results, or from the results back to the agent list."""
         (self.action_pane_left if self.focused is self.preview else self.dismiss)()
 
     def action_finished(self) -> None:
-        """Change to the other of the two screens."""
+        """Switch between the conversations screen and the finished work screen."""
         self.dismiss()
         self.desk.open.history(self.terminal, self.go_to, finished=self.NAME != "finished")
 
     action_conversations = action_finished
 
     def action_headless(self) -> None:
-        """Show or hide the runs that scripts have started."""
+        """Show or hide headless runs, which were started by scripts."""
         self.shows_headless = not self.shows_headless
         self._begin(0)
 
     def action_tool_calls(self) -> None:
-        """Unfold or fold the tool calls in the preview."""
         self.preview.toggle_tool_calls()
 
     def on_text_selected(self) -> None:
-        """Copy what the mouse has selected in the preview."""
+        """Copy the text selected with the mouse in the preview."""
         if text := self.preview.selected_text:
             self.app.copy_to_clipboard(text)
             self.desk.tell(show.copied(show.counted(len(text), "character")))
 
     def action_copy(self) -> None:
-        """Copy the id."""
+        """Copy the selected conversation's id."""
         conversation = self.hits[self.lines.selected or ""].file.id
         self.app.copy_to_clipboard(conversation)
         self.desk.tell(show.copied(conversation))
@@ -223,11 +214,10 @@ class Browser(Place[None]):
         await self.action_act("take_up")
 
     def action_fork(self) -> None:
-        """Go on in a copy."""
         self.action_take_up(fork=True)
 
     def action_take_up(self, *, fork: bool = False) -> None:
-        """Go on in the conversation. The worker is the app's: closing this screen must not stop a start halfway."""
+        """Resume or fork the selected conversation. The app owns the worker, so it outlives this screen."""
         self._is_starting = True
         hit = self.hits[self.lines.selected or ""]
         self.app.run_worker(self._start(hit, fork=fork), group=OPENING, exit_on_error=False)

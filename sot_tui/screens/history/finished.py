@@ -1,4 +1,4 @@
-"""Finished work: today's turns and this week's, under a heading for each project."""
+"""The finished work screen: the agent turns completed today and this week, grouped by project."""
 
 from __future__ import annotations
 
@@ -20,30 +20,33 @@ _FILES_CHARS = 20_000
 
 
 class FinishedScreen(Browser):
-    """A heading's key is its number, a turn's is `heading/turn`."""
+    """Lists finished turns. A heading's key is its index, and a turn's key is `heading/turn`."""
 
     NAME, HEADING, HINT = "finished", "Finished work", 'Press / to filter: project, file, "not merged"'
     AUTO_FOCUS = "#index"
 
     _all: list[finished.Group] | None = None
     _headless: frozenset[str] = frozenset()
-    """The files of headless runs among them."""
+    """Paths of the logs that come from headless runs."""
     _groups: tuple[finished.Group, ...] = ()
 
     def action_reload(self) -> None:
-        """Read the files again; a filter alone does not."""
+        """Reread the log files. Changing the filter alone uses the cached turns."""
         self._all = None
         super().action_reload()
 
     async def fill(self, archive: Archive) -> None:
-        """List the turns that have all the words."""
+        """List the turns that match all search terms."""
         if self._all is None:
             groups, self._headless = await asyncio.to_thread(_read, archive)
             self._all = groups
-        fitting = (one._replace(turns=[turn for turn in one.turns if self._fits(one, turn)]) for one in self._all)
-        self._groups, keys = tuple(group for group in fitting if group.turns), []
+        filtered = (
+            candidate._replace(turns=[turn for turn in candidate.turns if self._fits(candidate, turn)])
+            for candidate in self._all
+        )
+        self._groups, keys = tuple(group for group in filtered if group.turns), []
         for number, group in enumerate(self._groups):
-            hits = {f"{number}/{place}": turn.hit for place, turn in enumerate(group.turns)}
+            hits = {f"{number}/{index}": turn.hit for index, turn in enumerate(group.turns)}
             self.hits |= hits
             keys += [str(number), *hits]
         self.lines.show(keys, "0/0")
@@ -61,12 +64,12 @@ class FinishedScreen(Browser):
         return not self.words or search.holds("\n".join(parts), self.words)
 
     def _at(self, key: str) -> tuple[finished.Group, finished.Turn | None]:
-        number, _, place = key.partition("/")
+        number, _, index = key.partition("/")
         group = self._groups[int(number)]
-        return group, group.turns[int(place)] if place else None
+        return group, group.turns[int(index)] if index else None
 
     def transcript_of(self, key: str) -> Transcript:
-        """Return a turn with its changed files, or the sum of a project."""
+        """Return a preview of a turn and its changed files or, for a heading, the project's totals."""
         group, turn = self._at(key)
         entries = [Entry(NOTE, f"{_total(group)}\n{wording.path(group.project)}")]
         if turn:
@@ -75,15 +78,15 @@ class FinishedScreen(Browser):
                 Entry(PROMPT, turn.hit.text, turn.hit.at),
                 Entry(ANSWER, turn.answered, turn.ended),
             ]
-        if files := turn.files if turn else sorted({path for one in group.turns for path in one.files}):
+        if files := turn.files if turn else sorted({path for item in group.turns for path in item.files}):
             listed = "\n".join(["Changed", *map(show.plain, files)])
             entries.append(Entry(NOTE, search.cut(listed, (), _FILES_CHARS, 0)))
         agent = turn.hit.file.source.format.table.key if turn else ""
         return Transcript(agent, excerpt=tuple(entry for entry in entries if entry.text), words=self.words)
 
-    def paint(self, key: str, width: int, chosen: bool) -> tuple[Piece, ...]:
-        """Return a heading, or when a turn ended, what was asked, how long it took and what became of it."""
-        (group, turn), bar = self._at(key), Piece("▌" if chosen else " ", "bar")
+    def paint(self, key: str, width: int, selected: bool) -> tuple[Piece, ...]:
+        """Return the spans of a heading, or of a turn: end time, prompt, duration and git state."""
+        (group, turn), bar = self._at(key), Piece("▌" if selected else " ", "bar")
         if turn is None:
             name = show.plain(os.path.basename(group.project) or "Folder not known")
             return bar, Piece(f"{group.period} · {name}  ", "strong"), Piece(_total(group), "dim")

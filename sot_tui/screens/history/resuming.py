@@ -1,4 +1,4 @@
-"""From a conversation to an agent in the list, with a question wherever something is in the way (decision 0052)."""
+"""Resumes or forks a past conversation as a new agent, asking the user how to resolve conflicts (decision 0052)."""
 
 from __future__ import annotations
 
@@ -22,15 +22,19 @@ if TYPE_CHECKING:
 
 
 def open_in(desk: Desk, hit: Hit) -> Session | None:
-    """Return the session that has a conversation open, if possible that of a row."""
-    rows, wanted = desk.fleet.rows, hit.file.id
-    found = (one for one in desk.fleet.sessions.values() if one.id == wanted and not rules.end_of(rows.get(one.row)))
-    return max(found, key=lambda one: one.row in rows, default=None)
+    """Return the running session that has this conversation open, preferring one in a dashboard terminal."""
+    rows, conversation_id = desk.fleet.rows, hit.file.id
+    sessions = (
+        session
+        for session in desk.fleet.sessions.values()
+        if session.id == conversation_id and not rules.end_of(rows.get(session.row))
+    )
+    return max(sessions, key=lambda session: session.row in rows, default=None)
 
 
-async def start(place: Place[None], hit: Hit, size: tuple[int, int], *, fork: bool) -> str:
-    """Take a conversation up or fork it; return the key of its line, empty if nothing was started."""
-    desk, source = place.desk, hit.file.source
+async def start(screen: Place[None], hit: Hit, size: tuple[int, int], *, fork: bool) -> str:
+    """Resume or fork a conversation. Return the agent's list key, or an empty string if nothing was started."""
+    desk, source = screen.desk, hit.file.source
     if not fork and (session := open_in(desk, hit)):
         if session.row in desk.fleet.rows:
             desk.tell("This conversation is open here already")
@@ -40,81 +44,88 @@ async def start(place: Place[None], hit: Hit, size: tuple[int, int], *, fork: bo
             ("Fork", "Continues here in a copy."),
             ("Resume", "Close it there first, or two agents will write to one conversation."),
         )
-        said = await place.wait_for(
-            Confirm(place.desk, "It is still open elsewhere", lines, "Fork", "Resume", ends_nothing=True)
+        choice = await screen.wait_for(
+            Confirm(screen.desk, "It is still open elsewhere", lines, "Fork", "Resume", ends_nothing=True)
         )
-        if not said:
+        if not choice:
             return ""
-        fork = said == 1
+        fork = choice == 1
     past = Past(hit.file.id, source.folder, fork)
-    return await _started(place, CreateRow("", hit.folder, source.format.table.key, size=size, past=past), past)
+    return await _started(screen, CreateRow("", hit.folder, source.format.table.key, size=size, past=past), past)
 
 
-async def _started(place: Place[None], asked: CreateRow, past: Past, *, may_move: bool = True) -> str:
-    desk, wish = place.desk, await _placed(place, asked)
-    if wish is None:
+async def _started(screen: Place[None], original: CreateRow, past: Past, *, may_move: bool = True) -> str:
+    desk, request = screen.desk, await _placed(screen, original)
+    if request is None:
         return ""
-    done = await desk.client.do(wish)
-    if done.code == "state_root_inside_project" and may_move:
-        folder = await _ask_for_folder(place, wish.root, past)
-        return folder and await _started(place, replace(asked, root=folder), past, may_move=False)
-    if not done.good:
-        desk.refuse(done.sentence)
+    result = await desk.client.do(request)
+    if result.code == "state_root_inside_project" and may_move:
+        folder = await _ask_for_folder(screen, request.root, past)
+        return folder and await _started(screen, replace(original, root=folder), past, may_move=False)
+    if not result.good:
+        desk.refuse(result.sentence)
         return ""
-    await desk.listed(done.row)
-    desk.tell(f"{'Forked' if past.fork else 'Resumed'} the conversation in {wording.path(done.worktree or wish.root)}")
-    return rules.row_key(done.row)
+    await desk.listed(result.row)
+    desk.tell(
+        f"{'Forked' if past.fork else 'Resumed'} the conversation in {wording.path(result.worktree or request.root)}"
+    )
+    return rules.row_key(result.row)
 
 
-async def _placed(place: Place[None], wish: CreateRow) -> CreateRow | None:
-    """Return the wish with a folder that is there and free; None if there is none, or the person says no."""
-    desk = place.desk
-    if repository := (await to_thread(in_git.removed_worktree, wish.root))[1]:
-        lines = (("Was in", wording.path(wish.root)), ("Continue in", wording.path(repository)))
-        if not await place.wait_for(
-            Confirm(place.desk, "Its worktree was removed", lines, "Continue", ends_nothing=True)
+async def _placed(screen: Place[None], request: CreateRow) -> CreateRow | None:
+    """Point the request at a folder that exists and is free. Return None if there is none or the user cancels."""
+    desk = screen.desk
+    if repository := (await to_thread(in_git.removed_worktree, request.root))[1]:
+        lines = (("Was in", wording.path(request.root)), ("Continue in", wording.path(repository)))
+        if not await screen.wait_for(
+            Confirm(screen.desk, "Its worktree was removed", lines, "Continue", ends_nothing=True)
         ):
             return None
-        wish = replace(wish, root=repository)
-    folders = await desk.client.do(ListFolders(wish.root))
+        request = replace(request, root=repository)
+    folders = await desk.client.do(ListFolders(request.root))
     if not folders.project:
-        gone = f"Its folder is not there. Create it to continue: {wish.root}"
-        desk.refuse(gone if wish.root else "This conversation does not say which folder it was in")
+        missing_message = f"Its folder is not there. Create it to continue: {request.root}"
+        desk.refuse(missing_message if request.root else "This conversation does not say which folder it was in")
         return None
     row = next((row for row in desk.fleet.rows.values() if row.root == folders.project and not row.beside), None)
     if row is None:
-        return wish
-    has_shell = any(one.beside == row.id for one in desk.fleet.rows.values())
-    if rules.end_of(row) and (has_shell or row.agent != wish.agent):
-        return wish  # the engine replaces the ended row and keeps the shell
-    said = 2 if rules.end_of(row) else await _ask_for_room(place, row, can_branch=folders.in_git)
-    if said == 1:
-        return replace(wish, worktree=f"{'fork' if wish.past and wish.past.fork else 'again'}-{os.urandom(2).hex()}")
-    return replace(wish, instead_of=row.id) if said else None
+        return request
+    has_shell = any(other.beside == row.id for other in desk.fleet.rows.values())
+    if rules.end_of(row) and (has_shell or row.agent != request.agent):
+        return request  # the engine replaces the ended row and keeps the shell
+    choice = 2 if rules.end_of(row) else await _ask_for_room(screen, row, can_branch=folders.in_git)
+    if choice == 1:
+        return replace(
+            request, worktree=f"{'fork' if request.past and request.past.fork else 'again'}-{os.urandom(2).hex()}"
+        )
+    return replace(request, instead_of=row.id) if choice else None
 
 
-async def _ask_for_folder(place: Place[None], was: str, past: Past) -> str:
-    """Return a folder of the conversation's own, made with the person's consent; else nothing."""
+async def _ask_for_folder(screen: Place[None], old_folder: str, past: Past) -> str:
+    """Offer to create a dedicated folder for the conversation. Return its path, or "" if declined or it fails."""
     folder = stand_in_folder.path_for(past)
-    lines = (("Was in", f"{wording.path(was)}, which holds sot-tui's own files"), ("Continue in", wording.path(folder)))
-    if not await place.wait_for(
-        Confirm(place.desk, "It needs a folder of its own", lines, "Continue", ends_nothing=True)
+    lines = (
+        ("Was in", f"{wording.path(old_folder)}, which holds sot-tui's own files"),
+        ("Continue in", wording.path(folder)),
+    )
+    if not await screen.wait_for(
+        Confirm(screen.desk, "It needs a folder of its own", lines, "Continue", ends_nothing=True)
     ):
         return ""
-    if why := await to_thread(stand_in_folder.make, folder):
-        place.desk.refuse(why)
-    return "" if why else folder
+    if error := await to_thread(stand_in_folder.make, folder):
+        screen.desk.refuse(error)
+    return "" if error else folder
 
 
-async def _ask_for_room(place: Place[None], row: RowSeen, *, can_branch: bool) -> int:
-    """Return 1 for a new worktree, 2 for the place of the folder's row, 0 for neither."""
-    name = line.name if (line := place.desk.line(rules.row_key(row.id))) else row.label
-    ways = (
+async def _ask_for_room(screen: Place[None], row: RowSeen, *, can_branch: bool) -> int:
+    """Ask how to start in a folder that is in use. Return 1 for a new worktree, 2 to replace its agent, 0 to cancel."""
+    name = line.name if (line := screen.desk.line(rules.row_key(row.id))) else row.label
+    options = (
         ("Worktree", "Continues in a new worktree, without the changes that are not committed."),
         ("Replace", f"Ends {name} and any shell beside it, and continues in its place. No conversation is deleted."),
     )[not can_branch :]
     question = f"{name} is already running in this folder"
-    said = await place.wait_for(
-        Confirm(place.desk, question, ways, *(verb for verb, _ in ways), ends_nothing=can_branch)
+    choice = await screen.wait_for(
+        Confirm(screen.desk, question, options, *(verb for verb, _ in options), ends_nothing=can_branch)
     )
-    return said + (not can_branch) if said else 0
+    return choice + (not can_branch) if choice else 0
