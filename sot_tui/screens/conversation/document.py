@@ -23,48 +23,49 @@ if TYPE_CHECKING:
     from sot_tui.screens.conversation.values import Look, Transcript
 
 SLICE_SECS = 0.04
-"""After this long, a frame is returned as far as it is known."""
+"""Time budget for one frame. When it runs out, a partial frame is returned."""
 EMPTY = "Nothing has been said yet."
 _MARKS = str.maketrans("", "", "*`")
 
 
 def _searchable(text: str) -> str:
-    """Return a text roughly as it reads once it is rendered."""
+    """Normalize text for searching: lowercase it, collapse whitespace and drop Markdown emphasis and code marks."""
     return " ".join(text.lower().translate(_MARKS).split())
 
 
 class Document:
-    """One open conversation."""
+    """The scroll position, search state and rendered lines of one open conversation."""
 
-    def __init__(self, transcript: Transcript, look: Look) -> None:
-        self._transcript, self._look = transcript, look
+    def __init__(self, transcript: Transcript, options: Look) -> None:
+        self._transcript, self._look = transcript, options
         agent, path, conversation = transcript[:3]
         self._window = Window(logs.open_log(agent, path, conversation) if path else Excerpt(transcript.excerpt))
-        self._renderer = Renderer(look, transcript.speaker)
+        self._renderer = Renderer(options, transcript.speaker)
         self._rendered: dict[Block, list[Strip]] = {}
         self._follows = True
         self._key: Key = (0, 0)
         self._offset = 0
         self._visible: list[tuple[Block, int]] = []
-        """The block of each visible line, and the line's index in it."""
+        """For each visible line, its block and its index within that block."""
         self._words, self._query = transcript.words, ""
         self._match: tuple[Key, int] | None = None
         self._search_state = ""
         self._task: Iterator[None] | None = self._open_at_line() if transcript.line else None
-        """A jump or a search, which yields after each page."""
+        """The jump or search in progress: a generator that yields after each page of the log."""
         self._deadline = 0.0
         self._opening = self._task
-        """Finds the line to start at. Nothing is drawn meanwhile, because that would move the window."""
+        """The task that finds the initial line. Nothing is drawn until it ends, because drawing would move the window.
+        """
         if not path:
             self.go_to_start()
 
     # -- commands ------------------------------------------------------------------------------------------------------
 
-    def restyle(self, look: Look) -> None:
-        """Render for another size or theme."""
-        if (look.width, look.styles) != (self._look.width, self._look.styles):
-            self._renderer, self._rendered = Renderer(look, self._transcript.speaker), {}
-        self._look = look
+    def restyle(self, options: Look) -> None:
+        """Apply a new size or theme, and discard the rendered lines if they are affected."""
+        if (options.width, options.styles) != (self._look.width, self._look.styles):
+            self._renderer, self._rendered = Renderer(options, self._transcript.speaker), {}
+        self._look = options
 
     def scroll(self, lines: int) -> None:
         """Scroll down, or up for a negative number."""
@@ -74,22 +75,20 @@ class Document:
         self._offset += lines
 
     def go_to_start(self) -> None:
-        """Show the first message."""
         self._window.move_to(0)
         self._follows, self._key, self._offset, self._task = False, (0, 0), 0, None
 
     def go_to_end(self) -> None:
-        """Show the last message, and follow new ones."""
+        """Scroll to the last message, and follow new messages as they arrive."""
         if self._window.has_later:
             self._window.move_to(None)
         self._follows, self._task = True, None
 
     def unfold_all(self, *, unfolded: bool) -> None:
-        """Unfold or fold all tool calls."""
         self._window.unfold_all(unfolded=unfolded)
 
     def toggle_at(self, y: int) -> None:
-        """Unfold or fold the calls whose summary is on a visible line."""
+        """Expand or collapse the group of tool calls whose summary is on visible line `y`."""
         if y < len(self._visible) and self._visible[y][0].group and self._visible[y][1] == 0:
             self._window.toggle(self._visible[y][0])
             self._follows = False
@@ -129,7 +128,7 @@ class Document:
         self._search_state = "No more matches" if self._match else "No matches"
 
     def _entries_from(self, key: Key | None, direction: int) -> Iterator[Entry | None]:
-        """Yield the entries beyond a key in one direction, and None after each page."""
+        """Yield the log entries after a key (or before it, for direction -1), and None after each page."""
         log = self._window.log
         page = log.before(None) if key is None else log.after(key[0])
         if key is None and direction > 0:
@@ -165,10 +164,10 @@ class Document:
         return self._window.blocks[self._window.index_of(key)]
 
     def _matching_lines(self, key: Key) -> list[int]:
-        """Return the lines of a block that match. A phrase that was wrapped is found by its first word."""
+        """Return the indices of a block's lines that match the search. A wrapped phrase matches by its first word."""
         block = self._block(key)
         texts = list(enumerate(_searchable(line.text) for line in self._lines(block)))
-        texts = texts[1:] if block.group or not (block.is_open or block.entry.kind == NOTE) else texts  # its heading
+        texts = texts[1:] if block.group or not (block.is_open or block.entry.kind == NOTE) else texts  # skip heading
         for needle in (*self._words[:1], *" ".join(self._words).split()[:1]):
             if lines := [y for y, text in texts if needle in text]:
                 return lines
@@ -182,7 +181,7 @@ class Document:
     # -- drawing -------------------------------------------------------------------------------------------------------
 
     def frame(self) -> Frame:
-        """Read what was appended, continue a search, and return the visible lines."""
+        """Load new log entries, continue any search, and return the visible lines."""
         self._deadline = monotonic() + SLICE_SECS
         try:
             return self._frame()
@@ -219,8 +218,8 @@ class Document:
         lines = tuple(self._lines(block)[y] for block, y in self._visible)
         if is_complete:
             self._trim()
-        places = [(block.entry.key, y) for block, y in self._visible]
-        match_line = places.index(self._match) if self._query and self._match in places else None
+        positions = [(block.entry.key, y) for block, y in self._visible]
+        match_line = positions.index(self._match) if self._query and self._match in positions else None
         answer = next((block.entry.text for block, _ in reversed(self._visible) if block.entry.kind == ANSWER), "")
         return Frame(lines, self._follows, answer, self._words, match_line, self._search_state, is_partial)
 
@@ -237,7 +236,7 @@ class Document:
         return self._rendered[block]
 
     def _fill_from_end(self, height: int) -> bool:
-        """Put the last line at the bottom. Return False if time ran out."""
+        """Collect the visible lines with the log's last line at the bottom. Return False if time ran out."""
         window = self._window
         while not window.blocks and window.has_earlier:
             window.load_earlier()
@@ -251,7 +250,7 @@ class Document:
         return self._fill(height, reads_on=False)
 
     def _fill(self, height: int, *, reads_on: bool = True) -> bool:
-        """Collect the visible lines, and one more if the log goes on. Return False if time ran out."""
+        """Collect the visible lines, plus one if the log continues. Return False if time ran out."""
         window = self._window
         while True:
             index, offset, self._visible = self._resolve()
@@ -267,7 +266,7 @@ class Document:
             return True
 
     def _resolve(self) -> tuple[int, int, list[tuple[Block, int]]]:
-        """Return the block at the top, the offset within it, and the lines from there on, as far as they are loaded."""
+        """Return the top block's index, the line offset within it, and the loaded lines from there down."""
         blocks = self._window.blocks
         index, offset = self._window.index_of(self._key), self._offset
         while offset < 0 and index > 0:

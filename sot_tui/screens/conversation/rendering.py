@@ -1,4 +1,4 @@
-"""Renders entries to lines. Their text is untrusted: it yields no control character, link or markup."""
+"""Renders conversation entries to lines. The text is untrusted: no control character, link or markup gets through."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.conversation.values import Look
 
 MARKDOWN_CHARS, MARKDOWN_TOKENS = 30_000, 5000
-"""A larger message is shown as plain text, because rendering it would take seconds."""
+"""Size limits for Markdown. A larger message would take seconds to render, so it is shown as plain text."""
 OUTPUT_LINES = 12
 INDENT = "  "
 BLANK = Strip([], 0)
@@ -90,21 +90,21 @@ def _inert(text: str) -> str:
 
 
 def warm_up() -> None:
-    """Import and compile what the first message with a code block needs."""
+    """Preload the Markdown parser and syntax highlighter, so that the first message renders quickly."""
     _Markdown("*a* [b](c)\n\n- `d`")
     Syntax("", "python").highlight("pass")
 
 
 class Renderer:
-    """Renders for one width and theme."""
+    """Renders conversation entries for one width and theme."""
 
-    def __init__(self, look: Look, speaker: str) -> None:
-        self._room, self._styles = max(4, look.width - len(INDENT)), look.styles
+    def __init__(self, options: Look, speaker: str) -> None:
+        self._room, self._styles = max(4, options.width - len(INDENT)), options.styles
         self._speakers = {entries.PROMPT: "You", entries.ANSWER: speaker, entries.MAIL: "Message"}
-        self._console = Console(file=StringIO(), width=self._room, theme=_theme(look.styles), legacy_windows=False)
+        self._console = Console(file=StringIO(), width=self._room, theme=_theme(options.styles), legacy_windows=False)
 
     def message(self, entry: Entry) -> list[Strip]:
-        """Render a message under its speaker and time, or a note."""
+        """Render a message under a heading with its speaker and time. A note has no heading."""
         if entry.kind == entries.NOTE:
             return self._plain(entry.text, "failed" if entry.failed else "note")
         name = Segment(self._speakers[entry.kind], self._styles["agent" if entry.kind == entries.ANSWER else "you"])
@@ -122,7 +122,7 @@ class Renderer:
         return lines[filled[0] : filled[-1] + 1] if filled else []
 
     def summary(self, calls: Sequence[Entry], failures: int, *, is_open: bool) -> Strip:
-        """Render consecutive calls as one line, such as "▸ Read 4 files · Ran pytest -q"."""
+        """Render consecutive tool calls as one line, such as "▸ Read 4 files · Ran pytest -q"."""
         subjects: dict[str, list[str]] = {}
         for call in calls:
             has_files = _NOUNS.get(call.verb) == "file"
@@ -135,7 +135,7 @@ class Renderer:
         return Strip([Segment(INDENT + text, self._styles["tool"]), Segment(failed, self._styles["failed"])])
 
     def call(self, call: Entry, result: Entry | None) -> list[Strip]:
-        """Render an unfolded call, with the start and end of its output."""
+        """Render an expanded tool call, with the first and last lines of its output."""
         lines = self._plain(f"{call.verb} {call.text}", "failed" if result and result.failed else "", depth=2)
         output = self._plain(result.text, "note", depth=3) if result and result.text.strip() else []
         if len(output) > OUTPUT_LINES + 1:
@@ -143,8 +143,8 @@ class Renderer:
         return lines + output
 
     def _plain(self, text: str, role: str = "", depth: int = 1) -> list[Strip]:
-        room, style = self._room - len(INDENT) * (depth - 1), self._styles.get(role)
-        lines = (line for paragraph in _inert(text.rstrip()).split("\n") for line in show.folded(paragraph, room))
+        width, style = self._room - len(INDENT) * (depth - 1), self._styles.get(role)
+        lines = (line for paragraph in _inert(text.rstrip()).split("\n") for line in show.folded(paragraph, width))
         return [Strip([Segment(INDENT * depth + line, style)]) for line in lines]
 
 
@@ -164,7 +164,7 @@ def _clock_time(at: float) -> str:
 
 def _theme(styles: Mapping[str, Style]) -> Theme:
     bold, note = Style(bold=True), styles["note"]
-    own = {f"h{level}": bold for level in range(2, 7)} | {
+    markdown_styles = {f"h{level}": bold for level in range(2, 7)} | {
         "code": styles["literal"],
         "code_block": Style(),
         "block_quote": styles["tool"] + Style(italic=True),
@@ -176,4 +176,4 @@ def _theme(styles: Mapping[str, Style]) -> Theme:
         "table.border": note,
         "table.header": bold,
     }
-    return Theme({**styles, **{f"markdown.{name}": style for name, style in own.items()}})
+    return Theme({**styles, **{f"markdown.{name}": style for name, style in markdown_styles.items()}})

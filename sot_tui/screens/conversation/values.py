@@ -1,4 +1,4 @@
-"""What the view and its worker thread exchange. Importing this loads no Markdown parser."""
+"""Values passed between the conversation view and its worker thread. This module imports no Markdown parser."""
 
 from __future__ import annotations
 
@@ -21,26 +21,26 @@ if TYPE_CHECKING:
 
 
 class Transcript(NamedTuple):
-    """A conversation to show, and where to open it."""
+    """Identifies a conversation to show, and the position to open it at."""
 
     agent: str
     path: str = ""
     id: str = ""
     excerpt: tuple[Entry, ...] = ()
-    """Shown from its top, in place of a file."""
+    """Entries to show, from the top, instead of reading a log file."""
     line: int = 0
-    """The line of the file at which to open it; 0 for its end."""
+    """The line of the log file to open at, or 0 for the end."""
     words: tuple[str, ...] = ()
     """Lowercase words to highlight."""
 
     @property
     def speaker(self) -> str:
-        """Return the name that stands above its answers."""
+        """The agent's display name, shown above its answers."""
         return catalog.table_of(self.agent).name
 
 
 def transcript_of(fleet: Fleet, line: Line | None) -> Transcript | None:
-    """Return the conversation of a line, if its agent keeps a log that we can read."""
+    """Return an agent's conversation, or None if it has no log in a supported format."""
     session = rules.session_of(fleet, line.one) if line else None
     if session is None or not session.transcript or not logs.is_readable(session.agent):
         return None
@@ -56,15 +56,15 @@ class Look(NamedTuple):
 
 
 class Frame(NamedTuple):
-    """The lines that are visible."""
+    """The rendered lines that are currently visible, with the scroll and search state."""
 
     lines: tuple[Strip, ...] = ()
     at_end: bool = True
     answer: str = ""
-    """The Markdown source of the lowest answer among them."""
+    """The Markdown source of the last visible answer."""
     words: tuple[str, ...] = ()
     match_line: int | None = None
-    """Which of the lines has the current match of a search."""
+    """Index of the line with the current search match."""
     search_state: str = ""
     is_partial: bool = False
-    """Time ran out before it was complete, so another frame should be requested."""
+    """Whether rendering ran out of time, in which case the view should request another frame."""

@@ -1,7 +1,7 @@
 """The widget that shows a conversation.
 
-It holds only the visible lines. Keys and the mouse queue commands for a `Document`, which a worker runs in a thread,
-one batch at a time, and which answers with the next frame.
+It holds only the visible lines. Keys and the mouse queue commands for a `ConversationDocument`. A worker thread runs
+them one batch at a time and returns the next frame.
 """
 
 from __future__ import annotations
@@ -44,12 +44,12 @@ _WITHOUT_COLOUR = {
 
 
 def _run(
-    document: Document | None, transcript: Transcript, look: Look, commands: list[Command]
+    document: Document | None, transcript: Transcript, options: Look, commands: list[Command]
 ) -> tuple[Document, Frame]:
-    from sot_tui.screens.conversation.document import Document  # noqa: PLC0415  (too slow for the first frame)
+    from sot_tui.screens.conversation.document import Document  # noqa: PLC0415  (too slow to import at startup)
 
-    document = document or Document(transcript, look)
-    document.restyle(look)
+    document = document or Document(transcript, options)
+    document.restyle(options)
     for command in commands:
         command(document)
     return document, document.frame()
@@ -82,10 +82,10 @@ class ConversationView(StepKeys, Widget, can_focus=True):
     """
 
     class Changed(Message):
-        """It has left or reached the end, or its search has a new result."""
+        """Posted when the view reaches or leaves the end, or the search status changes."""
 
     class ScrolledPastEnd(Message):
-        """The user scrolled down although the end was already visible."""
+        """Posted when the user scrolls down while the end is already visible."""
 
     def __init__(self, *, id: str | None = None) -> None:  # noqa: A002  (Textual's own name)
         super().__init__(id=id)
@@ -99,7 +99,7 @@ class ConversationView(StepKeys, Widget, can_focus=True):
         self._poll: Timer | None = None
 
     def show(self, transcript: Transcript | None, *, is_growing: bool = False) -> None:
-        """Show a conversation, or check the same one for new messages. One that `is_growing` is polled."""
+        """Show a conversation, or check the current one for new messages. With `is_growing`, keep polling its log."""
         if transcript != self.transcript:
             self.transcript, self._document, self._commands = transcript, None, []
             self._set_frame(Frame())
@@ -113,7 +113,7 @@ class ConversationView(StepKeys, Widget, can_focus=True):
         self._request()
 
     def preload(self) -> None:
-        """Load the Markdown renderer soon, in the background, so that the first conversation appears as fast as any."""
+        """Import the Markdown renderer in the background after a delay, so the first conversation opens quickly."""
         if not self._is_preloaded:
             self._is_preloaded = True
             self.set_timer(PRELOAD_SECS, lambda: self.run_worker(_load_renderer, thread=True, exit_on_error=False))
@@ -132,8 +132,8 @@ class ConversationView(StepKeys, Widget, can_focus=True):
         try:
             while self._is_stale and (transcript := self.transcript) and self.size.area:
                 self._is_stale, commands, self._commands = False, self._commands, []
-                look, before = Look(*self.size, self._styles_by_role()), self._document
-                document, frame = await asyncio.to_thread(_run, before, transcript, look, commands)
+                options, before = Look(*self.size, self._styles_by_role()), self._document
+                document, frame = await asyncio.to_thread(_run, before, transcript, options, commands)
                 if transcript is self.transcript and before is self._document:
                     self._document = document
                     self._is_stale |= frame.is_partial
@@ -158,13 +158,12 @@ class ConversationView(StepKeys, Widget, can_focus=True):
         return self._role_styles
 
     def notify_style_update(self) -> None:
-        """Render again in the colours of another theme."""
+        """Render again with the new theme's colours."""
         super().notify_style_update()
         self._role_styles = {}
         self._request()
 
     def on_resize(self) -> None:
-        """Render for the new size."""
         self._request()
 
     on_show = on_resize
@@ -173,7 +172,6 @@ class ConversationView(StepKeys, Widget, can_focus=True):
 
     @property
     def text(self) -> str:
-        """Return the visible text."""
         return "\n".join(line.text.rstrip() for line in self.frame.lines)
 
     def render_line(self, y: int) -> Strip:
@@ -185,8 +183,8 @@ class ConversationView(StepKeys, Widget, can_focus=True):
         text = line.text
         for start, end, role in self._highlights(text, y):
             left, right = show.width(text[:start]), show.width(text[:end])
-            over = self._styles_by_role()[role]
-            marked = [part._replace(style=(part.style or base) + over) for part in line.crop(left, right)]
+            highlight = self._styles_by_role()[role]
+            marked = [part._replace(style=(part.style or base) + highlight) for part in line.crop(left, right)]
             line = Strip.join([line.crop(0, left), Strip(marked), line.crop(right)])
         return line.adjust_cell_length(width, base).apply_offsets(0, y)
 
@@ -199,12 +197,10 @@ class ConversationView(StepKeys, Widget, can_focus=True):
         return spans
 
     def get_selection(self, selection: Selection) -> tuple[str, str] | None:
-        """Return the text that the mouse has selected."""
         spans = ((line, selection.get_span(y)) for y, line in enumerate(self.text.split("\n")))
         return "\n".join(line[span[0] : None if span[1] == -1 else span[1]] for line, span in spans if span), "\n"
 
     def selection_updated(self, selection: Selection | None) -> None:
-        """Paint the selection."""
         del selection
         self.refresh()
 
@@ -216,7 +212,7 @@ class ConversationView(StepKeys, Widget, can_focus=True):
 
     @property
     def text_to_copy(self) -> str:
-        """Return the selection, else the source of the lowest visible answer, else all that is visible."""
+        """The selected text, or else the source of the last visible answer, or else all visible text."""
         return self.selected_text or show.written(self.frame.answer) or self.text
 
     # -- keys and mouse ------------------------------------------------------------------------------------------------
@@ -228,20 +224,16 @@ class ConversationView(StepKeys, Widget, can_focus=True):
         self._request(lambda document: document.scroll(lines))
 
     def action_first(self) -> None:
-        """Go to the first message."""
         self._request(lambda document: document.go_to_start())
 
     def action_last(self) -> None:
-        """Go to the last message."""
         self._request(lambda document: document.go_to_end())
 
     def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
-        """Scroll up."""
         event.stop()
         self.step(-WHEEL_LINES)
 
     def on_mouse_scroll_down(self, event: events.MouseScrollDown) -> None:
-        """Scroll down."""
         event.stop()
         self.step(WHEEL_LINES)
 
@@ -251,7 +243,6 @@ class ConversationView(StepKeys, Widget, can_focus=True):
             self._request(lambda document: document.toggle_at(offset.y))
 
     def toggle_tool_calls(self) -> None:
-        """Unfold or fold all tool calls."""
         unfolded = self.unfolded = not self.unfolded
         self._request(lambda document: document.unfold_all(unfolded=unfolded))
 

@@ -17,26 +17,26 @@ if TYPE_CHECKING:
 Key = tuple[int, int]
 
 MARGIN_BLOCKS = 30
-"""Blocks that are kept on each side of the visible ones."""
+"""Number of blocks kept in memory above and below the visible ones."""
 GROUP_CALLS = 100
-"""A longer run of calls is folded into several lines, so that one line never needs the whole log."""
+"""Maximum tool calls per collapsed group, so that drawing one summary line never needs the whole log."""
 
 
 class Block(NamedTuple):
-    """A message, a folded group of calls, or one call of an unfolded group."""
+    """A unit of display: a message, a collapsed group of tool calls, or one call of an expanded group."""
 
     entry: Entry
     group: tuple[Entry, ...] = ()
-    """The calls whose summary line it starts with."""
+    """The tool calls summarized in this block's first line, if any."""
     failures: int = 0
     is_open: bool = False
     result: Entry | None = None
     is_last: bool = True
-    """Whether an empty line follows it."""
+    """Whether a blank line follows this block."""
 
 
 class Window:
-    """A contiguous part of a log. It grows by pages and is trimmed around what is visible."""
+    """The part of a conversation log that is in memory. It grows by pages and is trimmed around the visible blocks."""
 
     def __init__(self, log: Log) -> None:
         self.log = log
@@ -44,30 +44,29 @@ class Window:
         self.has_earlier, self.has_later = True, False
         self.unfolded = False
         self._toggled: set[Key] = set()
-        """Calls whose group is folded the other way than the rest."""
+        """Keys of the calls whose group the user has toggled away from the `unfolded` default."""
         self._entries: dict[Key, Entry] = {}
         self._start: int | None = None
         self._end: int | None = None
 
     def move_to(self, position: int | None) -> None:
-        """Drop all entries, and read on from a position; None is the end of the log."""
+        """Drop all entries and continue reading from a log position. None means the end of the log."""
         self._entries, self.blocks = {}, []
         self._start = self._end = position
         self.has_earlier, self.has_later = position != 0, position is not None
 
     def holds(self, key: Key) -> bool:
-        """Tell whether an entry is in memory."""
         return key in self._entries
 
     def load_earlier(self) -> None:
-        """Add the page before the first entry."""
+        """Load the page of the log that precedes the loaded entries."""
         page = self.log.before(self._start)
         self._start, self.has_earlier = page.start, page.has_more
         self._end = page.end if self._end is None else self._end
         self._add(page)
 
     def load_later(self) -> None:
-        """Add the page after the last entry."""
+        """Load the page of the log that follows the loaded entries."""
         if self._end is not None:
             page = self.log.after(self._end)
             self._end, self.has_later = page.end, page.has_more
@@ -79,7 +78,7 @@ class Window:
             self._regroup()
 
     def trim(self, first: int, last: int) -> None:
-        """Drop what is far from the blocks with these indices. Records are kept or dropped whole."""
+        """Drop entries far from the blocks `first` to `last`. A log record is kept or dropped as a whole."""
         before = len(self._entries)
         if first > 2 * MARGIN_BLOCKS:
             start = self._start = self.blocks[first - MARGIN_BLOCKS].entry.key[0]
@@ -98,12 +97,11 @@ class Window:
         return max(0, bisect_right(self.blocks, key, key=lambda block: block.entry.key) - 1)
 
     def unfold_all(self, *, unfolded: bool) -> None:
-        """Unfold or fold every group of calls."""
         self.unfolded, self._toggled = unfolded, set()
         self._regroup()
 
     def toggle(self, block: Block) -> None:
-        """Unfold or fold the group that starts with a block."""
+        """Expand or collapse the group of tool calls that starts at a block."""
         keys = {call.key for call in block.group}
         self._toggled = self._toggled - keys if self._toggled & keys else self._toggled | keys
         self._regroup()
