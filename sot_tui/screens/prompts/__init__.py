@@ -1,1 +1,1 @@
-"""Prompts from the user: the box they are written in, sending them, and the queue of a busy agent."""
+"""Writing and sending prompts, and managing the prompt queue of a busy agent."""

@@ -1,4 +1,4 @@
-"""The choice of an agent that takes prompts."""
+"""A dialog for choosing one of the agents that accept prompts."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class AgentPicker(Dialog[str]):
-    """Is dismissed with the agent's queue key, or with an empty string."""
+    """Returns the chosen agent's queue key, or an empty string if cancelled."""
 
     WHERE = Where.PICK_AGENT
     DEFAULT_CSS = """
@@ -36,14 +36,12 @@ class AgentPicker(Dialog[str]):
         self._lines = {target: line for line in lines if (target := target_of(desk.fleet, line.one))}
 
     def compose(self) -> ComposeResult:
-        """Lay out the list."""
         with Vertical(classes="frame"):
             yield show.Words(show.words("Which agent is this prompt for?", "b"))
             yield Lines(self._paint, id="agents")
             yield KeyLine(Where.PICK_AGENT)
 
     def on_mount(self) -> None:
-        """List the agents."""
         self.piece("agents", Lines).show(tuple(self._lines))
 
     def _paint(self, target: str, width: int, selected: bool) -> tuple[Piece, ...]:
@@ -57,9 +55,7 @@ class AgentPicker(Dialog[str]):
 
     @on(Lines.Opened)
     def action_keep(self) -> None:
-        """Take the selected agent."""
         self.dismiss(self.piece("agents", Lines).selected)
 
     def action_back(self) -> None:
-        """Take none."""
         self.dismiss("")

@@ -1,7 +1,7 @@
-"""The area under the pane: the selected agent's queue in one line, and the prompt box.
+"""The area below the agent pane: a summary of the selected agent's prompt queue, and the prompt box.
 
-The box belongs to its draft's recipients, whatever the list selects meanwhile. It closes as soon as its prompt is on
-its way, and comes back with the reason if that is refused and the user has not moved on.
+An open box keeps its draft's recipients even if the list selection changes. It closes as soon as sending starts. If
+sending fails and the user has not typed since, it reopens with the error.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 
 class PromptBar(Vertical):
-    """`changed` is called when the box opens or closes."""
+    """Holds the queue summary and the prompt box. Calls `changed` when the box opens or closes."""
 
     DEFAULT_CSS = """
     PromptBar { height: auto; }
@@ -46,23 +46,22 @@ class PromptBar(Vertical):
         self._box: PromptBox | None = None
 
     def compose(self) -> ComposeResult:
-        """Lay out the queue's line; the box is mounted when it is first needed."""
+        """Add only the queue summary. The prompt box is mounted on first use."""
         yield self._queue_line
 
     @property
     def draft(self) -> Draft | None:
-        """Return the draft that is being written."""
+        """The draft in the prompt box, or None if the box is closed."""
         return self._box.draft if self._box else None
 
     @property
     def line(self) -> Line | None:
-        """Return the line of the agent that is being written to, if that is a single one."""
+        """The list entry of the draft's recipient, or None unless there is exactly one."""
         return find_line(self._desk, self.draft.left[0]) if self.draft and len(self.draft.left) == 1 else None
 
     async def open(self, draft: Draft) -> None:
-        """Open the box on a draft."""
         if self._box is None:
-            from sot_tui.screens.prompts.box import PromptBox  # noqa: PLC0415  (too slow for the first frame)
+            from sot_tui.screens.prompts.box import PromptBox  # noqa: PLC0415  (too slow to import at startup)
 
             self._box = PromptBox(self._desk, Where.PROMPT, self._send, self._changed)
             await self.mount(self._box)
@@ -72,12 +71,12 @@ class PromptBar(Vertical):
         self._changed()
 
     def act(self, action: str) -> None:
-        """Run one of the box's actions, if it is open."""
+        """Run a prompt box action, if the box is open."""
         if self._box and self.draft:
             self._box.act(action)
 
     def show(self, line: Line | None) -> None:
-        """Show a line's queue, and bring the labels of the box up to date."""
+        """Show an agent's queue summary, and update the prompt box's labels."""
         queue = queue_of(self._desk.fleet, line.one) if line else NO_QUEUE
         self._queue_line.display = bool(queue.prompts)
         if queue.prompts:

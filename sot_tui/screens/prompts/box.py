@@ -1,4 +1,4 @@
-"""The box in which a prompt is written. It saves its draft while the user types."""
+"""The text box for writing a prompt. It saves the draft while the user types."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 class PromptBox(Vertical):
-    """Hidden until `open` gives it a draft. `submit` gets the draft on Enter, and `closed` is called when it hides."""
+    """A prompt editor, hidden until `open` is called. Enter calls `submit` with the draft; hiding calls `closed`."""
 
     DEFAULT_CSS = """
     PromptBox { height: auto; display: none; }
@@ -49,7 +49,6 @@ class PromptBox(Vertical):
         self._labels = ("", "")
 
     def compose(self) -> ComposeResult:
-        """Lay out the note above the field."""
         yield self._note
         yield self.field
 
@@ -62,25 +61,25 @@ class PromptBox(Vertical):
         self.screen.set_focus(self.field, scroll_visible=False)
 
     def close(self) -> None:
-        """Hide the box, and keep what was written."""
+        """Hide the box and save the draft, or delete the draft if it is empty."""
         if draft := self._release():
             save = self._desk.drafts.drop if draft.empty else self._desk.drafts.keep
             self.app.run_worker(save(draft), group="keep", exit_on_error=False)
             self._on_close()
 
     def label(self, title: str, hint: str = "") -> None:
-        """Put a title and a hint on the border."""
+        """Set the title and the hint on the box's border."""
         if self._labels != (title, hint):
             self._labels = (title, hint)
             self.field.border_title, self.field.border_subtitle = show.words(title), show.words(hint) or None
 
     def show_error(self, error: str) -> None:
-        """Show an error above the field; an empty one hides the line."""
+        """Show an error above the field. An empty string hides the error line."""
         self._note.display = bool(error)
         self._note.say(Content("\n").join(show.words(line, "b $error") for line in error.split("\n")))
 
     def act(self, action: str) -> None:
-        """Run one of the box's actions, for a key or a click on the key line."""
+        """Run an action for a key press or a click on a key hint. Any action not listed here submits the prompt."""
         if action == "new_line":
             self.field.insert("\n")
         elif action == "open_outside":

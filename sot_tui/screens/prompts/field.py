@@ -1,4 +1,4 @@
-"""A text field of several lines in which Enter submits."""
+"""A multi-line text field in which Enter submits."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ if TYPE_CHECKING:
 
 
 class SubmitField(Writing):
-    """Reports the keys that the action table has for `where`, and takes all others as text."""
+    """Posts `Acted` for the keys bound to an action in the context `where`, and treats other keys as text."""
 
     class Acted(Message):
-        """The key of an action was pressed."""
+        """Posted when the user presses a key that is bound to an action."""
 
         def __init__(self, action: str) -> None:
             super().__init__()
@@ -29,13 +29,13 @@ class SubmitField(Writing):
         self._actions = {key: action.name for action in actions.of(where) for key in action.keys}
 
     async def _on_key(self, event: Key) -> None:
-        key = key_for_row(event)  # Textual takes Alt+Enter for Enter
+        key = key_for_row(event)  # Textual reports Alt+Enter as Enter
         action = "new_line" if key and key.name == "enter" and (key.alt or key.shift) else self._actions.get(event.key)
         if action == "new_line":
             self.insert("\n")
         elif action:
             self.post_message(self.Acted(action))
-        elif event.key not in {"tab", "shift+tab"}:  # they would move the focus, and the next letters with it
+        elif event.key not in {"tab", "shift+tab"}:  # Tab would move focus away mid-typing
             return
         event.stop()
         event.prevent_default()

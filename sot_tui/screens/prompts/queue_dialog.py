@@ -1,4 +1,4 @@
-"""The prompts that wait for one agent: edit, reorder and remove them, and pause or resume the queue."""
+"""The dialog for an agent's prompt queue: edit, reorder or remove prompts, and pause or resume the queue."""
 
 from __future__ import annotations
 
@@ -32,7 +32,10 @@ _CHANGES_PROMPT = frozenset({"edit", "earlier", "later", "delete"})
 
 
 class QueueDialog(Dialog[None]):
-    """`target` is the key of the queue. The dialog stays open when the queue runs empty, so no key reaches the list."""
+    """Manages the queue with the key `target`.
+
+    It stays open when the queue becomes empty, so that keys meant for it do not reach the agent list.
+    """
 
     WHERE = Where.QUEUE
     OFFERS = True
@@ -56,7 +59,6 @@ class QueueDialog(Dialog[None]):
         self._previewed = ""
 
     def compose(self) -> ComposeResult:
-        """Lay out the queue's state, its prompts, and the selected one in full."""
         with Vertical(classes="frame"):
             yield show.Words(show.words(f"Queue of {self._agent_name}", "b"), id="queue-title")
             yield show.Words(id="queue-state")
@@ -66,7 +68,7 @@ class QueueDialog(Dialog[None]):
             yield MessageLine(self.desk)
             yield KeyLine(Where.QUEUE)
 
-    # -- showing -----------------------------------------------------------------------------------------------------
+    # -- display -------------------------------------------------------------------------------------------------------
 
     @property
     def _queue(self) -> PromptQueue:
@@ -74,19 +76,20 @@ class QueueDialog(Dialog[None]):
 
     @property
     def _position(self) -> int | None:
-        """Return the place of the selected prompt in the queue."""
+        """The index of the selected prompt in the queue."""
         return next((at for at, prompt in enumerate(self._queue.prompts) if prompt.id == self._list.selected), None)
 
     def _selected(self) -> QueuedPrompt:
         return self._queue.prompts[self._position or 0]
 
     def fleet_changed(self) -> None:
-        """Show the queue as it is now."""
         if not self._list.is_attached:
             return
         queue = self._queue
-        usual = "One is sent after each finished turn" if queue.prompts else "Nothing is queued"
-        self.put("queue-state", show.words(wording.queue_delay(queue) or usual, "b" if queue.paused else "$second"))
+        default_status = "One is sent after each finished turn" if queue.prompts else "Nothing is queued"
+        self.put(
+            "queue-state", show.words(wording.queue_delay(queue) or default_status, "b" if queue.paused else "$second")
+        )
         self._list.show([prompt.id for prompt in queue.prompts])
         self._list.repaint()
         self._show_preview()
@@ -119,17 +122,16 @@ class QueueDialog(Dialog[None]):
         return ()
 
     def typing(self) -> Where | None:
-        """Tell whether a prompt is being edited."""
+        """Use the editor's keys while a prompt is being edited."""
         return Where.EDIT_PROMPT if self._box.draft else None
 
     def label_of(self, action: Action) -> str:
-        """Name the pause key after what it will do."""
+        """Label the pause key "resume" while the queue is paused."""
         return "resume" if action.name == "pause" and self._queue.paused else action.label
 
     def why_not(self, name: str) -> str:
-        """Return why an action can do nothing now."""
-        if (why := super().why_not(name)) or name in {"back", "keys"}:
-            return why
+        if (reason := super().why_not(name)) or name in {"back", "keys"}:
+            return reason
         if self._position is None:
             return "Nothing is queued"
         if name in _CHANGES_PROMPT and self._selected().sending:
@@ -139,7 +141,7 @@ class QueueDialog(Dialog[None]):
         return "It is already the last" if name == "later" and self._position == len(self._queue.prompts) - 1 else ""
 
     def offers(self, name: str) -> bool:
-        """Offer both directions wherever the cursor is, so that the key line does not shift under the pointer."""
+        """Show both move hints for every prompt, so that the key hints do not shift under the pointer."""
         if name in {"earlier", "later"}:
             return len(self._queue.prompts) > 1 and super().offers("edit")
         return super().offers(name)
@@ -160,16 +162,16 @@ class QueueDialog(Dialog[None]):
         self.fleet_changed()
 
     def action_typed(self, name: str) -> None:
-        """Run an action of the box for a click on the key line."""
+        """Run a prompt box action when its key hint is clicked."""
         self._box.act(name)
 
     def on_descendant_focus(self) -> None:
-        """A click outside the box ends the editing."""
+        """Stop editing when the user clicks outside the prompt box."""
         if self.focused is self._list:
             self._box.close()
 
     def on_unmount(self) -> None:
-        """Keep an unfinished edit, however the dialog was closed."""
+        """Save an unfinished edit as a draft, however the dialog was closed."""
         if draft := self._box.draft:
             draft.writing = False
             self.app.run_worker(self.desk.drafts.keep(draft), group="keep", exit_on_error=False)
@@ -194,19 +196,17 @@ class QueueDialog(Dialog[None]):
             desk.tell("Saved the prompt")
         await desk.drafts.drop(draft)
 
-    # -- the other actions ---------------------------------------------------------------------------------------------
+    # -- other actions -------------------------------------------------------------------------------------------------
 
     def action_earlier(self) -> None:
-        """Move the selected prompt up."""
         self._move(self._selected().id, (self._position or 0) - 1)
 
     def action_later(self) -> None:
-        """Move the selected prompt down."""
         self._move(self._selected().id, (self._position or 0) + 1)
 
     @work(group=OPENING, exit_on_error=False)
     async def _move(self, prompt_id: str, position: int) -> None:
-        """The next key waits until the new order has arrived, or it would move the prompt to the same place again."""
+        """Move a prompt, and hold back further keys until the new order arrives so that they do not repeat the move."""
         outcome = await self.desk.client.do(MovePrompt(prompt_id, position))
         if outcome.good:
             await self.desk.wait_until(lambda: self._position in {position, None})
@@ -214,7 +214,7 @@ class QueueDialog(Dialog[None]):
             self.desk.say(outcome)
 
     def action_delete(self) -> None:
-        """Remove the selected prompt, after a question."""
+        """Remove the selected prompt, after confirmation."""
         self._remove(self._selected())
 
     @work(group="delete", exit_on_error=False)
@@ -225,12 +225,10 @@ class QueueDialog(Dialog[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def action_pause(self) -> None:
-        """Pause the queue, or resume it."""
         line, pause = find_line(self.desk, self._target), not self._queue.paused
         outcome = await self.desk.client.do(PauseQueue(line.one.handle if line else self._target, pause))
         self.desk.report(outcome, "Paused the queue" if pause else "Resumed the queue")
 
     def action_copy(self) -> None:
-        """Copy the selected prompt."""
         self.app.copy_to_clipboard(show.written(self._selected().text))
         self.desk.tell(show.copied("the prompt"))

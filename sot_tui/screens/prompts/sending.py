@@ -1,4 +1,4 @@
-"""Sends the user's text to agents: as a prompt, or as mail where there is only an inbox."""
+"""Sends the user's text to agents: as a prompt, or as a message if the agent only has an inbox."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ GONE = "it is no longer in the list"
 
 
 async def send_text(desk: Desk, recipient: str, text: str, source: str) -> PromptOutcome:
-    """Send a text to one recipient. The outcome has an id only if the text went as a prompt.
+    """Send text to one recipient. The outcome has an id only if the text was sent as a prompt.
 
-    `source` identifies what the text came from, such as a draft. The same text from the same source reaches an agent
-    once, however often it is sent, so a retry after a lost reply is safe.
+    `source` identifies the text's origin, such as a draft. The same text from the same source reaches an agent only
+    once, so it is safe to retry after a lost reply.
     """
     try:
         if gets_mail(recipient):
@@ -42,15 +42,15 @@ async def send_text(desk: Desk, recipient: str, text: str, source: str) -> Promp
     return PromptOutcome(good=False, sentence=outcome.sentence.removeprefix("Not sent: "))
 
 
-def describe_sent(outcome: PromptOutcome, what: str, name: str) -> str:
-    """Say how far a text has come, for example "Queued 2 comments for api"."""
+def describe_sent(outcome: PromptOutcome, subject: str, name: str) -> str:
+    """Describe a successful send, for example "Queued 2 comments for api"."""
     if not outcome.id:
-        return f"Sent {what} to {name} as a message"
-    return f"Sent {what} to {name}" if outcome.delivered else f"Queued {what} for {name}"
+        return f"Sent {subject} to {name} as a message"
+    return f"Sent {subject} to {name}" if outcome.delivered else f"Queued {subject} for {name}"
 
 
 class PromptSender:
-    """Sends prompt drafts in the background. A draft stays on disk until every recipient has it."""
+    """Sends prompt drafts in the background. A draft stays on disk until every recipient has received it."""
 
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
@@ -58,7 +58,7 @@ class PromptSender:
         self._order: defaultdict[tuple[str, ...], asyncio.Lock] = defaultdict(asyncio.Lock)
 
     def send(self, draft: Draft) -> asyncio.Task[bool]:
-        """Start sending a draft. The task tells whether it reached everybody."""
+        """Start sending a draft. The task's result is whether every recipient received it."""
         draft.sending = True
         task = asyncio.create_task(self._send_in_order(draft))
         self._tasks.add(task)
@@ -66,7 +66,7 @@ class PromptSender:
         return task
 
     async def settle(self) -> None:
-        """Wait for the drafts that are on their way."""
+        """Wait for all sends in progress."""
         if self._tasks:
             await asyncio.wait(self._tasks)
 

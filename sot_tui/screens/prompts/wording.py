@@ -1,4 +1,4 @@
-"""What the screens say about a queue of prompts. Pure."""
+"""Pure functions that format the status of a prompt queue."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ if TYPE_CHECKING:
 
 
 def queue_count(queue: PromptQueue, *, narrow: bool) -> str:
-    """Return the count for an agent's line in the list."""
+    """Format a queue's length for the agent list, such as "2 queued, paused"."""
     count = len(queue.prompts)
     if queue.paused:
         return f"{count} paused" if narrow else f"{count} queued, paused"
