@@ -1,1 +1,1 @@
-"""What lies over another screen and asks something."""
+"""Modal dialogs."""

@@ -1,4 +1,4 @@
-"""The choice of an account, each with what its running agents say is left of it."""
+"""A dialog for choosing an account. It shows each account's plan usage, as reported by its running agents."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 class AccountPicker(Dialog[str]):
-    """Is dismissed with the name of an account, or with none; the default account is the first."""
+    """Returns the chosen account's name, or an empty string if cancelled. The first account is the default."""
 
     WHERE = Where.ACCOUNT
     DEFAULT_CSS = """
@@ -43,27 +43,28 @@ class AccountPicker(Dialog[str]):
         return os.path.basename(folder) or self._accounts[0]
 
     def compose(self) -> ComposeResult:
-        """Lay out the list."""
         with Vertical(classes="frame"):
             yield show.Words(show.words(f"Account for {self._line.name}", "b"))
             yield Lines(self._drawn, id="accounts")
             yield KeyLine(Where.ACCOUNT)
 
-    def _drawn(self, name: str, width: int, chosen: bool) -> tuple[Piece, ...]:
-        left = usage.window_words(self._left[name], self.desk.now()) if name in self._left else "usage not known"
+    def _drawn(self, name: str, width: int, selected: bool) -> tuple[Piece, ...]:
+        usage_text = usage.window_words(self._left[name], self.desk.now()) if name in self._left else "usage not known"
         label = show.fit(show.plain(name) + " (now)" * (name == self._current), 16)
-        return Piece("▌ " if chosen else "  ", "bar"), Piece(label), Piece(show.fit(f" {left}", width - 18), "dim")
+        return (
+            Piece("▌ " if selected else "  ", "bar"),
+            Piece(label),
+            Piece(show.fit(f" {usage_text}", width - 18), "dim"),
+        )
 
     def on_mount(self) -> None:
-        """Begin at the first other account; one that is not known is most likely the default."""
+        """Preselect the first account other than the current one, which is assumed to be the default if unknown."""
         other = next(name for name in self._accounts if name != (self._current or self._accounts[0]))
         self.piece("accounts", Lines).show(self._accounts, first=other)
 
     @on(Lines.Opened)
     def action_keep(self) -> None:
-        """Take the selected one."""
         self.dismiss(self.piece("accounts", Lines).selected)
 
     def action_back(self) -> None:
-        """Take none."""
         self.dismiss("")

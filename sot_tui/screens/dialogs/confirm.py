@@ -1,4 +1,4 @@
-"""A question before something that cannot be taken back: what will happen, and Cancel first."""
+"""A confirmation dialog that lists the consequences of an action. Cancel has focus by default."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ if TYPE_CHECKING:
     from sot_tui.screens.desk import Desk
 
 _MOST_CELLS = 72
-"""Cells of the frame at most, as its style sheet has it."""
+"""Maximum width of the dialog; must match the style sheet."""
 _MOST_LINES = 4
-"""Lines that one thing that will happen may take."""
+"""Maximum number of lines for each listed consequence."""
 
 
 class Confirm(Dialog[int]):
-    """Asks, and is dismissed with the number of the answer, from 1; leaving it is a no, which is 0."""
+    """Returns 1 for the main action, 2 for the alternative action, and 0 if cancelled."""
 
     WHERE = Where.CONFIRM
     AUTO_FOCUS = "#confirm-no"
@@ -41,13 +41,12 @@ class Confirm(Dialog[int]):
         *,
         ends_nothing: bool = False,
     ) -> None:
-        """`other_verb` is a second thing that may be done instead; Enter alone does what `ends_nothing`."""
+        """`other_verb` labels an optional second action. With `focus_confirm`, for harmless actions, Enter confirms."""
         super().__init__(desk)
         self._question, self._lines, self._verb, self._other_verb = question, lines, verb, other_verb
         self._ends_nothing = ends_nothing
 
     def compose(self) -> ComposeResult:
-        """Lay out the question, what will happen, and the buttons, Cancel first."""
         with Vertical(id="confirm"):
             yield show.Words(show.words(self._question, "b"), id="confirm-question")
             yield show.Words(id="confirm-lines")
@@ -59,21 +58,18 @@ class Confirm(Dialog[int]):
             yield KeyLine(Where.CONFIRM)
 
     def on_mount(self) -> None:
-        """Say what will happen."""
         self.on_resize()
         if self._ends_nothing:
             self.set_focus(self.piece("confirm-yes", Button))
 
     def on_resize(self) -> None:
-        """Lay out what will happen for the width."""
-        room = self.room(_MOST_CELLS)
+        width = self.room(_MOST_CELLS)
         label_cells = max(show.width(label) for label, _ in self._lines) + 2
-        told = [show.hang(label, text, room, label_cells, _MOST_LINES) for label, text in self._lines]
-        self.put("confirm-lines", Content("\n").join(told))
+        rows = [show.hang(label, text, width, label_cells, _MOST_LINES) for label, text in self._lines]
+        self.put("confirm-lines", Content("\n").join(rows))
 
     @on(Button.Pressed, "#confirm-no")
     def action_back(self) -> None:
-        """Answer no."""
         self.dismiss(0)
 
     @on(Button.Pressed, "#confirm-yes")
@@ -85,14 +81,13 @@ class Confirm(Dialog[int]):
         self.dismiss(2)
 
     def action_keep(self) -> None:
-        """Press the chosen button."""
         if isinstance(self.focused, Button):
             self.focused.press()
 
     def action_other(self) -> None:
-        """Give the keys to the button on the left."""
+        """Focus the previous button."""
         self.focus_previous("Button")
 
     def action_other_next(self) -> None:
-        """Give the keys to the button on the right."""
+        """Focus the next button."""
         self.focus_next("Button")

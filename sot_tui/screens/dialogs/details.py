@@ -1,4 +1,4 @@
-"""Why a line says what it says: the evidence, as `sot-tui explain` prints it."""
+"""The details dialog: the evidence behind an agent's status, as printed by `sot-tui explain`."""
 
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ if TYPE_CHECKING:
     from sot_tui.screens.desk import Desk
 
 _LABELS = {"live": "reachable", "mail": "messages", "row": "terminal", "root": "folder", "wake": "not told"}
-"""The screen's words for labels that `explain` prints."""
+"""Display names for some of the labels that `explain` prints."""
 _MOST_CELLS, _LABEL_CELLS, _MOST_LINES = 90, 11, 12
 
 
 class Details(Dialog[None]):
-    """The details of one line, kept up to date."""
+    """Shows one agent's details and keeps them up to date."""
 
     WHERE = Where.DETAILS
 
@@ -34,33 +34,31 @@ class Details(Dialog[None]):
         self._key = key
 
     def compose(self) -> ComposeResult:
-        """Lay out the text."""
         with VerticalScroll(classes="frame"):
             yield show.Words(id="details")
             yield KeyLine(Where.DETAILS)
 
     def time_passed(self) -> None:
-        """Show what is known now."""
         fleet, now, line = self.desk.fleet, self.desk.now(), self.desk.line(self._key)
         if line is None:
             self.put("details", Content("It is no longer in the list.\n"))
             return
-        one, room = line.one, self.room(_MOST_CELLS) - 1
+        agent, width = line.one, self.room(_MOST_CELLS) - 1
         facts = [
             ("status", wording.status(fleet, line, now)),
             ("your note", line.mark.note),
-            ("address", "" if one.label else rules.named(one)),
+            ("address", "" if agent.label else rules.named(agent)),
             ("agent", line.label.runs if line.label.agent else ""),
-            ("machine", one.host),
+            ("machine", agent.host),
             *(self.desk.git.details(line) if self.desk.git else ()),
             ("needs you", glance.reason(line.why) if line.why else ""),
-            *(fact for fact in explanation.explain(fleet, one, now) if fact.label not in {"needs you", "set aside"}),
+            *(fact for fact in explanation.explain(fleet, agent, now) if fact.label not in {"needs you", "set aside"}),
         ]
-        told = [
-            show.hang(_LABELS.get(label, label).capitalize(), text, room, _LABEL_CELLS, _MOST_LINES)
+        rows = [
+            show.hang(_LABELS.get(label, label).capitalize(), text, width, _LABEL_CELLS, _MOST_LINES)
             for label, text in facts
             if text
         ]
-        self.put("details", Content("\n").join([show.words(line.label.heading, "b"), Content(""), *told, Content("")]))
+        self.put("details", Content("\n").join([show.words(line.label.heading, "b"), Content(""), *rows, Content("")]))
 
     on_resize = fleet_changed = time_passed

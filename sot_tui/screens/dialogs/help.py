@@ -1,4 +1,4 @@
-"""The keys that work here, made of the table of actions. A click on a key uses it, so a mouse reaches them all."""
+"""The help dialog, generated from the action table. Clicking a key runs it, so every action works with a mouse."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 _KEY_CELLS = 14
 _MOST_CELLS, _FRAME_CELLS = 84, 6
-"""Cells of the frame at most, as its style sheet has it, and those that border, padding and scrollbar take of it."""
+"""The dialog's maximum width, as in the style sheet, and the part of it used by border, padding and scrollbar."""
 _MOST_LINES = 4
 _BORDER = Spacing.all(1)
 _MEANING = {
@@ -45,7 +45,7 @@ _MEANING = {
 
 
 class HelpScreen(Dialog[None]):
-    """What can be done on the screen below."""
+    """Lists the keys and symbols of the screen that it was opened from."""
 
     WHERE = Where.HELP
     AUTO_FOCUS = "#help"
@@ -53,31 +53,28 @@ class HelpScreen(Dialog[None]):
     def __init__(
         self, desk: Desk, below: Where, signs: tuple[tuple[str, str], ...] = (), *, states: bool = True
     ) -> None:
-        """`signs` are those of the screen below, each with what it means; `states` are the shapes of handles."""
+        """`signs` pairs the screen's symbols with their meanings. `states` adds a legend of agent status symbols."""
         super().__init__(desk)
         self._below = below
         self._signs, self._states = signs, states
         self._calls: dict[str, str] = {}
-        """What a click on a key does, by the first line that tells of it."""
+        """The action to run on a click, keyed by the first line of its help entry."""
 
     def compose(self) -> ComposeResult:
-        """Lay out the keys, the keys of every list, and what the shapes mean."""
         with VerticalScroll(id="help"):
             yield show.Words(id="help-text")
 
     def on_mount(self) -> None:
-        """Say how it is closed."""
         frame = self.query_one("#help", VerticalScroll)
         frame.border_title = Content("Help · click a key to use it")
         frame.border_subtitle = Content("↑↓ scroll · ^ is Ctrl · esc closes")
         self.on_resize()
 
     def on_resize(self) -> None:
-        """Lay it out for the new width."""
         self.put("help-text", self._text())
 
     def on_click(self, event: Click) -> None:
-        """Use the key that was clicked; close at a click on the frame or beside it."""
+        """Run the action of the clicked key. A click on or outside the border closes the dialog."""
         text = self.piece("help-text", show.Words)
         x, y = event.screen_offset - text.content_region.offset
         line = "".join(str(text.content).split("\n")[y : y + 1])
@@ -116,11 +113,11 @@ class HelpScreen(Dialog[None]):
         return Content("\n").join(lines)
 
     def _key_line(self, action: actions.Action) -> Content:
-        told = self._line(actions.spoken_keys(action), action.help, "b $accent")
+        entry = self._line(actions.spoken_keys(action), action.help, "b $accent")
         if not action.each and action.where is not Where.LINES:
-            self._calls[told.plain.partition("\n")[0]] = actions.call_from_anywhere(action)
-        return told
+            self._calls[entry.plain.partition("\n")[0]] = actions.call_from_anywhere(action)
+        return entry
 
     def _line(self, label: str, text: str, style: str) -> Content:
-        room = min(_MOST_CELLS, self.app.size.width * 9 // 10) - _FRAME_CELLS
-        return show.hang(f"  {label}", text, room, _KEY_CELLS + 2, _MOST_LINES, style)
+        width = min(_MOST_CELLS, self.app.size.width * 9 // 10) - _FRAME_CELLS
+        return show.hang(f"  {label}", text, width, _KEY_CELLS + 2, _MOST_LINES, style)

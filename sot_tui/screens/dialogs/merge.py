@@ -1,7 +1,8 @@
-"""The merge dialog: all that will happen, then the check's output, then how it ended. Cancel has the keys first.
+"""The merge dialog: shows the plan, then the check command's output, then the result. Cancel has focus at first.
 
-Git and the check run in a thread of this window, with the person's own keys and PATH. Closing the dialog stops a
-check; a merge that has begun is finished. Once the work is merged or handed back, the person is back in the list.
+Git and the check run in a thread of this window, with the user's own credentials and PATH. Closing the dialog cancels a
+running check, but a merge that has started is completed. After merging, or handing the work back to the agent, the user
+returns to the agent list.
 """
 
 from __future__ import annotations
@@ -43,19 +44,19 @@ _AFTER = (Option("clean", "clean up"), Option("keep", "keep working"))
 _BUTTONS = {MERGE: "Merge", SQUASH: "Squash", PULL_REQUEST: "Push and open"}
 _MOST_CELLS, _LABEL_CELLS, _MOST_LINES = 90, 11, 12
 _FRAME_ROWS, _GAP_ROWS = 9, 5
-"""Rows around the facts: the top bar, border, title, choices, buttons and keys; and the empty ones between them."""
+"""Rows used by the top bar, border, title, choices, buttons and key hints; and by the blank lines between them."""
 _END_SECS = 90.0
 
 
 class MergeDialog(Dialog[None]):
-    """One agent's branch, from the plan to the clean-up."""
+    """Plans, checks and merges one agent's branch, then cleans up."""
 
     WHERE = Where.MERGE
     AUTO_FOCUS = "#merge-back"
     OFFERS = True
 
     def __init__(self, desk: Desk, key: str) -> None:
-        """`key` is the key or the identity of a line of the list."""
+        """`key` is the key or the identity of an entry in the agent list."""
         super().__init__(desk)
         self._key, self._home = key, desk.home or Home(desk.fleet.home)
         self._plan: plans.Plan | None = None
@@ -66,10 +67,9 @@ class MergeDialog(Dialog[None]):
         self._unsent = 0
         self._left = Event()
         self._source = os.urandom(8).hex()
-        """Makes a second try from this dialog the same prompt as the first."""
+        """Idempotency key: a retry from this dialog counts as the same prompt."""
 
     def compose(self) -> ComposeResult:
-        """Lay out the choices, what will happen, and the buttons."""
         with Vertical(classes="frame"):
             yield show.Words(id="merge-title")
             for name, options in (("how", _HOW), ("then", _AFTER)):
@@ -86,28 +86,27 @@ class MergeDialog(Dialog[None]):
             yield KeyLine(Where.MERGE)
 
     def on_mount(self) -> None:
-        """Make the plan."""
         self.action_reload()
 
     def on_unmount(self) -> None:
-        """Stop a check, however the dialog ended."""
+        """Cancel a running check, however the dialog was closed."""
         self._left.set()
 
-    # -- the plan ------------------------------------------------------------------------------------------------------
+    # -- planning ------------------------------------------------------------------------------------------------------
 
     def _everybody(self) -> list[Occupant]:
         names = {key: line.name for key, line in self.desk.glance.lines.items()}
         return occupants.of(self.desk.fleet, self.desk.now(), names)
 
     def action_reload(self) -> None:
-        """Make the plan again."""
+        """Recompute the merge plan."""
         self._busy, self._failed, self._output = "Trying the merge …", None, steps.Tail()
         self._show()
         self._look()
 
     @work(group="plan", exclusive=True, exit_on_error=False)
     async def _look(self) -> None:
-        line, was = self.desk.line(self._key), self._plan
+        line, previous = self.desk.line(self._key), self._plan
         try:
             if line is None or not (line.one.root and rules.is_here(self.desk.fleet, line.one)):
                 raise Refused("That agent has no folder on this machine")
@@ -116,7 +115,9 @@ class MergeDialog(Dialog[None]):
         except SotError as error:
             self._plan, self._failed = None, steps.Done(good=False, sentence=error.sentence)
         else:
-            if was and _agreed_to(was) != _agreed_to(self._plan):  # a failed check's output must not hide a new plan
+            if previous and _agreed_to(previous) != _agreed_to(
+                self._plan
+            ):  # a failed check's output must not hide a new plan
                 self._output = steps.Tail()
             if not (self._wish.method and self._plan.subjects):
                 self._wish = Wish(self._plan.method)
@@ -130,102 +131,103 @@ class MergeDialog(Dialog[None]):
         self._show()
 
     def action_merge(self) -> None:
-        """Choose the next way to merge."""
-        methods = [one for one in plans.METHODS if one != PULL_REQUEST or (self._plan and self._plan.remote)]
+        """Cycle to the next merge method."""
+        methods = [method for method in plans.METHODS if method != PULL_REQUEST or (self._plan and self._plan.remote)]
         self._chosen(dict(pairwise(methods)).get(self._wish.method, MERGE))
 
     def _go_on(self) -> None:
         self.focus_next()
 
     def action_other(self) -> None:
-        """Give the keys to the button on the left."""
+        """Focus the previous button."""
         self.focus_previous("Button")
 
     def action_other_next(self) -> None:
-        """Give the keys to the button on the right."""
+        """Focus the next button."""
         self.focus_next("Button")
 
     def action_up(self) -> None:
-        """Give the keys to what is above."""
+        """Focus the previous control."""
         self.focus_previous()
 
     action_down = _go_on
 
     def action_page_up(self) -> None:
-        """Scroll up."""
         self.piece("merge-body", VerticalScroll).scroll_page_up(animate=False)
 
     def action_page_down(self) -> None:
-        """Scroll down."""
         self.piece("merge-body", VerticalScroll).scroll_page_down(animate=False)
 
-    # -- showing -------------------------------------------------------------------------------------------------------
+    # -- display -------------------------------------------------------------------------------------------------------
 
     def _agents_task(self) -> str:
         return (self._failed.task if self._failed else "") or (wording.task(self._plan) if self._plan else "")
 
     def why_not(self, name: str) -> str:
-        """Return why an action can do nothing now."""
         if name not in {"start", "reply", "merge", "reload"}:
             return ""
         plan, line = self._plan, self.desk.line(self._key)
-        if (why := super().why_not(name) or self._busy) or name == "reload":
-            return why
+        if (reason := super().why_not(name) or self._busy) or name == "reload":
+            return reason
         if name == "reply":
-            can = self._agents_task() and line and recipient_of(self.desk.fleet, line)
-            return "" if can else "There is no task that the agent could be sent"
+            can_send = self._agents_task() and line and recipient_of(self.desk.fleet, line)
+            return "" if can_send else "There is no task that the agent could be sent"
         if plan is None or not (plan.subjects or (name == "start" and wording.removes(plan, self._wish))):
             return "There is nothing to merge"
         return self._obstacle(plan) if name == "start" else ""
 
     def _rows(self) -> int:
-        """Return the rows that the facts and the result share."""
+        """Return the number of rows available for the plan and the result together."""
         height = self.app.size.height
         return height - _FRAME_ROWS - _GAP_ROWS * (height >= HIGH_FROM)
 
     def _obstacle(self, plan: plans.Plan) -> str:
-        """Return why the plan cannot be carried out. An agent can write the check, so it has to be seen whole."""
-        check, most = plan.settings.check * bool(plan.subjects), min(_MOST_LINES, max(2, self._rows() - 1))
-        cut = len(show.hang("", check, self.room(_MOST_CELLS) - 1, _LABEL_CELLS, most + 1).split()) > most
-        return wording.obstacle(plan, self._wish) or "The check is too long to show here. Use sot-tui merge" * cut
+        """Return why the plan cannot run, or "". An agent can edit the check command, so it must be fully visible."""
+        check, max_lines = plan.settings.check * bool(plan.subjects), min(_MOST_LINES, max(2, self._rows() - 1))
+        is_truncated = (
+            len(show.hang("", check, self.room(_MOST_CELLS) - 1, _LABEL_CELLS, max_lines + 1).split()) > max_lines
+        )
+        return (
+            wording.obstacle(plan, self._wish) or "The check is too long to show here. Use sot-tui merge" * is_truncated
+        )
 
     def _show(self) -> None:
         if not self.is_open:
             return
-        plan, wish, room = self._plan, self._wish, self.room(_MOST_CELLS) - 1
-        self.put("merge-title", show.words(wording.title(plan, wish) if plan else "Merge", "b"))
+        plan, choices, width = self._plan, self._wish, self.room(_MOST_CELLS) - 1
+        self.put("merge-title", show.words(wording.title(plan, choices) if plan else "Merge", "b"))
         merges = bool(plan and plan.subjects)
         self.piece("merge-how-line", Horizontal).display = merges
         self.piece("merge-then-line", Horizontal).display = bool(
-            plan and merges and wording.removes(plan, Wish(wish.method))
+            plan and merges and wording.removes(plan, Wish(choices.method))
         )
-        if plan and (plan.remote or wish.method == PULL_REQUEST):
+        if plan and (plan.remote or choices.method == PULL_REQUEST):
             self.piece("merge-how", Pick).add([Option(PULL_REQUEST, "pull request")])
-        self.piece("merge-how", Pick).preset(wish.method)
-        self.piece("merge-then", Pick).preset("clean" if wish.clean else "keep")
-        fault = self._failed.sentence if self._failed else self._obstacle(plan) if plan else ""
+        self.piece("merge-how", Pick).preset(choices.method)
+        self.piece("merge-then", Pick).preset("clean" if choices.clean else "keep")
+        error = self._failed.sentence if self._failed else self._obstacle(plan) if plan else ""
         unsent = f"{show.counted(self._unsent, 'comment')} of yours not sent yet" * bool(self._unsent)
-        said = self._busy or fault or self.desk.fleet.stance_why or unsent
-        result = show.hang("", said, room, 0, _MOST_LINES).stylize("$second" if self._busy else "b $error")
+        status = self._busy or error or self.desk.fleet.stance_why or unsent
+        result = show.hang("", status, width, 0, _MOST_LINES).stylize("$second" if self._busy else "b $error")
         self.put("merge-result", result)
-        self.piece("merge-result", show.Words).display = bool(said)
+        self.piece("merge-result", show.Words).display = bool(status)
         body = self.piece("merge-body", VerticalScroll)
-        rows = self._rows() - (len(result.split()) if said else 0)
+        rows = self._rows() - (len(result.split()) if status else 0)
         body.styles.max_height, body.display = max(2, rows), plan is not None
         output = [show.words(line, "$second") for line in self._output.lines()]
-        facts = wording.lines(plan, wish) if plan else []
-        told = Content("\n").join(output or [show.hang(*fact, room, _LABEL_CELLS, _MOST_LINES) for fact in facts])
-        if told != self.piece("merge-facts", show.Words).content:
-            self.put("merge-facts", told)
+        facts = wording.lines(plan, choices) if plan else []
+        text = Content("\n").join(output or [show.hang(*fact, width, _LABEL_CELLS, _MOST_LINES) for fact in facts])
+        if text != self.piece("merge-facts", show.Words).content:
+            self.put("merge-facts", text)
             (body.scroll_end if output else body.scroll_home)(animate=False)
-        self._show_buttons(_BUTTONS[wish.method] if merges else "Clean up")
+        self._show_buttons(_BUTTONS[choices.method] if merges else "Clean up")
 
     on_resize = time_passed = _show
 
     def _show_buttons(self, verb: str) -> None:
-        plan, checked = self._plan, self._failed and self._failed.task
-        asks = "fix" if checked else "commit" if plan and plan.result.tree else "resolve"
-        for name, label in (("start", verb), ("reply", f"Ask it to {asks}")):
+        plan, check_failed = self._plan, self._failed and self._failed.task
+        request = "fix" if check_failed else "commit" if plan and plan.result.tree else "resolve"
+        for name, label in (("start", verb), ("reply", f"Ask it to {request}")):
             button = self.piece(f"merge-{name}", Button)
             if button.has_focus and self.why_not(name):
                 self.set_focus(None)  # a second Enter must not land on Cancel
@@ -235,19 +237,19 @@ class MergeDialog(Dialog[None]):
                 button.refresh(layout=True)
         self.show_keys()
 
-    # -- doing it ------------------------------------------------------------------------------------------------------
+    # -- merging -------------------------------------------------------------------------------------------------------
 
     @on(Button.Pressed)
     async def _button_pressed(self, event: Button.Pressed) -> None:
         await self.action_act(str(event.button.id).removeprefix("merge-"))
 
     def action_back(self) -> None:
-        """Close, and stop a check."""
+        """Close the dialog and cancel a running check."""
         self._left.set()
         self.dismiss()
 
     def action_start(self) -> None:
-        """Carry out the plan, once."""
+        """Run the merge plan in a background worker."""
         if plan := self._plan:
             self._busy, self._failed, self._output = "Working …", None, steps.Tail()
             if plan.settings.check and plan.subjects:
@@ -255,38 +257,44 @@ class MergeDialog(Dialog[None]):
             self._show()
             self.app.run_worker(self._go(plan, self._wish), group="merge", exit_on_error=False)
 
-    async def _go(self, plan: plans.Plan, wish: Wish) -> None:
+    async def _go(self, plan: plans.Plan, choices: Wish) -> None:
         desk, loop = self.desk, asyncio.get_running_loop()
-        names = {one.handle: one.name for one in self._everybody()}
+        names = {occupant.handle: occupant.name for occupant in self._everybody()}
 
-        def end(row: str) -> None:
+        def remove_agent(row: str) -> None:
             ended = asyncio.run_coroutine_threadsafe(desk.client.do(EndRow(row, remove=True)), loop).result(_END_SECS)
             if not ended.good:
                 raise Refused(ended.sentence)
 
-        def heard(data: bytes) -> None:
+        def handle_output(data: bytes) -> None:
             if self._left.is_set():
                 raise Refused("Cancelled. Nothing was merged")
             self._output.add(data)
 
-        def checked() -> None:
-            heard(b"")
+        def handle_check_passed() -> None:
+            handle_output(b"")
             self._busy, self._output = "Working …", steps.Tail()
 
-        asker = steps.Asker(self._home, lambda: occupants.of(desk.fleet, desk.now(), names), end, heard, checked)
-        done = await asyncio.to_thread(steps.carry_out, asker, plan, wish)
-        if done.good:
+        callbacks = steps.Asker(
+            self._home,
+            lambda: occupants.of(desk.fleet, desk.now(), names),
+            remove_agent,
+            handle_output,
+            handle_check_passed,
+        )
+        result = await asyncio.to_thread(steps.carry_out, callbacks, plan, choices)
+        if result.good:
             await self._mark_seen()
-        self._ended(done)
+        self._ended(result)
 
     def action_reply(self) -> None:
-        """Send the agent its task."""
+        """Send the agent a prompt that asks it to fix the check, commit, or resolve the conflicts."""
 
         async def send(recipient: str, name: str, task: str) -> None:
-            await self._mark_seen()  # first: the agent may finish again at once
+            await self._mark_seen()  # before sending, because the agent may finish again immediately
             sent = await send_text(self.desk, recipient, task, self._source)
-            words = f"{describe_sent(sent, 'the task', name)}. Press M again when it has finished"
-            self._ended(steps.Done(sent.good, words if sent.good else f"Not sent: {sent.sentence}", task))
+            success_message = f"{describe_sent(sent, 'the task', name)}. Press M again when it has finished"
+            self._ended(steps.Done(sent.good, success_message if sent.good else f"Not sent: {sent.sentence}", task))
 
         if line := self.desk.line(self._key):
             self._busy = "Sending …"
@@ -299,15 +307,15 @@ class MergeDialog(Dialog[None]):
         if line and rules.has_done(desk.fleet, line.one, desk.now()):
             await desk.client.do(ClearDone(line.one.handle))
 
-    def _ended(self, done: steps.Done) -> None:
-        if self.is_open and not done.good:
-            self._failed = done
+    def _ended(self, result: steps.Done) -> None:
+        if self.is_open and not result.good:
+            self._failed = result
             self._look()
             return
         for screen in self.app.screen_stack[:0:-1] if self.is_open else ():
             screen.dismiss()
-        self.desk.say(Outcome(done.good, done.sentence))
+        self.desk.say(Outcome(result.good, result.sentence))
 
 
 def _agreed_to(plan: plans.Plan) -> object:
-    return plan.source, plan.target, plan.settings, {one.row for one in plan.rows}
+    return plan.source, plan.target, plan.settings, {occupant.row for occupant in plan.rows}

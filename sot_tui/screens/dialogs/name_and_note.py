@@ -1,4 +1,4 @@
-"""The user's own name for a line, which takes the place of its title, and one line of notes."""
+"""A dialog for giving an agent a custom name, which replaces its title, and a one-line note."""
 
 from __future__ import annotations
 
@@ -22,17 +22,14 @@ if TYPE_CHECKING:
 
 
 class NameAndNote(Dialog[None]):
-    """Two fields."""
-
     WHERE = Where.NAME
     DEFAULT_CSS = "NameAndNote Field#name, NameAndNote Field#note { background: $foreground 10%; margin: 0 0 1 0; }"
 
-    def __init__(self, desk: Desk, key: str, called: str) -> None:
+    def __init__(self, desk: Desk, key: str, agent_name: str) -> None:
         super().__init__(desk)
-        self._key, self._called = key, called
+        self._key, self._called = key, agent_name
 
     def compose(self) -> ComposeResult:
-        """Lay out the fields."""
         mark = self.desk.marks.of(self._key)
         with Vertical(classes="frame"):
             yield show.Words(show.ours("[b]Name[/] [$second]for $name; it replaces the title[/]", name=self._called))
@@ -42,11 +39,9 @@ class NameAndNote(Dialog[None]):
             yield KeyLine(Where.NAME)
 
     def action_next(self) -> None:
-        """Go to the other field."""
         self.focus_next()
 
     @on(Input.Submitted)
     def action_keep(self) -> None:
-        """Save both."""
         self.desk.mark(self._key, **{name: self.piece(name, Field).value.strip() for name in ("name", "note")})
         self.dismiss()

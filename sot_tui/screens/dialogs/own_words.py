@@ -1,4 +1,4 @@
-"""The text field for an answer in words. Words that could not be sent stay in the field, and become a draft."""
+"""A dialog for answering an agent's request with free text. Text that fails to send is kept as a draft."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 
 class OwnWords(Dialog[bool]):
-    """One line of text for one request. Its result tells whether the text was sent."""
+    """Takes a one-line answer to a request. Returns whether the answer was sent."""
 
     WHERE = Where.OWN_WORDS
     AUTO_FOCUS = "#own-text"
@@ -44,7 +44,6 @@ class OwnWords(Dialog[bool]):
         self._is_sending = False
 
     def compose(self) -> ComposeResult:
-        """Lay out who asks what, what sending does, the field, and the last error."""
         request = self._request
         options = [f"{number}  {label}" for number, label in enumerate(request.options, 1) if request.several]
         meaning = "Numbers like 1,3, or your own words" if request.several else request.words
@@ -56,7 +55,7 @@ class OwnWords(Dialog[bool]):
             yield KeyLine(Where.OWN_WORDS)
 
     def on_mount(self) -> None:
-        """Make the key line say that words refuse a permission."""
+        """For a permission request, label the send key "refuse and send", because a text answer denies the request."""
         if self._request.kind == PERMISSION:
             self.piece("keys", KeyLine).show(
                 action._replace(label="refuse and send") if action.name == "send" else action
@@ -69,7 +68,7 @@ class OwnWords(Dialog[bool]):
 
     @on(Input.Submitted)
     def action_send(self) -> None:
-        """Send the text, once. The app owns the worker, so closing this dialog does not cancel it."""
+        """Send the answer. The app owns the worker, so closing this dialog does not cancel it."""
         text = self.piece("own-text", Input).value.strip()
         if text and not self._is_sending:
             self._is_sending = True

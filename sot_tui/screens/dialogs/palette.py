@@ -1,8 +1,8 @@
-"""The palette: every action that works on the screen below, and every handle, found by a few letters.
+"""The command palette: fuzzy search over the current screen's actions and all agents.
 
-It is made of the table of actions like the key line and the help. An action that can do nothing now is listed all the
-same, with the reason beside it, and says the reason when it is chosen. Names and summaries are foreign: nothing of them
-is handed over as text, which Textual's palette would parse as markup.
+Like the key hints and the help, it is generated from the action table. An unavailable action is still listed, with the
+reason, which is also shown if it is chosen. Names and summaries are untrusted, so they are never passed as plain
+strings, which Textual's palette would parse as markup.
 """
 
 from __future__ import annotations
@@ -30,65 +30,68 @@ if TYPE_CHECKING:
     from sot_tui.screens.desk import Desk
 _NOT_NOW = "Not now: "
 _TOLD_SCORE = 0.01
-"""Below that of any name that fits."""
+"""Score of a match in the description; lower than that of any match in a name."""
 _NAMES = {"compose": "new message", "broadcast": "to all", "recover": "clear lock"}
-"""What is called otherwise than in the code, and has no word in the key line."""
+"""Display names for actions that have no key hint label and whose internal name is unsuitable."""
 DISCOVERED = 60
-"""Handles that are listed before anything is typed; as many sessions a person may run."""
+"""Maximum number of agents listed before anything is typed; about as many as one user runs."""
 
 
 class Palette(CommandPalette):
-    """Textual's palette, under the top bar."""
+    """Textual's command palette with the dashboard's top bar above it."""
 
     def __init__(self, desk: Desk) -> None:
         super().__init__([Everything], placeholder="Find an action or an agent …", id="--command-palette")
         self._top = TopBar(desk, lambda: False)
 
     def compose(self) -> ComposeResult:
-        """Lay out the bar, and keep it up to date."""
+        """Add the top bar, and refresh it every second."""
         self.set_interval(1.0, self._top.tell)
         yield self._top
         yield from super().compose()
 
 
 class Everything(Provider):
-    """What can be done on the screen below, and where a person can go."""
+    """Supplies the palette with the current screen's actions and the agents to jump to."""
 
     async def discover(self) -> Hits:
-        """List the actions, then the agents, each in their own order; what cannot be done now comes last."""
-        # The list is sorted by the text that is not shown, so that this order stands.
-        for number, (name, run, about) in enumerate(
-            sorted(self._all(DISCOVERED), key=lambda one: one[2].startswith(_NOT_NOW))
+        """List the actions and then the agents, with unavailable actions last."""
+        # Textual sorts hits by their hidden text, so number them to keep this order.
+        for number, (name, run, description) in enumerate(
+            sorted(self._all(DISCOVERED), key=lambda entry: entry[2].startswith(_NOT_NOW))
         ):
-            yield DiscoveryHit(_prompt(show.words(name), about), run, f"{number:05}")
+            yield DiscoveryHit(_prompt(show.words(name), description), run, f"{number:05}")
 
     async def search(self, query: str) -> Hits:
-        """List what fits the letters, the best first, and behind that what is told in these very words."""
+        """Yield fuzzy matches on names and, with a lower score, substring matches on descriptions."""
         matcher = self.matcher(query)
-        for name, run, about in self._all(None):
-            score, places = matcher.fuzzy_search.match(query, name)
+        for name, run, description in self._all(None):
+            score, offsets = matcher.fuzzy_search.match(query, name)
             if score > 0:
-                found = show.words(name)
-                for place in places:
-                    found = found.stylize(self.match_style or "b", place, place + 1)
-                yield Hit(score, _prompt(found, about), run, name)
-            elif query.casefold() in about.casefold():
-                yield Hit(_TOLD_SCORE, _prompt(show.words(name), about), run, name)
+                label = show.words(name)
+                for offset in offsets:
+                    label = label.stylize(self.match_style or "b", offset, offset + 1)
+                yield Hit(score, _prompt(label, description), run, name)
+            elif query.casefold() in description.casefold():
+                yield Hit(_TOLD_SCORE, _prompt(show.words(name), description), run, name)
 
-    def _all(self, most: int | None) -> Iterator[tuple[str, Callable[[], None], str]]:
-        """Yield names, each with what it does and one sentence about it, all of them fit to be shown."""
+    def _all(self, max_agents: int | None) -> Iterator[tuple[str, Callable[[], None], str]]:
+        """Yield (name, callback, description) for each action and agent. All text is sanitized."""
         screen = self.screen
         if not isinstance(screen, Place):
             return
-        own = actions.of(screen.where)
-        names = {action.name for action in own}
-        for action in (*own, *(general for general in actions.of(Where.EVERYWHERE) if general.name not in names)):
+        screen_actions = actions.of(screen.where)
+        names = {action.name for action in screen_actions}
+        for action in (
+            *screen_actions,
+            *(general for general in actions.of(Where.EVERYWHERE) if general.name not in names),
+        ):
             if action.each:
-                continue  # which of its keys is meant is not known here
+                continue  # it has several keys, and the palette cannot know which one is meant
             yield f"{_name(action)}  ({actions.spoken_keys(action)})", self._runner(action), _about(screen, action)
         if not isinstance(screen, Dialog):
             desk = screen.desk
-            for key, line in list(desk.glance.lines.items())[:most]:
+            for key, line in list(desk.glance.lines.items())[:max_agents]:
                 name = line.label.heading if line.one.label else f"{line.label.heading}  @{key}"
                 yield (
                     show.plain(name),
@@ -100,9 +103,9 @@ class Everything(Provider):
         return partial(_run, self.app, actions.call_from_anywhere(action))
 
 
-def _prompt(name: Content, about: str) -> Content:
-    """Return what the palette lists: as content, because whatever it is given as text it takes for markup."""
-    return Content("\n").join([name, show.words(about, "not bold $faint")])
+def _prompt(name: Content, description: str) -> Content:
+    """Build a palette entry as `Content`, because the palette would parse a string as markup."""
+    return Content("\n").join([name, show.words(description, "not bold $faint")])
 
 
 def _name(action: Action) -> str:
@@ -110,8 +113,8 @@ def _name(action: Action) -> str:
 
 
 def _about(screen: Place[object], action: Action) -> str:
-    why = screen.why_not(action.name) if action.where is screen.where else ""
-    return _NOT_NOW + show.plain(why) if why else action.help
+    reason = screen.why_not(action.name) if action.where is screen.where else ""
+    return _NOT_NOW + show.plain(reason) if reason else action.help
 
 
 def _run(app: App[object], call: str) -> None:

@@ -1,9 +1,9 @@
-"""The recover dialog: the registry lock's record, the proof of death in words, and what will happen.
+"""The lock recovery dialog: shows who holds the registry lock, the proof that it is dead, and what clearing does.
 
-No timeout proves anything, so only a holder that this box proves dead is cleared, by the
-contract's reclaim path, and never by a bare removal. For any other lock there is nothing to press: the dialog says who
-can do what, word for word as the FAILED line does. Every writer reclaims by itself, so the dialog also says when
-another one was first.
+A timeout proves nothing, so a lock is cleared only if this machine can prove that its holder is dead. Clearing uses the
+protocol's reclaim path, never a plain removal. For any other lock there is no button, and the dialog gives the same
+advice as the FAILED line. Every writer reclaims dead locks too, so the dialog also reports when another writer was
+first.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ _MOST_CELLS = 92
 
 
 class RecoverDialog(Dialog[None]):
-    """One lock as it was found, until it is cleared, or somebody else has cleared it."""
+    """Shows one holder of the registry lock, until this dialog or another process clears the lock."""
 
     WHERE = Where.RECOVER
     AUTO_FOCUS = "#recover-cancel"
@@ -44,10 +44,9 @@ class RecoverDialog(Dialog[None]):
         self._lock = lock
         self._busy = False
         self._over = ""
-        """How it ended and how the lock stands since; empty while it is still the one that was looked at."""
+        """The message shown once the lock has been released or has changed hands; empty until then."""
 
     def compose(self) -> ComposeResult:
-        """Lay out the record, the proof, what will happen, and the buttons, Cancel first."""
         with Vertical(id="recover"):
             yield show.Words(id="recover-title")
             yield show.Words(id="recover-record")
@@ -58,13 +57,13 @@ class RecoverDialog(Dialog[None]):
             yield KeyLine(Where.RECOVER)
 
     def on_mount(self) -> None:
-        """Let our own writes rest, look at the lock once more, and show it."""
+        """Show the lock, pause the engine's own registry writes, and inspect the lock again."""
         self._show()
         self._rest()
         self._look()
 
     def on_unmount(self) -> None:
-        """Let our own writes go on, however the dialog ended."""
+        """Resume the engine's registry writes, however the dialog was closed."""
         self.app.run_worker(self.desk.client.do(RestWrites(rest=False)), group="rest", exit_on_error=False)
 
     @work(group="rest", exit_on_error=False)
@@ -72,11 +71,11 @@ class RecoverDialog(Dialog[None]):
         await self.desk.client.do(RestWrites(rest=True))
 
     def fleet_changed(self) -> None:
-        """Say it when the lock is another one, or free: somebody else was first."""
+        """Report when another process has released or taken over the lock."""
         self._seen(self.desk.fleet.lock)
 
     def time_passed(self) -> None:
-        """Show the age of now."""
+        """Refresh the lock's age."""
         if self.is_open:
             self._show()
 
@@ -96,33 +95,35 @@ class RecoverDialog(Dialog[None]):
         else:
             self._end(f"{ANOTHER_WRITER}: {lock.holder or 'another program'} took the lock after that")
 
-    def _end(self, sentence: str) -> None:
-        self._over = sentence
+    def _end(self, message: str) -> None:
+        self._over = message
         self._show()
         self.piece("recover-cancel", Button).focus()
 
-    # -- showing -----------------------------------------------------------------------------------------------------
+    # -- display -------------------------------------------------------------------------------------------------------
 
     def _show(self) -> None:
         lock = self._lock
-        can = self._can()
-        title = "Clear the dead lock on the address book?" if can else "Address book lock"
+        can_clear = self._can()
+        title = "Clear the dead lock on the address book?" if can_clear else "Address book lock"
         self.put("recover-title", Content.styled(title, "b"))
-        told = [
+        fields = [
             ("holder", lock.holder or lock.phase.value),
             ("proof", lock.verdict or "none"),
             ("age", f"{lock.grip} for {age_text(lock.held_s(self.desk.now()))}"),
             ("record", lock.record or "unreadable"),
         ]
-        room = self.room(_MOST_CELLS)
-        lines = [show.hang(label, said, room, _LABEL_CELLS, _FIELD_LINES) for label, said in told]
+        width = self.room(_MOST_CELLS)
+        lines = [show.hang(label, value, width, _LABEL_CELLS, _FIELD_LINES) for label, value in fields]
         self.put("recover-record", Content("\n").join(lines))
         self.put("recover-what", self._what())
-        go, cancel = self.piece("recover-go", Button), self.piece("recover-cancel", Button)
-        go.display = can
-        go.disabled = self._busy
-        cancel.label = Content("Cancel" if can else "Close")
-        self.piece("keys", KeyLine).show(one for one in labelled(Where.RECOVER) if can or one.name != "recover")
+        clear_button, cancel = self.piece("recover-go", Button), self.piece("recover-cancel", Button)
+        clear_button.display = can_clear
+        clear_button.disabled = self._busy
+        cancel.label = Content("Cancel" if can_clear else "Close")
+        self.piece("keys", KeyLine).show(
+            action for action in labelled(Where.RECOVER) if can_clear or action.name != "recover"
+        )
 
     def _what(self) -> Content:
         if self._over:
@@ -137,7 +138,7 @@ class RecoverDialog(Dialog[None]):
         return Content("\n").join([Content.styled("It cannot be cleared from here.", "b"), show.words(self._step())])
 
     def _can(self) -> bool:
-        """Tell whether there is something to press but Close."""
+        """Return whether the holder is proven dead and this window may clear its lock."""
         return self._lock.dead and not self._over and self.desk.fleet.stance is Stance.HOST
 
     def _step(self) -> str:
@@ -145,16 +146,16 @@ class RecoverDialog(Dialog[None]):
             return self.desk.fleet.stance_why
         return self._lock.recovery or "look again"
 
-    # -- what a person does --------------------------------------------------------------------------------------------
+    # -- actions -------------------------------------------------------------------------------------------------------
 
     @on(Button.Pressed, "#recover-cancel")
     def action_back(self) -> None:
-        """Close; what was asked for goes on, nothing else is changed."""
+        """Close the dialog. A recovery that has already started continues."""
         self.dismiss()
 
     @on(Button.Pressed, "#recover-go")
     def action_recover(self) -> None:
-        """Have the engine prove it again and clear the lock. Nothing at all when no death is proved."""
+        """Ask the engine to check the holder again and clear the lock. Does nothing unless it is proven dead."""
         if self._can() and not self._busy:
             self._busy = True
             self._show()
@@ -173,7 +174,7 @@ class RecoverDialog(Dialog[None]):
         elif answer.what is Recovery.ANOTHER:
             self._end(answer.sentence)
         else:
-            # Its proof did not hold a second time: the lock is shown anew, with the reason in place of the button.
+            # The second check did not prove the holder dead. Show the reason in place of the button.
             self._lock = self._lock._replace(dead=False, recovery=answer.sentence)
             self._show()
             self.piece("recover-cancel", Button).focus()

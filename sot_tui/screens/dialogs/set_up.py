@@ -1,6 +1,7 @@
-"""Other terminals and pushes: offered once where they are missing, and set up by one key after a question.
+"""Setup from the dashboard: hooks for agents in other terminals, and push notifications.
 
-Both belong to the account of this window, so no engine is asked. Nothing is written or sent before the person agrees.
+Each is offered once if it is missing. Both belong to the account that runs this window, so the engine is not involved.
+Nothing is written or sent until the user confirms.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ if TYPE_CHECKING:
 SERVER = "https://ntfy.sh"
 _ADDRESS = re.compile(r"https?://[^\s/]+/\S+")
 _OFFERS = {"hooks": "H for other terminals", "pushes": "P for phone pushes"}
-"""Together they fit one line of 50 columns."""
+"""Keep these short: together they must fit on one 50-column line."""
 _UPDATE = "H to update the Claude Code plugin"
 _RIGHTS = {
     Part.PLUGIN: "Claude Code join and read its messages unasked",
@@ -47,9 +48,9 @@ _RIGHTS = {
 
 
 async def offer(desk: Desk, home: Home) -> None:
-    """Offer what is missing and was never offered, unless something else has the message line.
+    """Suggest setup steps that are missing and were never offered, unless the message line is in use.
 
-    A plugin of another version is pointed out at every start, because it may no longer deliver prompts.
+    An outdated plugin is reported at every start, because it may no longer deliver prompts.
     """
     new = [name for name in _OFFERS if not desk.marks.text(name)]
     missing = await to_thread(lambda: [name for name in new if _is_missing(home, name)])
@@ -69,15 +70,19 @@ def _is_missing(home: Home, name: str) -> bool:
 
 
 def _lacking(home: Home, *, notify: bool) -> list[Target]:
-    return [one for one in install_targets.present(os.environ) if install_targets.lacks_hooks(home, one, notify=notify)]
+    return [
+        target
+        for target in install_targets.present(os.environ)
+        if install_targets.lacks_hooks(home, target, notify=notify)
+    ]
 
 
-def _names(found: list[Target]) -> str:
-    return ", ".join(dict.fromkeys(one.table.name for one in found))
+def _names(targets: list[Target]) -> str:
+    return ", ".join(dict.fromkeys(target.table.name for target in targets))
 
 
 async def hooks(app: App[object], desk: Desk, home: Home) -> None:
-    """Preview `sot-tui setup` and ask; a worker does the rest, so that keys wait for the question alone."""
+    """Preview `sot-tui setup` and ask for confirmation. A worker applies it, so that input is not blocked."""
     notify = await to_thread(settings.target, home, os.environ) is not None
     plan = await to_thread(other_terminals.plan, home, os.environ, notify=notify)
     if plan.is_empty:
@@ -100,11 +105,11 @@ async def hooks(app: App[object], desk: Desk, home: Home) -> None:
 
 
 def _preview(plan: Plan) -> tuple[tuple[str, str], ...]:
-    """Return the dialog's lines; with four agents they fit 50 by 20 cells."""
+    """Summarize a setup plan for the confirmation dialog. With four agents, it fits in 50 by 20 cells."""
     parts = {part for change in plan.changes for part in change.parts}
     added = [part.label for part in Part if part in parts] + ["script names"] * bool(plan.scripts)
     folders = [change.target.folder for change in plan.changes] + [plan.scripts] * bool(plan.scripts)
-    rights = [words for part, words in _RIGHTS.items() if part in parts]
+    rights = [text for part, text in _RIGHTS.items() if part in parts]
     lines = (
         ("Adds", ", ".join(added).capitalize()),
         ("In", ", ".join(map(wording.path, folders))),
@@ -124,23 +129,25 @@ def _apply(home: Home, plan: Plan) -> Outcome:
         [f"Set up {names}. Restart running agents"] if names else [] if result.problems else ["Added the script names"]
     )
     problems = (*plan.problems, *result.problems)
-    sentences = (*done, *problems, *result.next_steps, *plan.notes)
-    return Outcome(not problems, ". ".join(sentence.removesuffix(".") for sentence in sentences))
+    messages = (*done, *problems, *result.next_steps, *plan.notes)
+    return Outcome(not problems, ". ".join(message.removesuffix(".") for message in messages))
 
 
-def _install(home: Home, found: list[Target], *, notify: bool) -> Outcome:
-    done, faults = [], []
-    for one in found:
+def _install(home: Home, targets: list[Target], *, notify: bool) -> Outcome:
+    installed, errors = [], []
+    for target in targets:
         try:
-            install_targets.install(home, one, notify=notify)
+            install_targets.install(home, target, notify=notify)
         except SotError as error:
-            faults.append(f"{one.table.name}: {error.sentence}")
+            errors.append(f"{target.table.name}: {error.sentence}")
         else:
-            done.append(one)
-            faults += [f"But {off.why}; next: {off.step}" for off in disabled_hooks.off(home, one.environ, one.table)]
-    added = [f"Added hooks to {_names(done)}. Restart running agents to use them"] if done else []
-    steps = dict.fromkeys(one.table.after_install for one in done if one.table.after_install)
-    return Outcome(not faults, ". ".join((*added, *faults, *steps)))
+            installed.append(target)
+            errors += [
+                f"But {off.why}; next: {off.step}" for off in disabled_hooks.off(home, target.environ, target.table)
+            ]
+    added = [f"Added hooks to {_names(installed)}. Restart running agents to use them"] if installed else []
+    steps = dict.fromkeys(target.table.after_install for target in installed if target.table.after_install)
+    return Outcome(not errors, ". ".join((*added, *errors, *steps)))
 
 
 def _report(desk: Desk, name: str, outcome: Outcome) -> None:
@@ -159,31 +166,31 @@ def _why_no_pushes() -> str:
 
 
 class Pushes(Confirm):
-    """The question, with an address that can be changed."""
+    """The confirmation dialog for push notifications, with an editable ntfy address."""
 
     DEFAULT_CSS = "Pushes Field#address { background: $foreground 10%; margin: 0 0 1 0; }"
 
-    def __init__(self, desk: Desk, kept: str, lacking: list[Target]) -> None:
+    def __init__(self, desk: Desk, saved_address: str, lacking: list[Target]) -> None:
         also = f"; hooks and skills for {_names(lacking)}" if lacking else ""
         lines = (
             ("Phone", "Subscribe to this address in the ntfy app. Anyone who knows it can read along."),
             ("Sends", "A test now; then your agents' questions, results and messages."),
             ("Saves", f"The address in {wording.path(paths.topic_file(os.environ))}{also}."),
         )
-        question = "Pushes are on. Change or test them?" if kept else "Send pushes to your phone?"
+        question = "Pushes are on. Change or test them?" if saved_address else "Send pushes to your phone?"
         super().__init__(desk, question, lines, "Save and test")
-        self.address = kept or f"{SERVER}/sot-{os.urandom(10).hex()}"
+        self.address = saved_address or f"{SERVER}/sot-{os.urandom(10).hex()}"
 
     def on_mount(self) -> None:
-        """Put the address below the question."""
+        """Add the address field below the question."""
         self.mount(Field(self.address, id="address", compact=True), after="#confirm-question")
 
     @on(Input.Changed)
     def _changed(self, event: Input.Changed) -> None:
         self.address = typed_values.bare(event.value)
-        self.query_one("#confirm-yes").disabled = wrong = not _ADDRESS.fullmatch(self.address)
-        words = "Type an address like https://server/topic" if wrong else self._question
-        self.put("confirm-question", show.words(words, "b"))
+        self.query_one("#confirm-yes").disabled = is_invalid = not _ADDRESS.fullmatch(self.address)
+        text = "Type an address like https://server/topic" if is_invalid else self._question
+        self.put("confirm-question", show.words(text, "b"))
 
     @on(Input.Submitted)
     def _submitted(self) -> None:
@@ -191,13 +198,13 @@ class Pushes(Confirm):
 
 
 async def pushes(app: App[object], desk: Desk, home: Home) -> None:
-    """Ask whether to save an address for pushes, as `hooks` does."""
-    if why := _why_no_pushes():
-        desk.tell(why)
+    """Ask for a push notification address, then save it and send a test in a background worker."""
+    if reason := _why_no_pushes():
+        desk.tell(reason)
         return
-    lacking = [one for one in await to_thread(_lacking, home, notify=True) if one.table.push_hooks]
-    kept = await to_thread(settings.kept_topic, home, os.environ)
-    dialog = Pushes(desk, kept, lacking)
+    lacking = [target for target in await to_thread(_lacking, home, notify=True) if target.table.push_hooks]
+    saved_address = await to_thread(settings.kept_topic, home, os.environ)
+    dialog = Pushes(desk, saved_address, lacking)
 
     async def save() -> None:
         desk.tell("Sending a test push …")
@@ -211,14 +218,14 @@ async def pushes(app: App[object], desk: Desk, home: Home) -> None:
 
 
 def _save(home: Home, address: str, lacking: list[Target]) -> Outcome:
-    from sot_tui.notify import sample_push  # noqa: PLC0415  (most people push nothing)
+    from sot_tui.notify import sample_push  # noqa: PLC0415  (most users do not use push notifications)
 
     try:
         settings.keep_topic(home, os.environ, address)
     except OSError as error:
         return Outcome(good=False, sentence=f"Could not save {paths.topic_file(os.environ)}: {error.strerror}")
-    hooked = _install(home, lacking, notify=True)
+    hooks_outcome = _install(home, lacking, notify=True)
     sent, _, _ = sample_push.push(home, os.environ, settings.target(home, os.environ) or settings.Target(address, ""))
-    why = sent.failure if sent.status or sent.cause else "the server did not answer"
-    words = "Pushes are on, and a test was sent" if sent.delivered else f"Saved, but {why}. Press P to try again"
-    return Outcome(sent.delivered and hooked.good, ". ".join(filter(None, (words, hooked.sentence))))
+    reason = sent.failure if sent.status or sent.cause else "the server did not answer"
+    summary = "Pushes are on, and a test was sent" if sent.delivered else f"Saved, but {reason}. Press P to try again"
+    return Outcome(sent.delivered and hooks_outcome.good, ". ".join(filter(None, (summary, hooks_outcome.sentence))))

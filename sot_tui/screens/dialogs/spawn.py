@@ -1,8 +1,8 @@
-"""The form "Start an agent": a task, and defaults for the rest: folder, agent, arguments, worktree and name.
+"""The "Start an agent" dialog: a task, plus folder, agent, arguments, worktree and name, all with defaults.
 
-A refusal stands in the form, the field that it is about has the keys, and the form is kept, also when it is closed.
-The folder is completed from the disk, in a thread; until one is typed the recent projects are listed. No worktree is
-made that the form did not show. The engine queues the task as the agent's first prompt.
+An error is shown in the form and focuses the field that caused it. The form's values survive closing the dialog. Folder
+names are completed from disk in a thread; until the user types one, recent projects are suggested. A worktree is
+created only if the form showed that choice. The engine queues the task as the agent's first prompt.
 """
 
 from __future__ import annotations
@@ -40,22 +40,22 @@ AGENTS = (
     *(Option(table.key, table.name) for table in (*catalog.IN_CONTRACT, catalog.SHELL)),
     Option("command", "a command"),
 )
-"""What a row may run, as a person is asked for it; other agents follow where they are installed."""
+"""The programs that are always offered. Other agents are added if they are installed."""
 _KNOWN_LINES = 6
 _LOW_KNOWN_LINES = 3
-"""Folders that are listed at once, and where the window is low."""
+"""Maximum number of visible suggestions, in a normal window and in a short one."""
 _FIELDS = ("folder", "account", "command", "arguments", "branch", "name")
 _ORDER = ("folder", "task", "agent", "account", "command", "arguments", "where", "branch", "name")
 _WHERES = (Option(HERE, "this folder"), Option(WORKTREE, "a new worktree"))
 
 
-def _line(name: str, *pieces: Widget, label: bool = True) -> Horizontal:
-    words = show.Words(Content(name.capitalize() if label else ""), classes="spawn-label")
-    return Horizontal(words, *pieces, classes="spawn-line", id=f"spawn-{name}-line")
+def _line(name: str, *widgets: Widget, label: bool = True) -> Horizontal:
+    label_widget = show.Words(Content(name.capitalize() if label else ""), classes="spawn-label")
+    return Horizontal(label_widget, *widgets, classes="spawn-line", id=f"spawn-{name}-line")
 
 
 class SpawnScreen(Dialog[str]):
-    """One form, until its row is started or it is closed; it is dismissed with the id of the row, "" without one."""
+    """The form for starting an agent. Returns the new row's id, or an empty string if it is closed."""
 
     WHERE = Where.SPAWN
     AUTO_FOCUS = ""
@@ -67,13 +67,12 @@ class SpawnScreen(Dialog[str]):
         self._terminal = size
         self._folders = Folders()
         self._listed: str | None = None
-        """What stood in the folder's field when those folders were asked for."""
+        """The value of the folder field for which `_folders` was fetched."""
         self._shown_arguments = self._form.arguments(self._folders)
         self._starting = False
         self._fault = ""
 
     def compose(self) -> ComposeResult:
-        """Lay out the fields, the result, and the buttons."""
         form = self._form
         with Vertical(id="spawn"):
             yield show.Words(Content.styled("Start an agent", "b"), id="spawn-title")
@@ -97,7 +96,7 @@ class SpawnScreen(Dialog[str]):
             yield KeyLine(Where.SPAWN)
 
     def on_mount(self) -> None:
-        """Show the form as it was left, and focus the task."""
+        """Restore the form's previous values, and focus the task field."""
         for name in _FIELDS:
             field = self.piece(f"spawn-{name}", Field)
             field.keys, field.ending = frozenset({"tab", "enter"}), self._next_field
@@ -124,52 +123,54 @@ class SpawnScreen(Dialog[str]):
         self._list(folder.value)
 
     def on_resize(self) -> None:
-        """List as many folders as there is room for."""
         self._show_known()
 
-    # -- the folder ----------------------------------------------------------------------------------------------------
+    # -- folder --------------------------------------------------------------------------------------------------------
 
     @work(group="folders", exclusive=True, exit_on_error=False)
     async def _list(self, typed: str) -> None:
         await self._read_folders(typed)
 
     async def _read_folders(self, typed: str) -> None:
-        found = await self.desk.client.do(ListFolders(full_path(typed)))
+        folders = await self.desk.client.do(ListFolders(full_path(typed)))
         if self.is_open and typed == self.piece("spawn-folder", Field).value:
-            self._folders, self._listed = found, typed
+            self._folders, self._listed = folders, typed
             self.piece("spawn-agent", Pick).add(Option(*agent) for agent in self._folders.agents)
-            self._form.propose_agent(found)
+            self._form.propose_agent(folders)
             self.piece("spawn-agent", Pick).preset(self._form.agent)
             self._show_arguments()
             self._show_fields()
             self._show_known()
 
     def _known(self) -> tuple[str, ...]:
-        """Return the folders that what stands in the field may mean."""
+        """Return the completions for the folder field, or the recent projects if the user has not edited it."""
         typed = self.piece("spawn-folder", Field).value.strip()
-        found = self._folders.names
+        matches = self._folders.names
         if typed in {"", self._form.prefilled}:
-            found = tuple(dict.fromkeys(filter(None, (typed, *self._folders.recent))))
-        return () if found == (typed.rstrip("/"),) else found
+            matches = tuple(dict.fromkeys(filter(None, (typed, *self._folders.recent))))
+        return () if matches == (typed.rstrip("/"),) else matches
 
     def _show_known(self) -> None:
         if not self.is_open:
             return
-        most = _LOW_KNOWN_LINES if self.app.size.height < 30 else _KNOWN_LINES
-        self._known_folders.show(self._known(), most)
-        self._known_accounts.show(self._accounts(), most)
+        max_lines = _LOW_KNOWN_LINES if self.app.size.height < 30 else _KNOWN_LINES
+        self._known_folders.show(self._known(), max_lines)
+        self._known_accounts.show(self._accounts(), max_lines)
         self._show_result()
 
-    def _paint_known(self, folder: str, width: int, chosen: bool) -> tuple[Piece, ...]:
+    def _paint_known(self, folder: str, width: int, selected: bool) -> tuple[Piece, ...]:
         text = show.plain(folder)
-        if show.width(text) > width - 3:  # its end tells it from the others
+        if show.width(text) > width - 3:  # truncate the start: paths differ at the end
             while show.width(text) > width - 4:
                 text = text[1:]
             text = show.ELLIPSIS + text
-        return (Piece("▌ " if chosen else "  ", "bar"), Piece(show.fit(text, width - 3), "strong" if chosen else ""))
+        return (
+            Piece("▌ " if selected else "  ", "bar"),
+            Piece(show.fit(text, width - 3), "strong" if selected else ""),
+        )
 
     def _listed_key(self, key: str) -> bool:
-        """Answer a key that ends the typing where things are listed below a field, or marks one of them."""
+        """Handle Up, Down, Tab and Enter in a field that has suggestions."""
         match key:
             case "up":
                 self.action_known_up()
@@ -184,27 +185,25 @@ class SpawnScreen(Dialog[str]):
         return True
 
     def _keeps_folder(self) -> bool:
-        """Tell whether the prefilled folder has the keys, and no other is marked."""
+        """Return whether the folder field has focus and is still prefilled, with no other suggestion selected."""
         field, marked = self.piece("spawn-folder", Field), self.piece("spawn-known", Lines).selected
         is_first = marked == field.value or self._listed != field.value
         return field.has_focus and field.value == self._form.prefilled and is_first
 
     @property
     def _completion(self) -> Completion:
-        """Return the list of the field that has the keys, or of the folder's."""
+        """The account suggestions if the account field has focus, otherwise the folder suggestions."""
         return self._known_accounts if self.piece("spawn-account", Field).has_focus else self._known_folders
 
     def action_known_up(self) -> None:
-        """Mark the one above."""
         self._completion.up()
 
     def action_known_down(self) -> None:
-        """Mark the one below."""
         self._completion.down()
 
     @work(group=OPENING, exit_on_error=False)
     async def action_complete(self) -> None:
-        """Take the marked one, as soon as it is known; where there is none, go to the next field."""
+        """Accept the selected suggestion once the list has loaded or, if there is none, move to the next field."""
         folder, keeps = self.piece("spawn-folder", Field), self._keeps_folder()
         if not keeps and self.focused is folder and self._listed != (typed := folder.value):
             await self._read_folders(typed)
@@ -214,7 +213,7 @@ class SpawnScreen(Dialog[str]):
             self._go_on()
 
     def _folder_taken(self, folder: str) -> str:
-        """Return a folder as it is typed on: what is taken next lies in it."""
+        """Accept a folder suggestion, adding a trailing slash so that completion continues inside it."""
         self._form.folder = folder.rstrip("/") + "/"
         return self._form.folder
 
@@ -222,13 +221,13 @@ class SpawnScreen(Dialog[str]):
     def _known_clicked(self) -> None:
         self._known_folders.take_clicked()
 
-    # -- the account ---------------------------------------------------------------------------------------------------
+    # -- account -------------------------------------------------------------------------------------------------------
 
     def _accounts(self) -> list[str]:
-        """Return the accounts that what stands in the field may mean."""
+        """Return the account names that start with the typed text."""
         typed = self.piece("spawn-account", Field).value.strip()
-        found = [name for name in self._folders.accounts if name.startswith(typed)]
-        return [] if found == [typed] else found
+        matches = [name for name in self._folders.accounts if name.startswith(typed)]
+        return [] if matches == [typed] else matches
 
     def _account_taken(self, account: str) -> str:
         self._form.account = account
@@ -247,13 +246,13 @@ class SpawnScreen(Dialog[str]):
         self._list(event.value)
 
     def on_descendant_focus(self) -> None:
-        """List the folders while their field has the keys, and mark the name of the field that has them."""
+        """Update the suggestions, and highlight the label of the focused field."""
         self._show_known()
         for line in self.query(".spawn-line"):
-            here = self.focused is not None and self.focused in line.children
-            line.query_one(".spawn-label").set_class(here, "here")
+            has_focus = self.focused is not None and self.focused in line.children
+            line.query_one(".spawn-label").set_class(has_focus, "here")
 
-    # -- the other fields ----------------------------------------------------------------------------------------------
+    # -- other fields --------------------------------------------------------------------------------------------------
 
     def _next_field(self, key: str) -> bool:
         del key
@@ -261,12 +260,12 @@ class SpawnScreen(Dialog[str]):
         return True
 
     def _go_on(self) -> None:
-        """Give the keys to the field behind the one that has them, also when it is shown only now."""
+        """Focus the next visible field, including one that has only just been revealed."""
         shown = (name for name in _ORDER if name == "task" or self.piece(f"spawn-{name}-line", Horizontal).display)
         order = [f"spawn-{name}" for name in shown]
-        at = order.index(self.focused.id) if self.focused is not None and self.focused.id in order else -1
-        if at + 1 < len(order):
-            self.set_focus(self.query_one(f"#{order[at + 1]}"))
+        index = order.index(self.focused.id) if self.focused is not None and self.focused.id in order else -1
+        if index + 1 < len(order):
+            self.set_focus(self.query_one(f"#{order[index + 1]}"))
         else:
             self.focus_next()
 
@@ -294,7 +293,10 @@ class SpawnScreen(Dialog[str]):
         self._say_fault("")
 
     def _taken_by(self) -> str:
-        """Return who works in the typed folder already. Only a row is in the way of a shell or a command."""
+        """Return the name of the agent already working in the typed folder, or "".
+
+        When starting a shell or a command, only the dashboard's own rows count as a conflict.
+        """
         fleet, project = self.desk.fleet, self._folders.project
         for line in self.desk.glance.lines.values() if project and self._listed == self._form.folder else ():
             if row := rules.row_of(fleet, line.one):
@@ -308,14 +310,14 @@ class SpawnScreen(Dialog[str]):
         return ""
 
     def _show_fields(self) -> None:
-        """Show the fields that this agent has, that of the account where there is more than one to choose from."""
+        """Show the fields that apply to the chosen agent. The account field appears only if there is a choice."""
         chooses = len(self._folders.accounts) > 1 or bool(self._form.account)
         self.piece("spawn-account-line", Horizontal).display = (
             bool(catalog.table_of(self._form.agent).accounts) and chooses
         )
         self.piece("spawn-command-line", Horizontal).display = self._form.agent == "command"
         self.piece("spawn-arguments-line", Horizontal).display = self._form.is_agent
-        if self._starting:  # the new agent itself takes the folder
+        if self._starting:  # otherwise the new agent itself would count as occupying the folder
             return
         where = self._form.where or (WORKTREE if self._folders.in_git and self._taken_by() else HERE)
         self.piece("spawn-where", Pick).preset(where)
@@ -347,13 +349,13 @@ class SpawnScreen(Dialog[str]):
 
     # -- starting ------------------------------------------------------------------------------------------------------
 
-    def _say_fault(self, fault: str) -> None:
-        self._fault = fault
+    def _say_fault(self, error: str) -> None:
+        self._fault = error
         self._show_result()
 
-    def _refuse(self, words: str, field: str) -> None:
-        """Say why no row was started, and give the keys to the field that it is about."""
-        self._say_fault(words)
+    def _refuse(self, message: str, field: str) -> None:
+        """Show why the agent was not started, and focus the field that caused the error."""
+        self._say_fault(message)
         if field:
             self.set_focus(self.query_one(f"#spawn-{field}"))
 
@@ -376,11 +378,10 @@ class SpawnScreen(Dialog[str]):
 
     @on(Button.Pressed, "#spawn-close")
     def action_back(self) -> None:
-        """Close; what was filled in is kept."""
+        """Close the dialog. The form's values are kept for next time."""
         self.dismiss("")
 
     def action_start(self) -> None:
-        """Start the row, once."""
         if self._starting:
             return
         where = self.piece("spawn-where", Pick).chosen
@@ -391,51 +392,51 @@ class SpawnScreen(Dialog[str]):
 
     @work(group=OPENING, exit_on_error=False)
     async def _start_when_listed(self, where: str) -> None:
-        """Wait for the project's agent and arguments. `where` is what the form showed at the key press."""
+        """Load the project's default agent and arguments, then start. `where` is the choice shown at the key press."""
         typed = self._form.folder
         await self._read_folders(typed)
         if self.is_open and not self._starting and self._listed == typed:
             self._start_now(where)
 
     def _start_now(self, where: str) -> None:
-        wish = self._form.wish(self._folders)
-        if isinstance(wish, Missing):
-            self._refuse(wish.words, wish.field)
+        request = self._form.wish(self._folders)
+        if isinstance(request, Missing):
+            self._refuse(request.words, request.field)
             return
         if where == WORKTREE:
             if self._listed == self._form.folder and self._folders.project and not self._folders.in_git:
                 self._refuse("A worktree needs a git repository, and this folder is not in one", "where")
                 return
             branch = "-".join(self._form.branch.split()).removeprefix(BRANCHES)
-            wish = replace(wish, worktree=branch or self.piece("spawn-branch", Field).placeholder)
+            request = replace(request, worktree=branch or self.piece("spawn-branch", Field).placeholder)
         self._starting = True
         self._say_fault("")
-        # A worker of the app: a row that was made must get its name even if this window was closed.
-        self.app.run_worker(self._start(replace(wish, size=self._terminal)), group=OPENING, exit_on_error=False)
+        # The app owns the worker, so that the new agent still gets its name if this dialog is closed.
+        self.app.run_worker(self._start(replace(request, size=self._terminal)), group=OPENING, exit_on_error=False)
 
-    async def _start(self, wish: CreateRow) -> None:
+    async def _start(self, request: CreateRow) -> None:
         try:
-            done = await self.desk.client.do(wish)
-            if done.good:
-                await self._started(done.row, done.worktree or wish.root)
+            result = await self.desk.client.do(request)
+            if result.good:
+                await self._started(result.row, result.worktree or request.root)
                 return
-            if done.code in TAKEN:
-                self._listed, self._folders = self._form.folder, await self.desk.client.do(ListFolders(wish.root))
+            if result.code in TAKEN:
+                self._listed, self._folders = self._form.folder, await self.desk.client.do(ListFolders(request.root))
         finally:
             self._starting = False
-        field, words = refusal(done, wish, self._taken_by(), in_git=self._folders.in_git)
-        if done.worktree:  # the next try starts there, and makes no second one
-            self._form.folder, self._form.where, self._form.branch = done.worktree, "", ""
+        field, message = refusal(result, request, self._taken_by(), in_git=self._folders.in_git)
+        if result.worktree:  # a retry reuses this worktree instead of creating another
+            self._form.folder, self._form.where, self._form.branch = result.worktree, "", ""
         if self.is_open:
             self.piece("spawn-folder", Field).value = self._form.folder
             self._show_fields()
-            self._refuse(words, field)
+            self._refuse(message, field)
         else:
-            self.desk.refuse(words)
+            self.desk.refuse(message)
 
     async def _started(self, row: str, folder: str) -> None:
         desk, key = self.desk, rules.row_key(row)
-        desk.form = Form(agent=self._form.agent)  # whoever starts one more wants its like
+        desk.form = Form(agent=self._form.agent)  # default to the same agent next time
         if name := self._form.name.strip():
             desk.mark(key, name=name)
         await desk.listed(row)

@@ -1,4 +1,4 @@
-"""What is filled in to start an agent, and the engine's refusals in plain words, each with the field at fault."""
+"""The values of the "Start an agent" form, their validation, and user-facing messages for the engine's errors."""
 
 from __future__ import annotations
 
@@ -20,29 +20,28 @@ if TYPE_CHECKING:
 
 HERE, WORKTREE = "here", "worktree"
 TAKEN = frozenset({"duplicate_root", "label_in_use", "handle_in_use"})
-"""The refusals of a folder that has an agent."""
+"""Error codes which mean that the folder already has an agent."""
 
 
 def full_path(text: str) -> str:
-    """Return the full path of a typed folder. The daemon has another working folder, so it cannot do this."""
+    """Make a typed path absolute. The daemon cannot do this, because its working directory is different."""
     try:
-        found = path(text, os.environ, os.getcwd())
-    except OSError:  # the working folder is gone
-        found = path(text, os.environ)
-    return os.path.normpath(found) if text.strip() in {".", ".."} else found.replace("/./", "/")
+        resolved = path(text, os.environ, os.getcwd())
+    except OSError:  # the working directory was deleted
+        resolved = path(text, os.environ)
+    return os.path.normpath(resolved) if text.strip() in {".", ".."} else resolved.replace("/./", "/")
 
 
 class Missing(NamedTuple):
-    """Why nobody can be asked for a row yet."""
+    """An error message for the form, and the field that caused it."""
 
     field: str
-    """The field that it is about."""
     words: str
 
 
 @dataclass(slots=True)
 class Form:
-    """What a person has filled in."""
+    """The values entered in the "Start an agent" form."""
 
     folder: str = ""
     agent: str = catalog.DEFAULT.key
@@ -51,44 +50,44 @@ class Form:
     command: str = ""
     task: str = ""
     where: str = ""
-    """Empty until the person chooses: a taken folder then proposes a worktree."""
+    """Empty until the user chooses. Until then, the form proposes a worktree if the folder is in use."""
     branch: str = ""
     prefilled: str = ""
     chose_agent: bool = False
     """Until the user chooses, the form proposes the agent that was last used in the project."""
     typed_arguments: dict[str, str] = dataclass_field(default_factory=dict)
-    """By agent. Where the user has typed nothing, the form proposes those that are remembered for the project."""
+    """Arguments typed by the user, per agent. Without an entry, the project's remembered arguments are proposed."""
 
     @property
     def is_agent(self) -> bool:
-        """Tell whether an agent is chosen, and not a shell or a command."""
+        """Whether the chosen program is an agent rather than a shell or a command."""
         return self.agent not in {catalog.SHELL.key, "command"}
 
-    def propose_agent(self, known: Folders) -> None:
-        """Take the agent that was last used in the project, if it is still installed and the user has chosen none."""
-        if not self.chose_agent and known.last_agent in dict(known.agents):
-            self.agent = known.last_agent
+    def propose_agent(self, folders: Folders) -> None:
+        """Preselect the project's last used agent, if it is still installed and the user has not chosen one."""
+        if not self.chose_agent and folders.last_agent in dict(folders.agents):
+            self.agent = folders.last_agent
 
-    def arguments(self, known: Folders) -> str:
-        """Return the extra arguments for the chosen agent, as they are shown."""
-        return self.typed_arguments.get(self.agent, shlex.join(dict(known.arguments).get(self.agent, ())))
+    def arguments(self, folders: Folders) -> str:
+        """Return the extra arguments for the chosen agent: the typed ones, or else those remembered for the project."""
+        return self.typed_arguments.get(self.agent, shlex.join(dict(folders.arguments).get(self.agent, ())))
 
     def prefill(self, folder: str) -> None:
-        """Begin in a folder, else in the dashboard's own; a form that somebody has written in keeps its folder."""
+        """Prefill the folder, defaulting to the working directory. A form that the user has edited keeps its folder."""
         untouched = self.folder == self.prefilled and not (self.task or self.name or self.command or self.branch)
         if untouched or not self.folder:
-            with suppress(OSError):  # the working folder is gone
+            with suppress(OSError):  # the working directory was deleted
                 folder = folder or os.getcwd()
             self.folder = self.prefilled = folder if folder.isprintable() else ""
 
     def proposed_branch(self, fleet: Fleet) -> str:
-        """Return a short name for a worktree: from the name or the task, else a number that no other has."""
+        """Suggest a short branch name from the agent's name or task, or else the first unused number."""
         words = re.findall(r"[a-z0-9]{1,12}", (self.name or self.task)[:200].lower())
         used = {row.root.rpartition("-wt-")[2] for row in fleet.rows.values()}
         return "-".join(words[:3]) or next(name for name in map(str, count(2)) if name not in used)
 
-    def wish(self, known: Folders) -> CreateRow | Missing:
-        """Return the row that is asked for, or why nobody can be asked."""
+    def wish(self, folders: Folders) -> CreateRow | Missing:
+        """Validate the form and return the command that starts the agent, or the first error."""
         command: tuple[str, ...] = ()
         if not self.folder.strip():
             return Missing("folder", "Choose a folder first")
@@ -102,7 +101,7 @@ class Form:
             if self.task.strip() and not arguments.agent_of_command(command, catalog.SHIPPED):
                 return Missing("task", "This command is not a known agent, so it cannot take a task. Leave it empty")
         try:
-            extra = tuple(command_words(self.arguments(known), os.environ)) if self.is_agent else ()
+            extra = tuple(command_words(self.arguments(folders), os.environ)) if self.is_agent else ()
         except ValueError as error:
             return Missing("arguments", f"Check the arguments: {error}")
         if self.agent == "none" and self.task.strip():
@@ -118,25 +117,25 @@ class Form:
         )
 
 
-def refusal(done: RowDone, wish: CreateRow, taken_by: str, *, in_git: bool) -> Missing:
-    """Return a refusal for the screen; one that has no words here keeps the engine's."""
-    program = "command" if wish.command else "agent"
-    missing, searched, _ = done.sentence.partition(" not found (searched")
+def refusal(result: RowDone, request: CreateRow, occupant: str, *, in_git: bool) -> Missing:
+    """Turn the engine's error into a form error. Unknown error codes keep the engine's message."""
+    program = "command" if request.command else "agent"
+    missing, searched, _ = result.sentence.partition(" not found (searched")
     not_found = f"{missing} was not found on your PATH. Install it, or choose another {program}"
-    field, words = {
-        "no_such_path": ("folder", f"There is no folder {wish.root}"),
-        "not_a_directory": ("folder", f"{wish.root} is not a folder"),
+    field, message = {
+        "no_such_path": ("folder", f"There is no folder {request.root}"),
+        "not_a_directory": ("folder", f"{request.root} is not a folder"),
         "state_root_inside_project": ("folder", "This folder contains sot-tui's own files. Choose a project folder"),
         "registry_unread": ("", "The address book cannot be read. Run sot-tui doctor"),
-        "no_worktree": ("branch", f"Could not create the worktree: {done.sentence}"),
-        "unknown_account": ("account", f"There is no account named {wish.account}"),
-        "bad_arguments": ("command" if wish.command else "arguments", f"Check the arguments: {done.sentence}"),
-        "bad_agent": ("agent", f"There is no agent named {wish.agent}"),
-        "unsupported_agent_on_this_host": (program, not_found if searched else done.sentence),
-    }.get(done.code, ("folder" if done.code in TAKEN else "", f"Not started: {done.sentence}"))
-    if done.worktree:
-        return Missing(field, f"{words}. The worktree was created; ^s tries again there")
-    if done.code in TAKEN and taken_by:
+        "no_worktree": ("branch", f"Could not create the worktree: {result.sentence}"),
+        "unknown_account": ("account", f"There is no account named {request.account}"),
+        "bad_arguments": ("command" if request.command else "arguments", f"Check the arguments: {result.sentence}"),
+        "bad_agent": ("agent", f"There is no agent named {request.agent}"),
+        "unsupported_agent_on_this_host": (program, not_found if searched else result.sentence),
+    }.get(result.code, ("folder" if result.code in TAKEN else "", f"Not started: {result.sentence}"))
+    if result.worktree:
+        return Missing(field, f"{message}. The worktree was created; ^s tries again there")
+    if result.code in TAKEN and occupant:
         field, other = ("where", "a new worktree") if in_git else ("folder", "another folder")
-        words = f"This folder is in use by {taken_by}. Start in {other}, or remove {taken_by} from the list first (x)"
-    return Missing(field, words)
+        message = f"This folder is in use by {occupant}. Start in {other}, or remove {occupant} from the list first (x)"
+    return Missing(field, message)

@@ -1,4 +1,4 @@
-"""The choice of a theme: each is shown while the cursor is on it, and the one that is taken is remembered."""
+"""The theme picker. It previews the highlighted theme and remembers the chosen one."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class ThemePicker(Dialog[None]):
-    """The themes, ours first."""
+    """Lists the available themes, with sot-tui's own first."""
 
     WHERE = Where.THEME
     DEFAULT_CSS = """
@@ -30,14 +30,12 @@ class ThemePicker(Dialog[None]):
     """
 
     def compose(self) -> ComposeResult:
-        """Lay out the list."""
         with Vertical(classes="frame"):
             yield show.Words(Content.styled("Theme", "b"))
             yield Lines(lambda name, _, chosen: (Piece("▌ " if chosen else "  ", "bar"), Piece(name)), id="themes")
             yield KeyLine(Where.THEME)
 
     def on_mount(self) -> None:
-        """Begin at the theme in use."""
         self._kept = self.app.theme
         names = sorted(self.app.available_themes, key=lambda name: (not name.startswith("sot-"), name))
         self.piece("themes", Lines).show(names, first=self._kept)
@@ -49,11 +47,11 @@ class ThemePicker(Dialog[None]):
 
     @on(Lines.Opened)
     def action_keep(self) -> None:
-        """Keep the one that is shown, until the setting `theme` is changed."""
+        """Save the previewed theme. It applies until the `theme` setting is changed."""
         self.desk.mark(SCREEN, theme=self.app.theme, instead_of=self.desk.set_theme)
         self.dismiss()
 
     def action_back(self) -> None:
-        """Go back to the theme of before."""
+        """Restore the previous theme and close."""
         self.app.theme = self._kept
         self.dismiss()

@@ -1,4 +1,7 @@
-"""A question on the full screen, for one that does not fit the pane. It is approved only after every row was shown."""
+"""A full-screen view of an agent's question that is too long for the pane.
+
+The user can approve it only after every line has been displayed.
+"""
 
 from __future__ import annotations
 
@@ -25,11 +28,11 @@ if TYPE_CHECKING:
     from sot_tui.screens.requests.questions import Question
 
 _OTHER_ROWS = 4
-"""The top bar, the heading, the message line and the key line."""
+"""Rows used by the top bar, the heading, the message line and the key hints."""
 
 
 class WholeDialog(Place[str]):
-    """Its result is the key of the chosen answer, `TERMINAL_KEY`, or an empty string."""
+    """Returns the key of the chosen answer, `TERMINAL_KEY` to open the terminal, or "" if cancelled."""
 
     WHERE = Where.WHOLE
     DEFAULT_CSS = """
@@ -45,18 +48,17 @@ class WholeDialog(Place[str]):
         self._refused_at = 0.0
 
     def compose(self) -> ComposeResult:
-        """Lay out the heading, the question, and the two lines at the bottom."""
         yield show.Words(id="whole-head")
         yield self._view
         yield MessageLine(self.desk)
         yield KeyLine(Where.WHOLE)
 
     def on_mount(self) -> None:
-        """Remove toasts, which would hide a part of the question."""
+        """Dismiss toasts, which would cover part of the question."""
         self.app.clear_notifications()
 
     def tells_push(self, words: str, *, good: bool) -> bool:
-        """Use the message line instead of a toast."""
+        """Show a notification in the message line instead of a toast."""
         self.desk.say(Outcome(good, words))
         return True
 
@@ -69,9 +71,9 @@ class WholeDialog(Place[str]):
         view.present(question, self.size.width, self.size.height - _OTHER_ROWS, ticks)
         view.mark_seen()
         scrolls = view.total_rows > view.page_rows
-        place = f"lines {view.top + 1}–{view.top + view.page_rows} of {view.total_rows}" * scrolls
+        position = f"lines {view.top + 1}–{view.top + view.page_rows} of {view.total_rows}" * scrolls
         asks = "asks" if sending.is_waiting(self.desk, self._line, question) else "no longer asks this"
-        head = show.ours(" [b]$who[/] $asks  [$faint]$place[/]", who=self._line.name, asks=asks, place=place)
+        head = show.ours(" [b]$who[/] $asks  [$faint]$place[/]", who=self._line.name, asks=asks, place=position)
         self.put("whole-head", head)
         offered = {"page_down": scrolls, "page_up": scrolls, "open": not question.answers}
         actions = (action for action in labelled(Where.WHOLE) if offered.get(action.name, True))
@@ -80,13 +82,12 @@ class WholeDialog(Place[str]):
         )
 
     def on_resize(self) -> None:
-        """Wrap the question for the new size."""
         self._draw()
 
     fleet_changed = on_resize
 
     def action_answer(self, key: str) -> None:
-        """Choose an answer, or first show the rows that were not seen yet. A key that is held down does neither."""
+        """Choose an answer, or scroll on if some lines have not been displayed yet. Key repeat does neither."""
         desk, view, answer = self.desk, self._view, self._question.answer(key)
         if answer is None:
             desk.refuse(guards.no_such_answer(self._question, key))
@@ -104,7 +105,7 @@ class WholeDialog(Place[str]):
             view.read_on()
 
     def action_open(self) -> None:
-        """Submit the ticks, or go to the terminal if only that can answer."""
+        """Submit the checked options, or open the terminal if the question can only be answered there."""
         if not self._question.answers:
             self.dismiss(TERMINAL_KEY)
         elif self._question.answer(SUBMIT_KEY):
@@ -113,21 +114,16 @@ class WholeDialog(Place[str]):
             self.desk.refuse("Press the number of your answer")
 
     def action_page_down(self) -> None:
-        """Show the next page."""
         self._view.step(self._view.page_rows)
 
     def action_page_up(self) -> None:
-        """Show the previous page."""
         self._view.step(-self._view.page_rows)
 
     def action_down(self) -> None:
-        """Scroll down one line."""
         self._view.step(1)
 
     def action_up(self) -> None:
-        """Scroll up one line."""
         self._view.step(-1)
 
     def action_back(self) -> None:
-        """Go back without an answer."""
         self.dismiss("")
