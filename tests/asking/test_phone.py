@@ -65,7 +65,7 @@ def test_permission_when_its_hook_notifies_then_one_push_whose_button_fits_no_ot
     start(machine)
     machine.do("set_away", away=True)
     first, old = claude.ask(), phone.gets("make clean")
-    assert labels(old) == ["Allow…", "No", "No, and stop the turn"]
+    assert labels(old) == ["Allow…", "No"]
     notifies(claude.id)
     until(lambda: "pushes this need" in events(machine))
     notifies("one-without-a-request")

@@ -338,14 +338,17 @@ async def test_mail_when_the_topic_fails_then_the_push_waits_and_survives_a_rest
     async with engine(home, topic) as one:
         await until(lambda: is_begun(home), "the first look")
         mail(home, "please look")
-        await until_said(one, "was not delivered (mail to the operator); it is tried again")
+        await until_said(one, "was not delivered (mail to the operator; cause: not authorised); it is tried again")
     (waits,) = book(home)["waiting"]
     assert (waits["tries"], waits["begun"]) == (1, False)
     monkeypatch.setattr(engine_pushes, "due", lambda book, _now: next(iter(book.waiting), None))  # its pause is over
     async with engine(home, topic):
         await until(lambda: book(home)["waiting"] == [], "it is sent")
     assert topic.bodies == ["please look"] * 2
-    assert [each["reason"] for each in log()] == ["mail to the operator (send failed)", "mail to the operator"]
+    assert [each["reason"] for each in log()] == [
+        "mail to the operator; cause: not authorised (send failed)",
+        "mail to the operator",
+    ]
 
 
 async def test_mail_when_the_topic_asked_a_hooks_push_for_patience_then_it_waits_too(

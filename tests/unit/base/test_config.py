@@ -40,11 +40,12 @@ def test_settings_when_the_file_sets_every_key_then_each_is_of_the_file() -> Non
         'clear_dead_locks = "auto"\nleave_key = "f2"\nsecond_leave_key = ""\nnext_need_key = "f3"\n'
         'on_leave = "never"\nquiet_hours = "22:00-07:30"\nquiet_blocked = true\nrecordings = false\n'
         'osc = "777"\nbell = true\nagent_folders = "~/x"\nviewer = "tig"\ncommand_secs = 5\n'
-        + "".join(f'{name} = "true"\n' for name in config.ON_CHANGE),
+        'phone_allow = ["just test", "git add *"]\n' + "".join(f'{name} = "true"\n' for name in config.ON_CHANGE),
         EDITOR="x",
     )
     assert found.warnings == ()
     assert set(found.sources.values()) == {Source.FILE}
+    assert found.lines("phone_allow") == ["just test", "git add *"]
     assert (found.of("operator"), found.of("theme"), found.of("editor")) == ("anna", "nord", "ed")
     assert found.of("on_leave") == "never"
     assert (found.hours("quiet_hours"), found.switch("quiet_blocked")) == ((1320, 450), True)

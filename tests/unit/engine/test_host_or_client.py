@@ -273,7 +273,10 @@ async def test_daemon_when_it_was_started_for_the_rows_then_ends_a_while_after_t
         waiting = asyncio.create_task(until_needless(engine, told, 0.3))
         await asyncio.sleep(0.6)
         assert not told.is_set()
-        engine.core.fleet = engine.fleet._replace(rows={"a": ROW._replace(phase="ended_no_respawn")})
+        engine.core.fleet = engine.fleet._replace(rows={"a": ROW._replace(phase="ended_no_respawn")}, away=True)
+        await asyncio.sleep(0.6)
+        assert not told.is_set()
+        engine.core.fleet = engine.fleet._replace(away=False)
         await until(told.is_set, "nobody needs it")
         await waiting
 
