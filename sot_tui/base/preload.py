@@ -22,8 +22,8 @@ def load(root: str) -> None:
         pass
 
 
-def steps(root: str) -> Iterator[None]:
-    """Like `load`, but yield after each import, so that an event loop can run in between."""
+def steps(root: str) -> Iterator[str]:
+    """Like `load`, but yield after each import, so that the caller can stop early."""
     __import__(root)
     pending, seen = [root], {root}
     while pending:
@@ -36,4 +36,4 @@ def steps(root: str) -> Iterator[None]:
             seen |= new
             pending += sorted(new)
             if len(sys.modules) > loaded:
-                yield
+                yield module

@@ -460,9 +460,8 @@ def spoken(key: str) -> str:
 
 def spoken_keys(action: Action) -> str:
     """Return how all keys of an action are called on the screen."""
-    if action.each:  # the numbered answers, and 0, which refuses
-        return "1-9 0" if "0" in action.keys else f"{action.keys[0]}-{action.keys[-1]}"
-    return " ".join(map(spoken, action.keys))
+    # 0 is not one of the numbered answers; the action's text explains it.
+    return "1-9" if action.each else " ".join(map(spoken, action.keys))
 
 
 def shown_key(action: Action) -> str:

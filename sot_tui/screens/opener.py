@@ -32,8 +32,9 @@ def later_sheets() -> list[Path]:
 
 async def import_all() -> None:
     """Import every screen and the whole engine now, so that an upgrade cannot mix two versions in a dashboard."""
-    for _ in preload.steps("sot_tui.screens.app"):
-        await asyncio.sleep(0)
+    steps = preload.steps("sot_tui.screens.app")
+    while await asyncio.to_thread(next, steps, None):  # in a thread, so that keys do not wait for imports
+        pass
 
 
 class Opener:
