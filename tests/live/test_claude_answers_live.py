@@ -104,11 +104,12 @@ class Claude:
         self.start(call)
         need, turns = self.terminal.asks(), len(self.turns())
         if in_dialog:
+            self.terminal.shows("sc to cancel")
             opens_field = f"{digit}. Tell Claude what" in self.terminal.text()
             self.press(str(digit))
             if opens_field:
                 self.terminal.shows(f"❯ {digit}.")
-                self.terminal.type("\r")
+                self.press("\r")
         else:
             assert self.answer(need, str(digit)).returncode == 0
         until(lambda: not self.needs(), self.terminal.text)

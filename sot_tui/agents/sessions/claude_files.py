@@ -48,6 +48,9 @@ FOLDER = "sessions"
 _STATES = {"idle": IDLE, "shell": IDLE, "busy": WORKING, "waiting": BLOCKED}
 DIALOGS = {"permission prompt": "permission", "input needed": "question"}
 """What its file calls each kind of dialog."""
+_COMMAND_DIALOG = re.compile(
+    r"^ Bash command(?: ·(?P<asker> from .*?))? *\n[^╌]*^╌+\n(?P<command>[^╌]*)\n╌+\n[^╌]*\Z", re.MULTILINE
+)
 _MENU_SECS = 5.0
 """A dialog that opens within this time of a slash command, the start or a turn's end is taken to come from that."""
 _LONGEST_PROJECT = 200
@@ -168,6 +171,15 @@ def _figures(data: bytes) -> tuple[str, Usage] | None:
     model = text(said, "model", "display_name") or text(said, "model", "id")
     context = percent(at(said, "context_window", "used_percentage"))
     return (text(said, "session_id"), Usage(model, context, 0.0, windows)) if said else None
+
+
+def with_command_on_screen(report: Report, screen: str) -> Report:
+    """Return a report with the command of the dialog that a screen shows, if it shows one."""
+    match = _COMMAND_DIALOG.search(screen)
+    if match is None:
+        return report
+    command = " ".join(line.strip().removeprefix("│ ") for line in match["command"].split("\n"))
+    return report._replace(says=wording.one_line(f"approve{match['asker'] or ''}: {command}"))
 
 
 def report_of(files: Files, folder: str, pid: int) -> Report:

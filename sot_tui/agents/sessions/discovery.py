@@ -141,6 +141,9 @@ class Machine:
             socket = ""
         elif shown_in.terminal == terminal:
             place = f"tmux {shown_in.window}"
+            if claude_files.DIALOGS.get(session.report.says) == "permission":  # as for a teammate in another pane
+                screen = tmux_panes.screen(socket, pane, self._environ)
+                session = session._replace(report=claude_files.with_command_on_screen(session.report, screen))
         else:  # another terminal program was started from that pane
             pane = socket = ""
         return session._replace(row=row, door=door, terminal=terminal, pane=pane, place=place, tmux_socket=socket)

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from sot_tui.agents.report import BLOCKED, Report
-from sot_tui.agents.sessions import claude_subagents
+from sot_tui.agents.sessions import claude_files, claude_subagents
 from sot_tui.agents.sessions.handle_links import Link
 from sot_tui.agents.sessions.session import Files, Session, moment
 from sot_tui.base.disk import Disk
@@ -55,3 +55,10 @@ def test_subagents_request_is_settled_only_by_the_result_of_its_own_call(tmp_pat
     assert not is_settled_after(20, type="tool_use", id="other", name="Bash", input={"n": 2})
     assert not is_settled_after(21, type="tool_result", tool_use_id="other")
     assert is_settled_after(22, type="tool_result", tool_use_id="own")
+
+
+def test_request_that_no_hook_has_sent_takes_its_command_from_the_screen():
+    report = Report(BLOCKED, "permission prompt")
+    dialog = " Bash command · from the bob agent\n Run it\n╌╌╌\n │ make\n │ lint\n╌╌╌\n ❯ 1. Yes\n   2. No"
+    assert claude_files.with_command_on_screen(report, dialog).says == "approve from the bob agent: make lint"
+    assert claude_files.with_command_on_screen(report, f"{dialog}\n Edit file\n╌╌╌\n+a\n╌╌╌\n") == report
