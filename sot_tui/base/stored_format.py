@@ -7,21 +7,15 @@ That is raised as an OSError, so callers treat it like any other file that they 
 from __future__ import annotations
 
 import errno
-from contextlib import suppress
 
-from sot_tui.base import jsonline
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
-    from typing import Any
 
-    from sot_tui.base.disk import Disk
 
 KEY = "format"
 FORMAT = 1
-_LARGEST = 1 << 23
-"""Bytes of the largest file that we write."""
 
 
 class Newer(OSError):
@@ -38,25 +32,3 @@ def check(fields: Mapping[str, object]) -> None:
 def numbered(fields: Mapping[str, object]) -> dict[str, object]:
     """Return fields with the format number added."""
     return {**fields, KEY: FORMAT}
-
-
-def read(disk: Disk, path: str, limit: int = _LARGEST) -> dict[str, Any]:
-    """Return a JSON file's fields without the number; raises OSError and NotStrict."""
-    fields = jsonline.decode_object(disk.read_up_to(path, limit))
-    check(fields)
-    fields.pop(KEY, None)
-    return fields
-
-
-def protect(disk: Disk, path: str) -> None:
-    """Raise Newer if the JSON file at this path must not be replaced or removed."""
-    fields = {}
-    with suppress(OSError, jsonline.NotStrict):  # what becomes of a damaged file is up to the caller
-        fields = jsonline.decode_object(disk.read_up_to(path, _LARGEST))
-    check(fields)
-
-
-def write(disk: Disk, draft: str, path: str, fields: Mapping[str, object]) -> None:
-    """Replace a JSON file in one step, by way of `draft`; raises OSError."""
-    protect(disk, path)
-    disk.replace(draft, path, jsonline.encode(numbered(fields)).encode())

@@ -14,8 +14,9 @@ from functools import cache, partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
-from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base import jsonline, paths
 from sot_tui.base.errors import Refused, Unreadable
+from sot_tui.base.json_file import Damaged, JsonFile
 from sot_tui.comm import cursor, inbox, inbox_pages, questions
 from sot_tui.engine.duties import until
 from sot_tui.engine.executors import Executor
@@ -371,22 +372,15 @@ class Pusher:
     def _whole(self) -> dict[str, object]:
         path = self._book_path()
         try:
-            return stored_format.read(self._home.disk, path, BOOK_BYTES)
-        except FileNotFoundError:
-            return {}
-        except OSError as error:
-            raise Unreadable(f"{path} could not be read: {error.strerror}") from error
-        except jsonline.NotStrict as error:
-            raise Unreadable(f"{path} cannot be used ({error.sentence}); move it aside") from error
+            return JsonFile(self._home.disk, path, BOOK_BYTES).load(dict, {})
+        except Unreadable as error:
+            if isinstance(error.__cause__, Damaged):
+                raise Unreadable(f"{path} cannot be used (it is damaged); move it aside") from error
+            raise
 
     def _keep(self, book: Book) -> None:
         """Write the book, and go by it once it is written; a home's own part is all that changes."""
         path, whole = self._book_path(), self._whole()
         whole[self._key()] = engine_pushes.encode(book)
-        draft = f"{path}.tmp.{self._home.procs.pid()}.{self._home.procs.serial()}"
-        try:
-            paths.make_own_state(self._home.disk, self._environ)
-            stored_format.write(self._home.disk, draft, path, whole)
-        except OSError as error:
-            raise Unreadable(f"{path} could not be written: {error.strerror}") from error
+        JsonFile(self._home.disk, path).save(whole)
         self._book = book

@@ -6,11 +6,8 @@ cannot be written, commands hold nothing back: a server that never ends must not
 
 from __future__ import annotations
 
-import os
-from contextlib import suppress
-
 from sot_tui.agents.report import WORKING, Part, Report
-from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import evidence
 
@@ -26,16 +23,14 @@ _LIMIT = 1 << 16
 def goes_on(home: Home, path: str, payload: Payload) -> bool:
     """Tell whether what a Stop lists still counts as work; `path` is the session's file."""
     now = home.clock.now()
-    first = {}
-    with suppress(OSError, jsonline.NotStrict):
-        first = stored_format.read(home.disk, path, _LIMIT)
+    file = JsonFile(home.disk, path, _LIMIT)
+    first = file.fields_or_empty()
     parts = [
         Part(name, WORKING, "", at if isinstance(at := first.get(name), float) else now, command=kind != "subagent")
         for name, kind in payload.background
     ]
     try:
-        paths.make_folder(home.disk, os.path.dirname(path))
-        stored_format.write(home.disk, f"{path}.{home.procs.pid()}", path, {part.id: part.since for part in parts})
+        file.write({part.id: part.since for part in parts})
     except OSError:
         parts = [part for part in parts if not part.command]
     return bool(evidence.at_work(Report(parts=tuple(parts)), now))

@@ -10,7 +10,8 @@ from __future__ import annotations
 from contextlib import suppress
 from enum import Enum
 
-from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base import paths
+from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import settings
 
@@ -84,18 +85,14 @@ def _write(home: Home, path: str, environ: Mapping[str, str], what: str, target:
         # systemd.exec(5) names the process it started, so that nothing below it takes itself for that.
         "managed": environ.get("SYSTEMD_EXEC_PID") == str(pid),
     }
-    with suppress(OSError, jsonline.NotStrict):
-        if stored_format.read(home.disk, path, _RECORD_BYTES) == said:
-            return
-    stored_format.write(home.disk, f"{path}.tmp.{pid}.{home.procs.serial()}", path, said)
+    file = JsonFile(home.disk, path, _RECORD_BYTES)
+    if file.fields_or_empty() != said:
+        file.write(said)
 
 
 def _read(home: Home, path: str, environ: Mapping[str, str], here: Target | None) -> Serves | None:
     """Return what a process wrote down, while it lives; what another hand wrote says nothing."""
-    try:
-        said = stored_format.read(home.disk, path, _RECORD_BYTES)
-    except (OSError, jsonline.NotStrict):
-        return None
+    said = JsonFile(home.disk, path, _RECORD_BYTES).fields_or_empty()
     pid, texts = said.get("pid"), [said.get(name) for name in ("start", "what", "mark", "settings")]
     if type(pid) is not int or pid <= 0 or not all(isinstance(text, str) for text in texts):
         return None

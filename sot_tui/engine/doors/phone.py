@@ -12,7 +12,8 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
 
-from sot_tui.base import config, jsonline, paths, stored_format
+from sot_tui.base import config, paths
+from sot_tui.base.json_file import Damaged, JsonFile
 from sot_tui.base.text import visible
 from sot_tui.engine.client import AnswerNeed, Command, ReadScreens, What
 from sot_tui.engine.core import LEAVE_SECS
@@ -80,8 +81,8 @@ class Phone:
 
     async def run(self, well: Callable[[], None]) -> None:
         """Push and listen until the switch changes."""
-        with suppress(FileNotFoundError, jsonline.NotStrict):
-            saved = await self._core.run("desk", partial(stored_format.read, self._home.disk, self._path))
+        with suppress(FileNotFoundError, Damaged):
+            saved = await self._core.run("desk", lambda: JsonFile(self._home.disk, self._path).read(dict))
             self._book = Offers(saved if saved.get("switch") == self._on.trial else {})
         self._missed = {one.need for one in self._book.all if not one.used} | self._book.to_confirm()
         if not self._book.all:
@@ -103,9 +104,7 @@ class Phone:
 
     async def _save(self) -> None:
         fields = {**self._book.saved(), "switch": self._on.trial}
-        await self._core.run(
-            "desk", partial(stored_format.write, self._home.disk, f"{self._path}.tmp", self._path, fields)
-        )
+        await self._core.run("desk", partial(JsonFile(self._home.disk, self._path).write, fields))
 
     # -- what waits --------------------------------------------------------------------------------------------------
 

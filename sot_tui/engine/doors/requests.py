@@ -54,16 +54,16 @@ class Waiting:
     @property
     def request(self) -> Request:
         """Return it as the fleet holds it."""
-        form, whose = self.shown_form, (self.id, self.session, self.door, self.since)
-        what = (
-            form.kind,
-            " ".join(form.title[:WORDS_LIMIT].split()),
-            tuple(map(_reveal_invisible, form.lines)),
-            tuple(map(_reveal_invisible, form.options)),
-        )
-        body = (form.effects, form.body_format, form.body_start)
-        action = (form.action, form.command, form.paths, form.folder, form.escalates)
-        return Request(*whose, *what, form.words, form.several, self.asker[:NAME_LIMIT], *body, *action, self.pid)
+        form = self.shown_form
+        return Request(
+            self.id, self.session, self.door, self.since, form.kind,
+            title=" ".join(form.title[:WORDS_LIMIT].split()),
+            lines=tuple(map(_reveal_invisible, form.lines)),
+            options=tuple(map(_reveal_invisible, form.options)),
+            words=form.words, several=form.several, asker=self.asker[:NAME_LIMIT], pid=self.pid,
+            effects=form.effects, body_format=form.body_format, body_start=form.body_start,
+            action=form.action, command=form.command, paths=form.paths, folder=form.folder, escalates=form.escalates,
+        )  # fmt: skip
 
 
 def _reveal_invisible(text: str) -> str:

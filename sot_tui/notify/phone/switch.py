@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from hashlib import sha256
 from urllib.parse import urlsplit
 
-from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base import paths
+from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -57,8 +57,7 @@ def file(environ: Mapping[str, str]) -> str:
 
 def read(home: Home, environ: Mapping[str, str], pushes: Target | None) -> Switch | None:
     """Return the switch if it is on for this topic; one that cannot be read is off."""
-    with suppress(OSError, jsonline.NotStrict):
-        match stored_format.read(home.disk, file(environ)):
-            case {"pushes": str(of), "topic": str(topic), "trial": str(trial), "share_login": bool(share_login)}:
-                return Switch(of, topic, trial, share_login) if pushes and of == digest(pushes.url) else None
+    match JsonFile(home.disk, file(environ)).fields_or_empty():
+        case {"pushes": str(of), "topic": str(topic), "trial": str(trial), "share_login": bool(share_login)}:
+            return Switch(of, topic, trial, share_login) if pushes and of == digest(pushes.url) else None
     return None

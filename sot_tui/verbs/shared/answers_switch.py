@@ -5,8 +5,9 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base import paths, stored_format, typed_values
+from sot_tui.base import typed_values
 from sot_tui.base.errors import Exit, Misuse, Refused
+from sot_tui.base.json_file import JsonFile
 from sot_tui.comm.home import Home, home_here
 from sot_tui.notify import decision_log, engine_pushes, settings
 from sot_tui.notify.decide import INFO, Notice
@@ -77,9 +78,7 @@ def _switch_on(home: Home, target: settings.Target | None, *, share_login: bool)
     sent = sender.Sender.sharing(home, base, target, host).send(notice, button)
     if not sent.delivered:
         raise Refused(f"the test push was not delivered ({sender.explain(sent)}); nothing was changed")
-    paths.make_own_state(home.disk, os.environ)
-    path = switch.file(os.environ)
-    stored_format.write(home.disk, f"{path}.{home.procs.pid()}", path, on._asdict())
+    JsonFile(home.disk, switch.file(os.environ)).write(on._asdict())
     decision_log.append_own(home, base, engine_pushes.TEST, notice, sent)  # makes the daemon look again
     answer(powers)
 
