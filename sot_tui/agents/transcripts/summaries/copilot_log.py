@@ -28,6 +28,8 @@ def _step(summary: Summary, record: dict[str, Any]) -> Summary:
             return summary if at(data, "toolRequests") else summary.finished(now)
         case "abort":
             return summary.interrupted(now)
+        case "permission.completed" if at(data, "result", "interrupt") is True:  # no `abort` follows a hook's refusal
+            return summary.interrupted(now)
         case "session.error":
             return summary.failed(text(data, "message"), now)
         case kind:
