@@ -211,6 +211,7 @@ def test_yes_to_a_diff_is_refused_once_the_file_has_changed(machine, claude):
     assert (shown["text"][-5:], current["text"][-10:]) == ("\n-tax", "\n-new work")
     assert is_taken(machine, current["id"], 1)
     assert hook.decision() == {"behavior": "allow"}
+    until(lambda: "too late" in machine.do("answer_need", id=shown["id"], numbers=[1])["sentence"])
 
 
 def test_one_conversation_in_two_processes_has_each_request_once(machine, claude):

@@ -45,6 +45,7 @@ class Waiting:
     answered: bool = False
     pid: int = 0
     """The agent's process, where one conversation can be open in several."""
+    former_ids: tuple[str, ...] = ()
 
     @property
     def shown_form(self) -> Form:
@@ -90,12 +91,14 @@ class Requests:
     def remove(self, one: Waiting) -> None:
         """Offer it no longer."""
         self._waiting.remove(one)
-        self._retire(one.id, ALREADY_ANSWERED if one.answered else TOO_LATE)
+        for old_id in (*one.former_ids, one.id):
+            self._retire(old_id, ALREADY_ANSWERED if one.answered else TOO_LATE)
         self._show()
 
     def replace(self, one: Waiting, new_id: str, form: Form, why: str) -> None:
         """Offer another version of a request; an answer to the old id is refused with `why`."""
         self._retire(one.id, why)
+        one.former_ids = (*one.former_ids, one.id)[-MOST_RETIRED:]
         one.id, one.form = new_id, form
         self._show()
 
