@@ -45,6 +45,7 @@ class Waiting:
     answered: bool = False
     pid: int = 0
     """The agent's process, where one conversation can be open in several."""
+    former_ids: tuple[str, ...] = ()
 
     @property
     def shown_form(self) -> Form:
@@ -54,16 +55,16 @@ class Waiting:
     @property
     def request(self) -> Request:
         """Return it as the fleet holds it."""
-        form, whose = self.shown_form, (self.id, self.session, self.door, self.since)
-        what = (
-            form.kind,
-            " ".join(form.title[:WORDS_LIMIT].split()),
-            tuple(map(_reveal_invisible, form.lines)),
-            tuple(map(_reveal_invisible, form.options)),
-        )
-        body = (form.effects, form.body_format, form.body_start)
-        action = (form.action, form.command, form.paths, form.folder, form.escalates)
-        return Request(*whose, *what, form.words, form.several, self.asker[:NAME_LIMIT], *body, *action, self.pid)
+        form = self.shown_form
+        return Request(
+            self.id, self.session, self.door, self.since, form.kind,
+            title=" ".join(form.title[:WORDS_LIMIT].split()),
+            lines=tuple(map(_reveal_invisible, form.lines)),
+            options=tuple(map(_reveal_invisible, form.options)),
+            words=form.words, several=form.several, asker=self.asker[:NAME_LIMIT], pid=self.pid,
+            effects=form.effects, body_format=form.body_format, body_start=form.body_start,
+            action=form.action, command=form.command, paths=form.paths, folder=form.folder, escalates=form.escalates,
+        )  # fmt: skip
 
 
 def _reveal_invisible(text: str) -> str:
@@ -90,12 +91,14 @@ class Requests:
     def remove(self, one: Waiting) -> None:
         """Offer it no longer."""
         self._waiting.remove(one)
-        self._retire(one.id, ALREADY_ANSWERED if one.answered else TOO_LATE)
+        for old_id in (*one.former_ids, one.id):
+            self._retire(old_id, ALREADY_ANSWERED if one.answered else TOO_LATE)
         self._show()
 
     def replace(self, one: Waiting, new_id: str, form: Form, why: str) -> None:
         """Offer another version of a request; an answer to the old id is refused with `why`."""
         self._retire(one.id, why)
+        one.former_ids = (*one.former_ids, one.id)[-MOST_RETIRED:]
         one.id, one.form = new_id, form
         self._show()
 
