@@ -93,31 +93,6 @@ PIPE_CLOSED = 141
 _NO_WINDOWS = "sot-tui: Windows is not supported; it runs on Linux and macOS, and in WSL on this machine"
 """What is said at start where nothing here can work: no flock, no hard links' rules, no process tree that is read."""
 
-_HELP = """\
-Run many coding-agent sessions, and see at a glance who needs you.
-
-Examples:
-  sot-tui                                  open the dashboard
-  sot-tui --readonly                       open it read-only
-  sot-tui join                             register a session for the project in this folder
-  sot-tui send @Docs-box 'ready to merge'  send a message
-  sot-tui poll                             read this session's messages
-  sot-tui list                             list the agents and what they are doing
-  sot-tui notify test                      send a test push to your phone
-
-Usage: sot-tui [--readonly | VERB [WORDS...]]
-
-Verbs (see sot-tui VERB --help):
-{verbs}
-
-Options:
-  --readonly     open the dashboard without changing anything
-  -h, --help     show this help and exit
-  --version      show the version and exit
-
-Messages and the list of agents are stored in $SOT_COMM_HOME (default: ~/.sot-comm).
-"""
-
 
 def main(argv: list[str] | None = None) -> int:
     """Run the command and return its exit code; `argv` are its words.
@@ -186,16 +161,19 @@ def _run(words: list[str]) -> int:
         if verb not in NEVER_UPGRADE and (news := _upgrade_daemon()):
             tell(f"sot-tui: {news}")
         return int(module.main(words[1:]))
-    if verb in {"-h", "--help", "help"}:
-        say(_HELP.format(verbs="\n".join(f"  {name:<16} {what}" for name, what in VERBS.items())))
+    if verb in {"-h", "--help", "help", "--help-all"}:
+        from sot_tui.manual import overview
+
+        # Scripts read the list of commands from --help, so only a terminal gets the short one.
+        say(overview.short_help() if verb != "--help-all" and os.isatty(1) else overview.full_help())
         return 0
     if verb == "--version":
         say(_version() + "\n")
         return 0
     if verb == READ_ONLY:
-        tell(f"sot-tui: {READ_ONLY} opens the dashboard, and stands alone")
+        tell(f"sot-tui: {READ_ONLY} opens the dashboard and takes no arguments")
     else:
-        tell(f"sot-tui: there is no verb '{verb}'{_meant(verb)}; sot-tui --help lists them")
+        tell(f"sot-tui: there is no command '{verb}'{_meant(verb)}; sot-tui --help-all lists them")
     return 2
 
 
@@ -233,7 +211,7 @@ def _dashboard(*, readonly: bool) -> int:
     if not (os.isatty(0) and os.isatty(1)) and not os.environ.get("TEXTUAL_DRIVER"):
         from sot_tui.verbs.shared.console import tell
 
-        tell("sot-tui: the dashboard needs a terminal; `sot-tui list` prints the handles, `sot-tui --help` says more")
+        tell("sot-tui: the dashboard needs a terminal; `sot-tui list` lists the agents, `sot-tui --help` says more")
         return 2
     import signal
 

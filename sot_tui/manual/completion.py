@@ -68,6 +68,7 @@ def _verbs(program: str) -> list[str]:
         *(f"{verb}\t{description}" for verb, description in cli.VERBS.items()),
         cli.READ_ONLY,
         "--help",
+        "--help-all",
         "--version",
     ]
 

@@ -30,7 +30,7 @@ _HEAD = r""".TH SOT-TUI 1 "" "sot-tui {version}" "User Commands"
 sot-tui, sotd \- run many coding agents and see which one needs you
 .SH SYNOPSIS
 .nf
-\fBsot\-tui\fR [\-\-readonly | \-\-help | \-\-version]
+\fBsot\-tui\fR [\-\-readonly | \-\-help | \-\-help\-all | \-\-version]
 \fBsot\-tui\fR COMMAND [ARGUMENTS...]
 \fBsotd\fR COMMAND [ARGUMENTS...]
 .fi

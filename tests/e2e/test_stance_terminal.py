@@ -80,7 +80,7 @@ def test_read_only_when_there_is_no_comm_home_then_says_so_and_makes_none(
 def test_words_when_they_are_none_of_ours_then_the_usage_is_said(terminals: Callable[..., Terminal]) -> None:
     terminal = terminals("-m sot_tui --readonly now")
     terminal.until(lambda: terminal.says("ended with 2"), "refused")
-    terminal.shows("sot-tui: --readonly opens the dashboard, and stands alone")
+    terminal.shows("sot-tui: --readonly opens the dashboard and takes no arguments")
 
 
 def test_dashboard_when_it_is_started_below_an_agent_then_only_looks_and_says_so(

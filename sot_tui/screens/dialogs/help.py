@@ -26,6 +26,27 @@ _MOST_CELLS, _FRAME_CELLS = 84, 6
 """The dialog's maximum width, as in the style sheet, and the part of it used by border, padding and scrollbar."""
 _MOST_LINES = 4
 _BORDER = Spacing.all(1)
+_GROUPS = {
+    Where.NAV: {
+        "Keys to watch agents": "switch_view look to_terminal tool_calls zoom wall details",
+        "Keys to review work": "clear_done unclear finished conversations shell",
+        "Keys to manage agents": "queue run_again go_on account away",
+        "Keys to organize the list": "filter aside pin rename mark back",
+        "Keys for messages": "open_mail compose broadcast unsent copy",
+        "Keys for setup and troubleshooting": "hooks pushes events locks recover",
+    },
+    Where.CHANGES: {
+        "Keys to move around": "next_change previous_change to_files to_diff fold open_outside reload",
+        "Keys to manage comments": "range delete copy",
+        "Keys for troubleshooting": "recover",
+    },
+    Where.MAIL: {
+        "Keys to find messages": "search threads sent unsent pane_left pane_right reload",
+        "Keys to share messages": "broadcast copy open_outside",
+        "Keys for troubleshooting": "recover",
+    },
+}
+"""Action names by task, for the screens with many keys. The common actions are in no group, and are listed first."""
 _MEANING = {
     State.BLOCKED: "It is waiting for your answer.",
     State.ERROR: "Its turn failed, or it crashed.",
@@ -86,17 +107,23 @@ class HelpScreen(Dialog[None]):
 
     def _text(self) -> Content:
         lines = [Content.styled(f"Keys {self._below.value}", "b")]
-        lines += [self._key_line(action) for action in actions.of(self._below)]
+        unlisted = {action.name: action for action in actions.of(self._below)}
+        groups = {
+            heading: [self._key_line(unlisted.pop(name)) for name in names.split()]
+            for heading, names in _GROUPS.get(self._below, {}).items()
+        }
+        lines += map(self._key_line, unlisted.values())
         keys = self.desk.keys
         if keys.leaving and self._states:
             leave = "Stop typing in a terminal. Press it twice to send it there."
             lines.insert(3, self._line(" ".join(map(spoken, keys.leaving)), leave, "b $accent"))
         if keys.next_need_key:
-            lines.append(
-                self._line(
-                    spoken(keys.next_need_key), "Go to the next agent who needs you, from anywhere.", "b $accent"
-                )
-            )
+            next_need = "Go to the next agent who needs you, from anywhere."
+            lines.append(self._line(spoken(keys.next_need_key), next_need, "b $accent"))
+        if groups:
+            groups["Keys for the dashboard"] = []  # heads the keys that work everywhere, added below
+        for heading, entries in groups.items():
+            lines += [Content(""), Content.styled(heading, "b"), *entries]
         if self._below in actions.DIALOGS:
             lines.append(self._key_line(actions.named(Where.EVERYWHERE, "command_palette")))
         else:

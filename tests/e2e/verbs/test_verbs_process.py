@@ -93,7 +93,7 @@ def test_sentence_when_stderr_is_a_terminal_then_a_hostile_word_cannot_act_on_it
     code, seen = box.on_terminal("\x1b[31mverb")
     assert code == 2
     assert b"\x1b" not in seen
-    assert "there is no verb '␛[31mverb'" in seen.decode()
+    assert "there is no command '␛[31mverb'" in seen.decode()
 
 
 @pytest.mark.parametrize(
@@ -229,11 +229,11 @@ def test_send_when_words_look_like_options_then_they_are_the_message(joined: Box
 @pytest.mark.parametrize(
     ("words", "code", "said"),
     [
-        (["nonsense"], 2, "there is no verb 'nonsense'"),
+        (["nonsense"], 2, "there is no command 'nonsense'"),
         (["pol"], 2, "perhaps 'poll'"),
-        (["../poll"], 2, "there is no verb"),
-        (["_session"], 2, "there is no verb"),
-        (["gossip", "stop"], 2, "there is no verb"),
+        (["../poll"], 2, "there is no command"),
+        (["_session"], 2, "there is no command"),
+        (["gossip", "stop"], 2, "there is no command"),
         (["join", "--bogus"], 2, "unknown option --bogus"),
         (["join", "--name"], 2, "--name needs a value"),
         (["join", "--name="], 2, "a handle cannot be empty"),

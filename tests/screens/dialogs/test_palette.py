@@ -214,7 +214,7 @@ def _meaning(action: actions.Action) -> str:
 @pytest.mark.parametrize("where", [Where.NAV, Where.LOCKS, Where.EVENTS])
 async def test_help_when_asked_then_shows_the_keys_of_this_screen_alone(comm_home: Path, where: Where) -> None:
     put(comm_home, anna=WORKING)
-    async with joined(comm_home, (120, 70)) as opened:
+    async with joined(comm_home, (120, 95)) as opened:
         if where is not Where.NAV:
             await opened.pilot.press("l" if where is Where.LOCKS else "e")
         await opened.pilot.press("question_mark")

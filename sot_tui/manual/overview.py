@@ -1,0 +1,54 @@
+"""The output of `sot-tui --help` and `--help-all`: the commands, grouped by task."""
+
+from __future__ import annotations
+
+from sot_tui import cli
+
+_EVERYDAY = {
+    "Start and stop agents": "spawn worktree-new despawn",
+    "Follow and answer them": "list needs answer prompt",
+    "Review their work": "changes merge find",
+    "Set up": "setup doctor",
+}
+"""The short help has to fit on a 24-line screen, together with the shell's next prompt."""
+_OTHERS = {
+    "More about your agents": "explain finished away web probe",
+    "Messages": "send poll ask wait relay",
+    "Worktrees": "worktree-status worktree-sync worktree-clean",
+    "Installation": "hooks service install completion man",
+    "Phone notifications": "notify notifyd session-metadata",
+    "Troubleshooting": "info record screen self-audit lock-clear",
+    "Run by agents and scripts": "join leave status context session-start hook prompt-channel",
+}
+_HEAD = """\
+Run many coding agents, and see at a glance which one needs you.
+Examples: sot-tui                                open the dashboard
+          sot-tui spawn --task 'fix the tests'   start an agent on a task
+Usage:    sot-tui [--readonly | --version | COMMAND [ARGS...]]
+"""
+_OPTIONS = """\
+Options:
+  --readonly        open the dashboard without changing anything
+  -h, --help        show the everyday commands (all of them, in a pipe)
+  --help-all        show all commands
+  --version         show the version
+
+sot-tui COMMAND --help explains a command.
+Messages and the list of agents are in $SOT_COMM_HOME (default: ~/.sot-comm).
+"""
+
+
+def short_help() -> str:
+    footer = "sot-tui COMMAND --help explains a command. sot-tui --help-all lists them all.\n"
+    return "\n".join((_HEAD, "".join(_format_groups(_EVERYDAY)), footer))
+
+
+def full_help() -> str:
+    return "\n".join((_HEAD, *_format_groups(_EVERYDAY | _OTHERS), _OPTIONS))
+
+
+def _format_groups(groups: dict[str, str]) -> list[str]:
+    return [
+        f"{heading}:\n" + "".join(f"  {name:<17} {cli.VERBS[name]}\n" for name in names.split())
+        for heading, names in groups.items()
+    ]

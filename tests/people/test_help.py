@@ -1,0 +1,25 @@
+"""`sot-tui --help` fits one screen, and `--help-all` lists every command."""
+
+import re
+import sys
+
+import pexpect
+
+from sot_tui import cli
+
+
+def help_in_terminal(option):
+    output, code = pexpect.run(f"{sys.executable} -m sot_tui {option}", withexitstatus=True, encoding="utf-8")
+    assert code == 0
+    assert max(map(len, output.splitlines())) < 80
+    return output
+
+
+def test_help_when_in_a_terminal_then_it_fits_one_screen_and_points_to_the_rest():
+    output = help_in_terminal("--help")
+    assert len(output.splitlines()) < 24
+    assert "--help-all" in output
+
+
+def test_help_all_when_in_a_terminal_then_each_command_is_listed_once():
+    assert sorted(re.findall(r"(?m)^  ([a-z][a-z-]*)  ", help_in_terminal("--help-all"))) == sorted(cli.VERBS)
