@@ -1,1 +1,1 @@
-"""Everything that is shown, and why: one frozen value and the pure rules about it."""
+"""The fleet, an immutable snapshot of everything the dashboard shows, and the rules that derive states from it."""

@@ -1,7 +1,7 @@
-"""The fleet as JSON names its parts (docs/json.md): what `--json` prints, and what a daemon answers.
+"""Serializes the fleet for `--json` output and daemon responses (docs/json.md).
 
-State, need and reasons are `fleet.state`'s, which the nav asks too; nothing is decided here. A key is never left out:
-what is not known is null, and a number that could not be counted is null as well, never 0.
+States and needs come from `fleet.state`, as they do for the dashboard. Keys are never omitted: an unknown value is
+null, and so is a count that failed (never 0).
 """
 
 from __future__ import annotations
@@ -20,76 +20,80 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Agent, Fleet, LockState, Mail, RowSeen
 
 _VERSION_LIMIT = 1 << 53
-"""What is above it, no reader of JSON need hold exactly; no protocol has such a version."""
+"""Larger integers lose precision in many JSON parsers, and are not valid protocol versions."""
 
 
 def fleet_object(fleet: Fleet, now: float, marks: Marks | None = None) -> dict[str, Any]:
-    """Return a fleet as JSON has it: who needs the person first, every line in the nav's order."""
-    counted = rules.counts(fleet, now)
-    lines = [one for key in rules.order(fleet, now) if (one := rules.line_of(fleet, key))]
+    """Serialize the whole fleet. Agents are in list order, with those that need the user first."""
+    counts = rules.counts(fleet, now)
+    agents = [agent for key in rules.order(fleet, now) if (agent := rules.line_of(fleet, key))]
     version = fleet.registry.version
-    known = isinstance(version, int) and not isinstance(version, bool) and abs(version) < _VERSION_LIMIT
+    is_valid_version = isinstance(version, int) and not isinstance(version, bool) and abs(version) < _VERSION_LIMIT
     return {
         "home": fleet.home,
         "host": fleet.host,
         "operator": fleet.operator or None,
         "at": stamp(now),
-        "protocol_version": version if known else None,
+        "protocol_version": version if is_valid_version else None,
         "counts": {
-            "needs_you": counted.needs,
-            "mail": counted.mail if fleet.mail_of(fleet.operator).trust is MailCount.COUNTED else None,
-            **{state.value: number for state, number in counted.by_state.items()},
-            "working?": counted.doubted,
+            "needs_you": counts.needs,
+            "mail": counts.mail if fleet.mail_of(fleet.operator).trust is MailCount.COUNTED else None,
+            **{state.value: number for state, number in counts.by_state.items()},
+            "working?": counts.doubted,
         },
-        "needs_you": [need_object(fleet, wanted) for wanted in rules.needs_you(fleet, now)],
+        "needs_you": [need_object(fleet, need) for need in rules.needs_you(fleet, now)],
         "registry_lock": _lock_object(fleet.lock, now),
-        "agents": [agent_object(fleet, one, now, marks) for one in lines if not rules.is_session(one)],
+        "agents": [agent_object(fleet, agent, now, marks) for agent in agents if not rules.is_session(agent)],
         "sessions": [
-            {**agent_object(fleet, one, now, marks), **_session_object(fleet.sessions[one.handle])}
-            for one in lines
-            if rules.is_session(one)
+            {**agent_object(fleet, agent, now, marks), **_session_object(fleet.sessions[agent.handle])}
+            for agent in agents
+            if rules.is_session(agent)
         ],
     }
 
 
-def agent_object(fleet: Fleet, one: Agent, now: float, marks: Marks | None = None) -> dict[str, Any]:
-    """Return one line of the nav as JSON has it; a row without an entry has no handle."""
-    row = rules.row_of(fleet, one)
-    shown, found, session = rules.derive(fleet, one, now), rules.verdict(fleet, one, now), rules.session_of(fleet, one)
-    wanted, queue = rules.need(fleet, one, now), prompts.queue_of(fleet, one)
-    label = labels.label_of(fleet, one, marks)
+def agent_object(fleet: Fleet, agent: Agent, now: float, marks: Marks | None = None) -> dict[str, Any]:
+    """Serialize one agent. `handle` is null for a row or session that is not in the registry."""
+    row = rules.row_of(fleet, agent)
+    status, verdict, session = (
+        rules.derive(fleet, agent, now),
+        rules.verdict(fleet, agent, now),
+        rules.session_of(fleet, agent),
+    )
+    need, queue = rules.need(fleet, agent, now), prompts.queue_of(fleet, agent)
+    label = labels.label_of(fleet, agent, marks)
     return {
-        "handle": None if one.label else one.handle,
+        "handle": None if agent.label else agent.handle,
         "listed_as": label.name,
         "title": label.title or None,
         "agent": label.agent or None,
         "place": label.place or None,
-        "host": one.host or None,
-        "here": rules.is_here(fleet, one),
-        "state": shown.state.value,
-        "word": shown.word,
-        "summary": shown.summary,
-        "evidence": found.source,
-        "doubtful": shown.doubtful,
-        "since": _moment(shown.since),
-        "age_s": _age(shown.since, now),
-        "needs_you": wanted.why.name.lower() if wanted else None,
-        "set_aside": rules.is_set_aside(fleet, one),
-        "live": rules.is_live(fleet, one, now),
-        "last_seen": one.last_seen or None,
-        "done": one.done,
-        "fact": found.fact or (one.fact if one.state is found.state else "") or None,
-        "turn_by": one.by or None,
-        "mail": _mail_object(fleet.mail_of(one.handle)),
+        "host": agent.host or None,
+        "here": rules.is_here(fleet, agent),
+        "state": status.state.value,
+        "word": status.word,
+        "summary": status.summary,
+        "evidence": verdict.source,
+        "doubtful": status.doubtful,
+        "since": _moment(status.since),
+        "age_s": _age(status.since, now),
+        "needs_you": need.why.name.lower() if need else None,
+        "set_aside": rules.is_set_aside(fleet, agent),
+        "live": rules.is_live(fleet, agent, now),
+        "last_seen": agent.last_seen or None,
+        "done": agent.done,
+        "fact": verdict.fact or (agent.fact if agent.state is verdict.state else "") or None,
+        "turn_by": agent.by or None,
+        "mail": _mail_object(fleet.mail_of(agent.handle)),
         "queue": {"count": len(queue.prompts), "paused": queue.paused or None},
-        "row": one.workspace_id or (row.id if row else None),
+        "row": agent.workspace_id or (row.id if row else None),
         "run": _run_object(row),
         "session": session and _session_object(session),
         "usage": session and usage.as_object(session.usage, now),
-        "limited_until": _moment(found.until or None),
-        "repo": one.repo or None,
-        "root": one.root or None,
-        "expertise": list(one.expertise),
+        "limited_until": _moment(verdict.until or None),
+        "repo": agent.repo or None,
+        "root": agent.root or None,
+        "expertise": list(agent.expertise),
     }
 
 
@@ -122,17 +126,16 @@ def _session_object(session: Session) -> dict[str, Any]:
     }
 
 
-def need_object(fleet: Fleet, wanted: Need) -> dict[str, Any]:
-    """Return one thing that needs the person as JSON has it."""
-    one = rules.line_of(fleet, wanted.handle)
-    session = one and rules.session_of(fleet, one)
+def need_object(fleet: Fleet, need: Need) -> dict[str, Any]:
+    agent = rules.line_of(fleet, need.handle)
+    session = agent and rules.session_of(fleet, agent)
     return {
-        "kind": wanted.why.name.lower(),
-        "handle": one.handle if one and not one.label else None,
-        "row": (one and one.workspace_id) or None,
+        "kind": need.why.name.lower(),
+        "handle": agent.handle if agent and not agent.label else None,
+        "row": (agent and agent.workspace_id) or None,
         "session_id": session.id if session else None,
-        "words": wanted.why.value,
-        "since": _moment(wanted.since),
+        "words": need.why.value,
+        "since": _moment(need.since),
     }
 
 

@@ -1,9 +1,9 @@
-"""A state is evidence, not a memory: `weigh` is the one function that says what a line's state is, and what spoke.
+"""Derives an agent's state from the current evidence. `derive_verdict` is the only function that decides it.
 
-The first of these that fits decides: the run is over; a dialog; a failure; work; a turn that was cut off; an ended
-turn, of which the registry's facts say the rest; the registry's facts alone; a shell; nothing. What an agent tells its
-terminal comes before what it writes down, and that before the hints on its screen. A failure or a dialog that is a
-plan's limit reads `limited`. Pure: the moment is an argument.
+The first match wins: the process has ended; a dialog is open; the turn failed; the agent is working; the turn was
+interrupted; the turn has ended (refined by the registry's facts); the registry's facts alone; a shell; no status.
+Status reports that the agent sends to its terminal take precedence over its session files, and those over hints on its
+screen. A failure or dialog caused by a usage limit becomes `limited`. No I/O: the current time is an argument.
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.values import Agent, State
 
 COMMAND_SECS = 600.0
-"""Seconds for which a command in the background counts as work; an older one is a server, or hangs."""
+"""How long a background command counts as work. An older one is assumed to be a server or to hang."""
 
 PROCESS, REGISTRY, NONE = "process", "registry", "none"
-"""What may speak, beside the ways of `agents.report`."""
+"""Sources of evidence, in addition to those in `agents.report`."""
 
 NO_STATUS = "no status reported yet"
 NO_REASON = "its turn failed; its terminal says why"
@@ -33,180 +33,209 @@ _ASKS = {"permission": "asks for a permission", "question": "asks a question"}
 
 
 class Evidence(NamedTuple):
-    """All that is known of one line."""
+    """All inputs from which one agent's state is derived."""
 
     entry: Agent = Agent("")
-    """The contract's facts; there are none where its state is None."""
+    """The registry entry. It has no facts if its state is None."""
     link: Link = NO_LINK
     written: Report = NOTHING
-    """What its agent's own file or server says."""
+    """The status from the agent's session file or server."""
     report: Report = NOTHING
     screen: Report = NOTHING
     ended: str = ""
-    """How its row's run ended."""
+    """How the row's run ended."""
     running: str | None = None
     since: float = 0.0
     in_row: bool = False
     usage: Usage = NO_USAGE
     interrupted: float = 0.0
     session: Session = NO_SESSION
-    """For the words of its transcript, and whether its last answer was seen."""
+    """Provides the transcript's text, and whether the user has seen the last answer."""
 
     @property
     def note(self) -> str:
-        """Return its status text, unless a transcript has words: the text outlives the turn that set it."""
+        """The registry's status note, or "" if there is a transcript: a note can be left over from an earlier turn."""
         return "" if self.session.transcript else self.entry.note
 
     @property
     def spoken(self) -> Report:
-        """Return what the agent itself says, by the best way there is."""
+        """The agent's status from the best available source: terminal report, session file, then screen."""
         if self.report.state or self.report.parts:
             return _with_ports(self.report, self.written)
         return self.written if self.written.state else self.screen
 
 
 class Verdict(NamedTuple):
-    """What the evidence comes to."""
+    """An agent's derived state, with its summary and the source of the evidence."""
 
     state: State
     summary: str
     source: str
     since: float | None
     says: str = ""
-    """The agent's own words in the summary, without what we add."""
+    """The part of the summary that is the agent's own text."""
     fact: str = ""
-    """The fact of the registry that made the state."""
+    """The registry fact that determined the state."""
     unsure: bool = False
     until: float = 0.0
-    """When its limit resets; 0 when that is not known."""
+    """When the usage limit resets; 0 if unknown."""
 
     def has_reset(self, now: float) -> bool:
-        """Tell whether the limit that has stopped it is known to be over."""
+        """Return whether the usage limit that stopped the agent is known to have reset."""
         return 0 < self.until <= now
 
 
-def weigh(known: Evidence, now: float) -> Verdict:
-    """Return the state of a line at `now`."""
-    found, written = _weigh(known, now), known.written
-    if found.state is State.BLOCKED and known.spoken.vague and written.state == ERROR and known.usage.refused_until:
-        found = Verdict(State.ERROR, written.says, written.source, written.since)  # the dialog came with the limit
-    if found.state is State.ERROR or found.fact == "question":  # a hook can only record a failure as a question
-        is_limit = limit_words.is_limit(found.summary)
+def weigh(evidence: Evidence, now: float) -> Verdict:
+    """Derive an agent's state from the evidence, including whether it has hit a usage limit."""
+    verdict, session_report = _weigh(evidence, now), evidence.written
+    if (
+        verdict.state is State.BLOCKED
+        and evidence.spoken.vague
+        and session_report.state == ERROR
+        and evidence.usage.refused_until
+    ):
+        verdict = Verdict(
+            State.ERROR, session_report.says, session_report.source, session_report.since
+        )  # the limit caused the dialog
+    if verdict.state is State.ERROR or verdict.fact == "question":  # a hook can only record a failure as a question
+        is_limit = limit_words.is_limit(verdict.summary)
     else:
-        is_limit = found.state is State.BLOCKED and known.screen.kind == limit_words.DIALOG and not known.spoken.kind
+        is_limit = (
+            verdict.state is State.BLOCKED and evidence.screen.kind == limit_words.DIALOG and not evidence.spoken.kind
+        )
     if not is_limit:
-        return found
-    since = found.since or 0.0
-    spent = max((one.resets for one in known.usage.windows if one.used >= 100 and one.resets > since), default=0.0)
-    until = known.usage.refused_until or spent or limit_words.reset_in(found.summary, since)
-    return found._replace(state=State.LIMITED, until=until, fact="")
+        return verdict
+    since = verdict.since or 0.0
+    spent = max(
+        (window.resets for window in evidence.usage.windows if window.used >= 100 and window.resets > since),
+        default=0.0,
+    )
+    until = evidence.usage.refused_until or spent or limit_words.reset_in(verdict.summary, since)
+    return verdict._replace(state=State.LIMITED, until=until, fact="")
 
 
-def _weigh(known: Evidence, now: float) -> Verdict:
-    entry, said = known.entry, known.spoken
-    if known.ended:
-        words = f"{known.ended}, in the middle of a turn" if known.interrupted else known.ended
-        return Verdict(State.ENDED, words, PROCESS, known.since or None)
-    if said.asks or known.screen.asks:
-        return _blocked(said, known.screen, entry)
-    if said.state == IDLE and said.source != REPORT and known.written.state == ERROR:
-        said = known.written  # a title or a progress bar does not say how a turn has ended
-    if said.state == ERROR:
-        return Verdict(State.ERROR, said.says or _failure(known.written), said.source, said.since or None, said.says)
-    busy = at_work(said, now)
-    # Where the agent's file cannot tell work from a permission, its hook can.
-    if (said.state == WORKING and not (said.unsure and entry.fact == "dialog")) or busy:
-        return _working(known, said, busy)
-    if known.interrupted:
-        return Verdict(State.INTERRUPTED, CUT_OFF, PROCESS, known.interrupted)
-    if said.state and said.state != WORKING:
-        return _over(known, said)
-    if known.link.gone:
-        return _gone(known)
+def _weigh(evidence: Evidence, now: float) -> Verdict:
+    entry, report = evidence.entry, evidence.spoken
+    if evidence.ended:
+        summary = f"{evidence.ended}, in the middle of a turn" if evidence.interrupted else evidence.ended
+        return Verdict(State.ENDED, summary, PROCESS, evidence.since or None)
+    if report.asks or evidence.screen.asks:
+        return _blocked(report, evidence.screen, entry)
+    if report.state == IDLE and report.source != REPORT and evidence.written.state == ERROR:
+        report = evidence.written  # a window title or progress bar does not show how a turn ended
+    if report.state == ERROR:
+        return Verdict(
+            State.ERROR, report.says or _failure(evidence.written), report.source, report.since or None, report.says
+        )
+    busy = at_work(report, now)
+    # If the session file cannot distinguish work from a permission prompt, the hook's `dialog` fact decides.
+    if (report.state == WORKING and not (report.unsure and entry.fact == "dialog")) or busy:
+        return _working(evidence, report, busy)
+    if evidence.interrupted:
+        return Verdict(State.INTERRUPTED, CUT_OFF, PROCESS, evidence.interrupted)
+    if report.state and report.state != WORKING:
+        return _over(evidence, report)
+    if evidence.link.gone:
+        return _gone(evidence)
     if entry.state is not None:
         return Verdict(entry.state, entry.summary, REGISTRY, seconds_of(entry.status_at), "", entry.fact, False)
-    return _without_facts(known)
+    return _without_facts(evidence)
 
 
-def main_turn(said: Report) -> State:
-    """Return the state of the main turn alone, which is all that holds a wake back."""
-    return _weigh(Evidence(report=said._replace(parts=())), said.since).state
+def main_turn(report: Report) -> State:
+    """Return the state of the main turn, ignoring background work, which does not delay a wake."""
+    return _weigh(Evidence(report=report._replace(parts=())), report.since).state
 
 
-def at_work(said: Report, now: float) -> list[Part]:
-    """Return the parts that count as work: sub-agents, and commands that are young and no servers."""
-    return [part for part in said.parts if not part.command or (not part.port and now - part.since < COMMAND_SECS)]
+def at_work(report: Report, now: float) -> list[Part]:
+    """Return the background tasks that count as work: sub-agents, and recent commands that are not servers."""
+    return [part for part in report.parts if not part.command or (not part.port and now - part.since < COMMAND_SECS)]
 
 
-def _with_ports(report: Report, written: Report) -> Report:
-    """Return a report with the ports that were found. It names no processes, so the oldest commands get them."""
-    ports = [part.port for part in written.parts if part.port]
+def _with_ports(report: Report, session_report: Report) -> Report:
+    """Copy listening ports from the session's report to the terminal report.
+
+    The terminal report has no pids, so the ports are assigned to its oldest commands.
+    """
+    ports = [part.port for part in session_report.parts if part.port]
     if not ports:
         return report
     commands = sorted((part for part in report.parts if part.command), key=lambda part: part.since)
-    port_of = {part.id: port for part, port in zip(commands, ports, strict=False)}
-    return report._replace(parts=tuple(part._replace(port=port_of.get(part.id, 0)) for part in report.parts))
+    port_by_id = {part.id: port for part, port in zip(commands, ports, strict=False)}
+    return report._replace(parts=tuple(part._replace(port=port_by_id.get(part.id, 0)) for part in report.parts))
 
 
-def _blocked(said: Report, screen: Report, entry: Agent) -> Verdict:
-    if not said.asks:
-        said = screen
-    asker = said if said.state == BLOCKED else next(part for part in said.parts if part.state == BLOCKED)
-    seen = screen.says if screen.asks else entry.summary if entry.state is State.BLOCKED else ""
-    words = (seen or asker.says) if asker is said and said.vague else (asker.says or seen)
-    words = words or _ASKS.get(said.kind, "waits for your answer")
-    return Verdict(State.BLOCKED, words, said.source, asker.since or None, asker.says)
+def _blocked(report: Report, screen: Report, entry: Agent) -> Verdict:
+    if not report.asks:
+        report = screen
+    asker = report if report.state == BLOCKED else next(part for part in report.parts if part.state == BLOCKED)
+    fallback = screen.says if screen.asks else entry.summary if entry.state is State.BLOCKED else ""
+    summary = (fallback or asker.says) if asker is report and report.vague else (asker.says or fallback)
+    summary = summary or _ASKS.get(report.kind, "waits for your answer")
+    return Verdict(State.BLOCKED, summary, report.source, asker.since or None, asker.says)
 
 
-def _failure(written: Report) -> str:
-    return (written.says if written.state == ERROR else "") or NO_REASON
+def _failure(session_report: Report) -> str:
+    return (session_report.says if session_report.state == ERROR else "") or NO_REASON
 
 
-def _working(known: Evidence, said: Report, busy: list[Part]) -> Verdict:
-    if said.unsure:
-        words = f"running, or asking to run: {said.says}"
-    elif said.state == WORKING:
-        words = said.says or known.session.activity or _named(busy) or known.note
+def _working(evidence: Evidence, report: Report, busy: list[Part]) -> Verdict:
+    if report.unsure:
+        summary = f"running, or asking to run: {report.says}"
+    elif report.state == WORKING:
+        summary = report.says or evidence.session.activity or _named(busy) or evidence.note
     else:
-        words = ": ".join(filter(None, (said.says, _named(busy))))
-    since = said.since if said.state == WORKING else min(part.since for part in busy)
-    return Verdict(State.WORKING, words, said.source, since or None, said.says, unsure=said.unsure)
+        summary = ": ".join(filter(None, (report.says, _named(busy))))
+    since = report.since if report.state == WORKING else min(part.since for part in busy)
+    return Verdict(State.WORKING, summary, report.source, since or None, report.says, unsure=report.unsure)
 
 
-def _over(known: Evidence, said: Report) -> Verdict:
-    """Return what an ended turn has left. Without facts, it is done if its agent says so or its answer is unseen."""
-    session = known.session
-    state = State.DONE if (said.state == DONE or session.unseen) and known.entry.state is None else State.IDLE
-    words = session.answer or ("" if said.parts else said.says) or known.note
-    since = session.finished if session.unseen else said.since
-    found = _left(known, said.source) or Verdict(state, words, said.source, since or None, said.says)
-    servers = [f"serving on port {part.port}" for part in said.parts if part.port]
-    others = [part for part in said.parts if not part.port]
+def _over(evidence: Evidence, report: Report) -> Verdict:
+    """Derive the state after a turn has ended.
+
+    Without registry facts, the state is DONE if the agent reports that or its answer is unseen.
+    """
+    session = evidence.session
+    state = State.DONE if (report.state == DONE or session.unseen) and evidence.entry.state is None else State.IDLE
+    summary = session.answer or ("" if report.parts else report.says) or evidence.note
+    since = session.finished if session.unseen else report.since
+    verdict = _left(evidence, report.source) or Verdict(state, summary, report.source, since or None, report.says)
+    servers = [f"serving on port {part.port}" for part in report.parts if part.port]
+    others = [part for part in report.parts if not part.port]
     rest = [f"still running: {_named(others)}"] if others else []
-    return found._replace(summary=" · ".join(filter(None, (found.summary, *servers, *rest))))
+    return verdict._replace(summary=" · ".join(filter(None, (verdict.summary, *servers, *rest))))
 
 
-def _left(known: Evidence, source: str) -> Verdict | None:
-    """Return the fact that outlasts a turn. A question that stood in a dialog is gone with it, answered or not."""
-    entry, since = known.entry, seconds_of(known.entry.status_at)
-    if entry.question is not None and (not known.link.asked or entry.question[:QUESTION_CHARS] != known.link.asked):
+def _left(evidence: Evidence, source: str) -> Verdict | None:
+    """Derive a state from the registry facts that outlast a turn, or return None if there are none.
+
+    A question that was asked in a dialog is ignored once the dialog has closed, answered or not.
+    """
+    entry, since = evidence.entry, seconds_of(evidence.entry.status_at)
+    if entry.question is not None and (
+        not evidence.link.asked or entry.question[:QUESTION_CHARS] != evidence.link.asked
+    ):
         return Verdict(State.BLOCKED, entry.question, source, since, fact="question")
     if entry.waiting is not None:
         return Verdict(State.WAITING, entry.waiting, source, since, fact="waiting")
-    return Verdict(State.DONE, known.session.answer or known.note, source, since, fact="done") if entry.done else None
+    return (
+        Verdict(State.DONE, evidence.session.answer or evidence.note, source, since, fact="done")
+        if entry.done
+        else None
+    )
 
 
-def _gone(known: Evidence) -> Verdict:
-    """Return the state of a handle whose agent has ended outside a row, or in a row that runs on."""
-    ended = Verdict(State.ENDED, SESSION_ENDED, PROCESS, seconds_of(known.entry.last_seen))
-    return _left(known, REGISTRY) or (_without_facts(known) if known.in_row else ended)
+def _gone(evidence: Evidence) -> Verdict:
+    """Derive the state of a handle whose agent has exited, either outside a row or in a row that still runs."""
+    ended = Verdict(State.ENDED, SESSION_ENDED, PROCESS, seconds_of(evidence.entry.last_seen))
+    return _left(evidence, REGISTRY) or (_without_facts(evidence) if evidence.in_row else ended)
 
 
-def _without_facts(known: Evidence) -> Verdict:
-    if known.running is None:
-        return Verdict(State.SILENT, NO_STATUS, NONE, seconds_of(known.entry.joined))
-    words = f"running {known.running}" if known.running else "at its prompt"
-    return Verdict(State.SHELL, words, PROCESS, known.since or None)
+def _without_facts(evidence: Evidence) -> Verdict:
+    if evidence.running is None:
+        return Verdict(State.SILENT, NO_STATUS, NONE, seconds_of(evidence.entry.joined))
+    summary = f"running {evidence.running}" if evidence.running else "at its prompt"
+    return Verdict(State.SHELL, summary, PROCESS, evidence.since or None)
 
 
 def _named(parts: list[Part] | tuple[Part, ...]) -> str:

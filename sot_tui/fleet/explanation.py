@@ -1,4 +1,4 @@
-"""Why a line says what it says: what spoke, since when, and what else is known of it. Pure."""
+"""Explains an agent's state: the source of the evidence, its age, and related details. No I/O."""
 
 from __future__ import annotations
 
@@ -57,44 +57,44 @@ _THAT = {
 
 
 class Reason(NamedTuple):
-    """One line of the detail: a label, and what is known under it."""
+    """One labelled line in the explanation of an agent's state."""
 
     label: str
     text: str
 
 
-def explain(fleet: Fleet, one: Agent, now: float) -> tuple[Reason, ...]:
-    """Return why a line says what it says: which fact, from where, since when, and what else is known."""
-    reasons = [Reason("why", _why(fleet, one, now))]
-    wanted = need_or_aside(fleet, one, now)
-    if wanted is not None and is_set_aside(fleet, one):
-        reasons.append(Reason("set aside", f"by you, until something changes: {wanted.why.value}"))
-    elif wanted is not None:
-        reasons.append(Reason("needs you", wanted.why.value))
-    if not one.label:
-        reasons.append(Reason("live", _live(fleet, one, now)))
-        reasons.append(Reason("mail", _mail(fleet.mail_of(one.handle), ended=has_ended(fleet, one.handle, now))))
-    session = session_of(fleet, one)
+def explain(fleet: Fleet, agent: Agent, now: float) -> tuple[Reason, ...]:
+    """Explain an agent's state, followed by details such as its liveness, mail, usage and location."""
+    reasons = [Reason("why", _why(fleet, agent, now))]
+    need = need_or_aside(fleet, agent, now)
+    if need is not None and is_set_aside(fleet, agent):
+        reasons.append(Reason("set aside", f"by you, until something changes: {need.why.value}"))
+    elif need is not None:
+        reasons.append(Reason("needs you", need.why.value))
+    if not agent.label:
+        reasons.append(Reason("live", _live(fleet, agent, now)))
+        reasons.append(Reason("mail", _mail(fleet.mail_of(agent.handle), ended=has_ended(fleet, agent.handle, now))))
+    session = session_of(fleet, agent)
     reasons += map(Reason._make, usage.details(session.usage, now) if session else ())
-    if one.handle in fleet.unwoken and (notice_policy.is_typed(fleet, one) or not (session and session.door)):
-        reasons.append(Reason("wake", _wake(fleet.unwoken[one.handle], now)))
-    if one.workspace_id or row_of(fleet, one) is not None:
-        reasons.append(Reason("row", _row(fleet, one)))
+    if agent.handle in fleet.unwoken and (notice_policy.is_typed(fleet, agent) or not (session and session.door)):
+        reasons.append(Reason("wake", _wake(fleet.unwoken[agent.handle], now)))
+    if agent.workspace_id or row_of(fleet, agent) is not None:
+        reasons.append(Reason("row", _row(fleet, agent)))
     elif session is not None:
         reasons.append(Reason("runs", where(session)))
-    reasons.append(Reason("root", one.root or "not said"))
-    if not one.label and not has_ended(fleet, one.handle, now) and (way := notice_policy.way(fleet, one)):
+    reasons.append(Reason("root", agent.root or "not said"))
+    if not agent.label and not has_ended(fleet, agent.handle, now) and (way := notice_policy.way(fleet, agent)):
         reasons.append(Reason("told by", way))
     return tuple(reasons)
 
 
 def has_ended(fleet: Fleet, handle: str, now: float) -> bool:
-    """Tell whether the session that reads a handle's mail is known to have ended."""
+    """Return whether the session that reads a handle's mail is known to have ended."""
     return handle in fleet.agents and verdict(fleet, fleet.agents[handle], now).state is State.ENDED
 
 
 def where(session: Session) -> str:
-    """Return where a session runs, so that a person finds it."""
+    """Describe where a session runs, so that the user can find its terminal."""
     name = catalog.SHIPPED[session.agent].name if session.agent in catalog.SHIPPED else session.agent
     if session.elsewhere:
         return f"{name}, in a container or on another machine"
@@ -107,75 +107,79 @@ def where(session: Session) -> str:
     return f"{name} {place} (pid {session.pid})"
 
 
-def _wake(why: Unwoken, now: float) -> str:
-    return f"not woken: {why.reason}, for {age_text(max(0.0, now - why.since))}"
+def _wake(unwoken: Unwoken, now: float) -> str:
+    return f"not woken: {unwoken.reason}, for {age_text(max(0.0, now - unwoken.since))}"
 
 
-def _why(fleet: Fleet, one: Agent, now: float) -> str:
-    if one.malformed:
+def _why(fleet: Fleet, agent: Agent, now: float) -> str:
+    if agent.malformed:
         return "the registry holds something under this handle that is no object"
-    if one.handle == fleet.operator:
+    if agent.handle == fleet.operator:
         return "this is your own address"
-    found = verdict(fleet, one, now)
-    if found.source == NONE:
+    derived = verdict(fleet, agent, now)
+    if derived.source == NONE:
         return "no status has come from its terminal, its session file or a hook"
-    said, at = _spoke(one, found), found.since
-    if state_of(fleet, one, now) is State.STALE:
-        return f"it was not seen for ten minutes or more; before that: {said}"
-    source = f"{found.source} and {REGISTRY}" if found.fact and found.source != REGISTRY else found.source
-    when = f"{age_text(now - at)} ago ({source}, {_clock(at)})" if at is not None else "at a time it does not name"
-    if at is None and found.source == PROCESS:
-        return said
-    tail = ""
-    if is_doubted(fleet, found, now):
-        tail = (
+    evidence, since = _spoke(agent, derived), derived.since
+    if state_of(fleet, agent, now) is State.STALE:
+        return f"it was not seen for ten minutes or more; before that: {evidence}"
+    source = f"{derived.source} and {REGISTRY}" if derived.fact and derived.source != REGISTRY else derived.source
+    when = (
+        f"{age_text(now - since)} ago ({source}, {_clock(since)})"
+        if since is not None
+        else "at a time it does not name"
+    )
+    if since is None and derived.source == PROCESS:
+        return evidence
+    caveat = ""
+    if is_doubted(fleet, derived, now):
+        caveat = (
             "; it does not log requests for permission"
-            if found.unsure
+            if derived.unsure
             else "; no heartbeat since, so it may have stopped"
         )
-    if found.state is State.DONE and not is_here(fleet, one):
-        tail = f"; {OTHER_BOX}"
-    return f"{said}, {when}{tail}"
+    if derived.state is State.DONE and not is_here(fleet, agent):
+        caveat = f"; {OTHER_BOX}"
+    return f"{evidence}, {when}{caveat}"
 
 
-def _spoke(one: Agent, found: Verdict) -> str:
-    if found.source == PROCESS:
-        return "its process is gone" if found.state is State.ENDED else "no agent runs in its terminal"
-    if found.source in _SPEAKS and not found.fact:
-        return f"{_SPEAKS[found.source]} {_THAT[found.state]}"
+def _spoke(agent: Agent, derived: Verdict) -> str:
+    if derived.source == PROCESS:
+        return "its process is gone" if derived.state is State.ENDED else "no agent runs in its terminal"
+    if derived.source in _SPEAKS and not derived.fact:
+        return f"{_SPEAKS[derived.source]} {_THAT[derived.state]}"
     return {
         "dialog": "its agent shows a dialog",
         "question": "it asked a question",
-        "floor": "a person started this turn" if one.by == facts.USER else "a machine started this turn",
+        "floor": "a person started this turn" if agent.by == facts.USER else "a machine started this turn",
         "waiting": "it said what it waits for",
         "done": "its turn ended with nothing pending",
-    }.get(found.fact, f"its entry says {found.state.value}")
+    }.get(derived.fact, f"its entry says {derived.state.value}")
 
 
-def _row(fleet: Fleet, one: Agent) -> str:
-    row = row_of(fleet, one)
+def _row(fleet: Fleet, agent: Agent) -> str:
+    row = row_of(fleet, agent)
     if row is None:
-        return one.workspace_id
-    handle = f"@{row.handle} is its handle" if one.label and row.handle else ""
-    stands = () if end_of(row) else (row.phase, row.ended, row.error)  # of one that is over its line says it
-    told = (row.id, f"'{row.label or row.slug}'", program_of(row), *stands, handle)
-    return " · ".join(part for part in told if part)
+        return agent.workspace_id
+    handle = f"@{row.handle} is its handle" if agent.label and row.handle else ""
+    status = () if end_of(row) else (row.phase, row.ended, row.error)  # the summary already describes an ended row
+    parts = (row.id, f"'{row.label or row.slug}'", program_of(row), *status, handle)
+    return " · ".join(part for part in parts if part)
 
 
 def _clock(at: float) -> str:
     return time.strftime(_TIMES, time.localtime(at))
 
 
-def _live(fleet: Fleet, one: Agent, now: float) -> str:
-    seen = seconds_of(one.last_seen)
-    if seen is None:
+def _live(fleet: Fleet, agent: Agent, now: float) -> str:
+    last_seen = seconds_of(agent.last_seen)
+    if last_seen is None:
         return "no: it has no last_seen stamp, so a send to it fails"
-    if seen - now > CLOCK_SLACK_SECS:
-        by = age_text(seen - now)
-        return f"yes, by a stamp {by} in the future: its clock or this one is wrong, so it seems live {by} too long"
-    ago = f"{age_text(now - seen)} ago"
-    if is_live(fleet, one, now):
-        if has_ended(fleet, one.handle, now):
+    if last_seen - now > CLOCK_SLACK_SECS:
+        skew = age_text(last_seen - now)
+        return f"yes, by a stamp {skew} in the future: its clock or this one is wrong, so it seems live {skew} too long"
+    ago = f"{age_text(now - last_seen)} ago"
+    if is_live(fleet, agent, now):
+        if has_ended(fleet, agent.handle, now):
             return f"it has ended; mail is still filed while its last stamp ({ago}) is fresh"
         return f"yes, seen {ago}"
     return f"no: last seen {ago}, so a send to it fails"
@@ -183,8 +187,8 @@ def _live(fleet: Fleet, one: Agent, now: float) -> str:
 
 def _mail(mail: Mail, *, ended: bool) -> str:
     if mail.trust is MailCount.COUNTED:
-        told = f"{mail.unread} {READER_ENDED if ended else 'unread'}" if mail.unread else "nothing unread"
-        return f"{told} · {mail.waiting} listed, not opened yet" if mail.waiting else told
+        text = f"{mail.unread} {READER_ENDED if ended else 'unread'}" if mail.unread else "nothing unread"
+        return f"{text} · {mail.waiting} listed, not opened yet" if mail.waiting else text
     if mail.trust is MailCount.FAULT:
         return f"could not be counted: {mail.words}"
     return str(mail.trust.value)

@@ -1,4 +1,4 @@
-"""Which lines a person's filter lets through. Pure."""
+"""Parses the user's filter text and applies it to the agent list. No I/O."""
 
 from __future__ import annotations
 
@@ -16,57 +16,61 @@ _FILTER_FIELDS = frozenset({"state", "host", "is"})
 
 
 class Term(NamedTuple):
-    """One word of a filter."""
+    """One whitespace-separated term of a filter."""
 
     field: str
-    """`state`, `host`, `is`, or empty for a text that may stand anywhere."""
+    """`state`, `host`, `is`, or empty to match the text in any field."""
     text: str
     negated: bool = False
 
 
 def terms(text: str, fields: frozenset[str] = _FILTER_FIELDS) -> tuple[Term, ...]:
-    """Return the words of a filter: `state:blocked`, `host:box`, a plain text, and any of them behind a `!`."""
-    found = []
+    """Parse a filter into terms: `state:blocked`, `host:atlas` or plain text. A leading `!` negates a term."""
+    parsed = []
     for word in text.casefold().split():
         bare = typed_values.handle(word.removeprefix("!"))
-        field, sign, value = bare.partition(":")
-        known = bool(sign) and field in fields
-        # A word that is still being typed (`!`, `state:`) hides nobody.
-        if value if known else bare:
-            found.append(Term(field if known else "", value if known else bare, word.startswith("!")))
-    return tuple(found)
+        field, colon, value = bare.partition(":")
+        has_field = bool(colon) and field in fields
+        # An incomplete term (`!`, `state:`) is ignored, because the user is still typing it.
+        if value if has_field else bare:
+            parsed.append(Term(field if has_field else "", value if has_field else bare, word.startswith("!")))
+    return tuple(parsed)
 
 
 def no_fields(text: str, fields: frozenset[str] = _FILTER_FIELDS) -> str:
-    """Return what a filter names as a field though it is none, in words that name the fields; "" for none.
+    """Return a warning if the filter uses an unknown `field:` prefix, otherwise "".
 
-    Such a word stands for itself, so whoever mistypes a field sees nobody and is not told why.
+    Such a term is matched as plain text, so a typo would otherwise empty the list without explanation.
     """
-    named = [word.removeprefix("!").partition(":") for word in text.casefold().split()]
-    wrong = [f"{field}:" for field, sign, _ in named if sign and field.isalpha() and field not in fields]
+    split_terms = [word.removeprefix("!").partition(":") for word in text.casefold().split()]
+    unknown = [f"{field}:" for field, colon, _ in split_terms if colon and field.isalpha() and field not in fields]
     known = ", ".join(f"{field}:" for field in sorted(fields, reverse=True))
-    return f"Unknown filter {wrong[0]}; try {known}" if wrong else ""
+    return f"Unknown filter {unknown[0]}; try {known}" if unknown else ""
 
 
-def filtered(fleet: Fleet, lines: Iterable[Line], text: str, now: float) -> list[Line]:
-    """Return those lines that every word of a filter lets through, in the order given."""
-    wanted = terms(text)
-    return [line for line in lines if not wanted or _lets_through(wanted, line, derive(fleet, line.one, now))]
+def filtered(fleet: Fleet, entries: Iterable[Line], text: str, now: float) -> list[Line]:
+    """Return the list entries that match every term of the filter, preserving their order."""
+    filter_terms = terms(text)
+    return [
+        entry
+        for entry in entries
+        if not filter_terms or _lets_through(filter_terms, entry, derive(fleet, entry.one, now))
+    ]
 
 
-def _lets_through(wanted: tuple[Term, ...], line: Line, shown: Shown) -> bool:
-    return all(_fits(term, line, shown) is not term.negated for term in wanted)
+def _lets_through(filter_terms: tuple[Term, ...], entry: Line, status: Shown) -> bool:
+    return all(_fits(term, entry, status) is not term.negated for term in filter_terms)
 
 
-def _fits(term: Term, line: Line, shown: Shown) -> bool:
-    one = line.one
+def _fits(term: Term, entry: Line, status: Shown) -> bool:
+    agent = entry.one
     if term.field == "host":
-        return one.host.casefold().startswith(term.text)
+        return agent.host.casefold().startswith(term.text)
     if term.field == "is":
-        return line.place[0].name.lower().startswith(term.text)
-    states = (line.state.value, shown.word, WORDS[line.state].lower())
+        return entry.place[0].name.lower().startswith(term.text)
+    states = (entry.state.value, status.word, WORDS[entry.state].lower())
     if term.field == "state":
         return any(word.startswith(term.text) for word in states)
-    names = (line.label.heading, line.label.runs, line.label.agent, "" if one.label else f"@{one.handle}")
-    texts = (*names, *states, shown.summary, one.host, one.repo, line.mark.note)
+    names = (entry.label.heading, entry.label.runs, entry.label.agent, "" if agent.label else f"@{agent.handle}")
+    texts = (*names, *states, status.summary, agent.host, agent.repo, entry.mark.note)
     return any(term.text in text.casefold() for text in texts)

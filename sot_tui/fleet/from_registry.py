@@ -1,4 +1,4 @@
-"""The fleet as far as the registry alone tells it: where every look begins, and what a starting dashboard shows."""
+"""Builds a fleet from the registry alone. Every scan starts with it, and the dashboard shows it during startup."""
 
 from __future__ import annotations
 
@@ -20,60 +20,66 @@ if TYPE_CHECKING:
 
 
 class Named(NamedTuple):
-    """The agents that a registry names, and the text of the entry that each was made of."""
+    """The agents parsed from the registry, with each entry's raw text for detecting changes."""
 
     agents: Mapping[str, Agent] = MappingProxyType({})
-    """By handle, in the order of their handles."""
+    """Keyed and sorted by handle."""
     texts: Mapping[str, str] = MappingProxyType({})
 
 
 _NOBODY = Named()
 
 
-def agents_in(book: Registry, before: Named = _NOBODY) -> Named:
-    """Return the agents that a registry names; an entry that stands as it stood `before` is not taken apart again."""
-    texts, known = book.as_read(), before.texts
+def agents_in(snapshot: Registry, previous: Named = _NOBODY) -> Named:
+    """Parse the registry's entries into agents, reusing those whose text is unchanged since `previous`."""
+    texts, previous_texts = snapshot.as_read(), previous.texts
     agents = {
-        handle: before.agents[handle]
-        if handle in texts and known.get(handle) == texts[handle]
-        else registry_entry.agent(handle, book.agents[handle])
-        for handle in sorted(book.agents)
+        handle: previous.agents[handle]
+        if handle in texts and previous_texts.get(handle) == texts[handle]
+        else registry_entry.agent(handle, snapshot.agents[handle])
+        for handle in sorted(snapshot.agents)
     }
     return Named(MappingProxyType(agents), texts)
 
 
 def operator(host: str, settings: Config) -> str:
-    """Return the person's own handle on this box; empty when the settings name something that is no handle."""
+    """Return the user's own handle on this machine, or "" if the configured one is invalid."""
     try:
         return names.operator_handle(host, settings.of("operator"))
     except Refused:
         return ""
 
 
-def fleet(home: Home, environ: Mapping[str, str], settings: Config, book: Registry) -> Fleet:
-    """Return the fleet of a registry; raises Misuse for a variable that makes no sense, Refused without a host name."""
+def fleet(home: Home, environ: Mapping[str, str], settings: Config, snapshot: Registry) -> Fleet:
+    """Build a fleet from the registry.
+
+    Raises Misuse for an invalid environment variable, and Refused if the machine has no host name.
+    """
     host = names.declared_host(environ, home.procs)
     return Fleet(
         home=home.path,
         host=host,
         operator=operator(host, settings),
-        agents=agents_in(book).agents,
-        registry=RegistryState(Reading.PRESENT, home.clock.now(), version=book.version),
+        agents=agents_in(snapshot).agents,
+        registry=RegistryState(Reading.PRESENT, home.clock.now(), version=snapshot.version),
         live_secs=registry.live_secs(),
         doubt_secs=settings.seconds("doubt_secs"),
     )
 
 
 def before_engine(home: Home, environ: Mapping[str, str], settings: Config) -> Fleet | None:
-    """Return what a new engine would show first; None where one runs and knows more, or has a fault to tell."""
+    """Build the fleet to show while the engine starts.
+
+    Returns None if an engine is already running, or on any error, which the engine will report.
+    """
     try:
         if endpoints.of_running_engine(home, environ):
             return None
-        book = registry.read(home)
-        if isinstance(book, registry.Unread):
+        snapshot = registry.read(home)
+        if isinstance(snapshot, registry.Unread):
             return None
-        found = fleet(home, environ, settings, book)
+        initial = fleet(home, environ, settings, snapshot)
     except (SotError, OSError):
         return None
-    others = {handle: one for handle, one in found.agents.items() if handle != found.operator}  # who has not joined yet
-    return found._replace(operator="", agents=MappingProxyType(others), aside=set_aside.read(home, environ).by_handle)
+    others = {handle: agent for handle, agent in initial.agents.items() if handle != initial.operator}  # not joined yet
+    return initial._replace(operator="", agents=MappingProxyType(others), aside=set_aside.read(home, environ).by_handle)

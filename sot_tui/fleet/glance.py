@@ -1,7 +1,7 @@
-"""The list at a glance: what each line is called on the screen, in which section it stands, and where. Pure.
+"""Builds the overview: the sorted agent list, with each entry's label, state and section. No I/O.
 
-Needs come first: asks, crashes, finished work, each oldest first. All others stand by project, so that a change of
-words or time moves nothing.
+Needs come first: questions, then crashes, then finished work, each oldest first. The rest is sorted by project, so that
+entries do not move when their summary or age changes.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ WORDS = {
     State.ENDED: "Ended",
     State.STALE: "Offline",
 }
-"""What the screen calls each state."""
+"""The display name of each state."""
 _STOPPED = (Why.ERROR, Why.CRASHED, Why.LIMITED, Why.INTERRUPTED, Why.UNDELIVERED)
 _URGENCY = {Why.BLOCKED: 0, **dict.fromkeys(_STOPPED, 1), Why.DONE: 2, Why.DEAF: 3, Why.MAIL: 4}
 _REASONS = {
@@ -49,7 +49,7 @@ _BUSY = (State.WORKING, State.WAITING)
 
 
 class Section(IntEnum):
-    """A part of the list; its name is the word of the filter `is:`."""
+    """A section of the agent list. The member names are the values of the `is:` filter."""
 
     NEEDS = 0
     WORKING = 1
@@ -57,81 +57,75 @@ class Section(IntEnum):
 
 
 Place = tuple[Section, int, float, str, str]
-"""What the lines are sorted by."""
 
 
 class Line(NamedTuple):
-    """One line of the list."""
-
     one: Agent
     label: Label
     state: State
     why: Why | None
-    """What it needs the person for."""
+    """Why the agent needs the user, if it does."""
     mark: Mark
     place: Place
 
     @property
     def name(self) -> str:
-        """Return the name that commands accept for it."""
+        """The name by which commands address this agent."""
         return self.label.name
 
 
 class Glance(NamedTuple):
-    """All lines by their keys, in the order of the list."""
+    """All list entries by key, in display order."""
 
     lines: Mapping[str, Line]
     needs: int
-    """How many agents need the person; their own messages are counted apart."""
+    """The number of agents that need the user. Messages to the user are counted separately."""
 
 
 identity = labels.identity
 
 
 def at(fleet: Fleet, marks: Marks, now: float) -> Glance:
-    """Return the list at a moment."""
-    lines = []
-    for one in rules.lines(fleet):
-        mark = marks.of(identity(fleet, one))
-        state, need = rules.state_of(fleet, one, now), rules.need(fleet, one, now)
+    entries = []
+    for agent in rules.lines(fleet):
+        mark = marks.of(identity(fleet, agent))
+        state, need = rules.state_of(fleet, agent, now), rules.need(fleet, agent, now)
         why = need.why if need else None
-        if mark.unseen and why is None and state not in _BUSY and not rules.is_set_aside(fleet, one):
+        if mark.unseen and why is None and state not in _BUSY and not rules.is_set_aside(fleet, agent):
             state, why = State.DONE, Why.DONE
-        # The separator sorts first, so that nothing comes between a repository and its worktrees.
-        project = labels.project_of(fleet, one).casefold().replace("/", "\0")
+        # NUL sorts first, which keeps a repository next to its worktrees.
+        project = labels.project_of(fleet, agent).casefold().replace("/", "\0")
         if why is not None:
-            place = (Section.NEEDS, _URGENCY[why], (need and need.since) or 0.0, project, one.handle)
+            sort_key = (Section.NEEDS, _URGENCY[why], (need and need.since) or 0.0, project, agent.handle)
         else:
             rank = 2 if state is State.YOU else -1 if state is State.LIMITED else int(not mark.pinned)
-            place = (Section.WORKING if state in _BUSY else Section.QUIET, rank, 0.0, project, one.handle)
-        lines.append(Line(one, labels.label_of(fleet, one, marks), state, why, mark, place))
-    lines.sort(key=lambda line: line.place)
-    return Glance({line.one.handle: line for line in lines}, in_need(lines))
+            sort_key = (Section.WORKING if state in _BUSY else Section.QUIET, rank, 0.0, project, agent.handle)
+        entries.append(Line(agent, labels.label_of(fleet, agent, marks), state, why, mark, sort_key))
+    entries.sort(key=lambda entry: entry.place)
+    return Glance({entry.one.handle: entry for entry in entries}, in_need(entries))
 
 
-def in_need(lines: Iterable[Line]) -> int:
-    """Return how many agents among these lines need the person."""
-    return sum(line.why is not None and line.why is not Why.MAIL for line in lines)
+def in_need(entries: Iterable[Line]) -> int:
+    return sum(entry.why is not None and entry.why is not Why.MAIL for entry in entries)
 
 
 def reason(why: Why) -> str:
-    """Return what the screen calls a need."""
     return _REASONS.get(why, why.value)
 
 
 def needs_words(count: int) -> str:
-    """Return how many need the person."""
+    """Format a count as "2 need you", or "Nobody needs you"."""
     return f"{count} need{'s' if count == 1 else ''} you" if count else "Nobody needs you"
 
 
-def title(fleet: Fleet, seen: Glance) -> str:
-    """Return the title of the window: what a person sees of it among others."""
+def title(fleet: Fleet, overview: Glance) -> str:
+    """Return the terminal window's title: the host, and the numbers of needs, messages and working agents."""
     name = f"sot {fleet.host}".rstrip()
     if fleet.registry.reading is Reading.NOT_YET:
         return name
     if fleet.registry.reading is Reading.UNREADABLE:
         return f"{name}: the address book cannot be read"
-    working = sum(line.place[0] is Section.WORKING for line in seen.lines.values())
+    working = sum(entry.place[0] is Section.WORKING for entry in overview.lines.values())
     mail = fleet.mail_of(fleet.operator).for_person
-    more = (f", {mail} message{'s' * (mail > 1)}" if mail else "") + (f", {working} working" if working else "")
-    return f"{name}: {needs_words(seen.needs).lower()}{more}"
+    suffix = (f", {mail} message{'s' * (mail > 1)}" if mail else "") + (f", {working} working" if working else "")
+    return f"{name}: {needs_words(overview.needs).lower()}{suffix}"

@@ -1,8 +1,8 @@
-"""The name, title, kind and place of each line. The list, commands, pushes and `on_…` commands all take them from here.
+"""The name, title, kind and location of each agent, shared by the list, commands, notifications and `on_…` commands.
 
-A name is the agent's project, so it stays the same when the session joins, gets a title or is cleared. Names are unique
-within a fleet: only lines that would clash get their parent folder, their machine (`shop@atlas`) or a suffix
-(`shop~codex`). A suffix is never a running number, which would pass to another agent when one ends.
+An agent is named after its project, so the name is stable when the session joins, gets a title or is cleared. Names are
+unique within a fleet: only agents that would clash get their parent folder, their machine (`shop@atlas`) or a suffix
+(`shop~codex`). A suffix is never a sequence number, which would pass to another agent when one ends.
 """
 
 from __future__ import annotations
@@ -28,42 +28,42 @@ YOU = "You"
 SEPARATOR = " · "
 _INNER_WORKTREE = re.compile(r"/([^/]+)/\.(?:claude/)?worktrees/([^/]+)$")
 _GENERATED = re.compile(r"term\d*|[0-9a-f]{6}")
-"""What a join puts between project and machine to make an address unique."""
+"""The infix that a join adds between project and machine to make a handle unique."""
 
 
 class Label(NamedTuple):
-    """What identifies a line to the user. All of it is untrusted text."""
+    """The strings that identify an agent to the user. All of them are untrusted."""
 
     name: str
     title: str = ""
-    """The user's own name for it, else its conversation's title."""
+    """The name that the user gave the agent, or else its conversation's title."""
     agent: str = ""
-    """The key of its kind of agent, such as `codex`; empty if it is none or unknown."""
+    """The agent's kind, such as `codex`; empty if unknown or not an agent."""
     place: str = ""
-    """Where it runs, such as "tmux 2:api"; empty in a terminal of ours, or if unknown."""
+    """Where the agent runs, such as "tmux 2:api"; empty in one of our terminals, or if unknown."""
     machine: str = ""
-    """Empty for this one."""
+    """Empty for the local machine."""
 
     @property
     def heading(self) -> str:
-        """Return name and title: "api · Rate limiter"."""
+        """The name and title, such as "api · Rate limiter"."""
         return SEPARATOR.join(filter(None, (self.name, self.title)))
 
     @property
     def runs(self) -> str:
-        """Return kind and place: "Codex in tmux 2:api"."""
+        """The agent's kind and location, such as "Codex in tmux 2:api"."""
         kind = catalog.SHIPPED[self.agent].name if self.agent in catalog.SHIPPED else self.agent
         return " ".join(filter(None, (kind, self.place and f"in {self.place}", self.machine and f"on {self.machine}")))
 
     @property
     def runs_briefly(self) -> str:
-        """Return kind and place for a narrow list: "codex tmux"."""
+        """The agent's kind and location, shortened for a narrow list: "codex tmux"."""
         place = self.place.removeprefix("the ").removeprefix("a ").partition(" ")[0]
         return " ".join(filter(None, (self.agent, place, self.machine and f"on {self.machine}")))
 
 
 def label_of(fleet: Fleet, agent: Agent, marks: Marks | None = None) -> Label:
-    """Return the label of a line; without `marks`, the user's own name for it is left out."""
+    """Build an agent's label. Without `marks`, a name that the user assigned is ignored."""
     row, session = rules.row_of(fleet, agent), rules.session_of(fleet, agent)
     own_name = marks.of(identity(fleet, agent)).name if marks else ""
     kind = session.agent if session else (row.runs or row.agent * row.is_agent) if row else ""
@@ -77,13 +77,13 @@ def label_of(fleet: Fleet, agent: Agent, marks: Marks | None = None) -> Label:
 
 
 def identity(fleet: Fleet, agent: Agent) -> str:
-    """Return the key that stays a line's own while sessions join in its row and leave it."""
+    """Return a key for the agent that does not change when sessions join or leave its row."""
     row = rules.row_of(fleet, agent) if fleet.rows else None
     return rules.row_key(row.id) if row else agent.handle
 
 
 def name_of(fleet: Fleet, agent: Agent) -> str:
-    """Return the name under which a line is listed."""
+    """Return the unique name under which an agent is listed."""
     return all_names(fleet).get(agent.handle) or project_of(fleet, agent)
 
 
@@ -91,26 +91,28 @@ _cached: list[tuple[Fleet, Mapping[str, str]]] = []
 
 
 def all_names(fleet: Fleet) -> Mapping[str, str]:
-    """Return the name of every line, by its key. The last result is cached, since each line asks."""
-    for cached_fleet, listed in _cached:
+    """Return every agent's unique name by key. The last result is cached, because this is called once per agent."""
+    for cached_fleet, unique_names in _cached:
         if cached_fleet is fleet:
-            return listed
+            return unique_names
     agents = rules.lines(fleet)
     groups: dict[str, list[Agent]] = {}
     for agent in agents:
         groups.setdefault(project_of(fleet, agent), []).append(agent)
-    listed = {}
+    unique_names = {}
     for project, group in groups.items():
-        listed |= _tell_apart(fleet, project, group) if group[1:] else {group[0].handle: project}
-    # A qualified name can still equal another project's name. An address is unique, and so is a line's key.
-    uses = Counter(listed.values())
-    listed = {key: name if uses[name] == 1 or key == fleet.operator else key for key, name in listed.items()}
-    _cached[:] = [(fleet, listed)]
-    return listed
+        unique_names |= _tell_apart(fleet, project, group) if group[1:] else {group[0].handle: project}
+    # A qualified name can still equal another project's name. Fall back to the key, which is unique.
+    uses = Counter(unique_names.values())
+    unique_names = {
+        key: name if uses[name] == 1 or key == fleet.operator else key for key, name in unique_names.items()
+    }
+    _cached[:] = [(fleet, unique_names)]
+    return unique_names
 
 
 def project_of(fleet: Fleet, agent: Agent) -> str:
-    """Return a line's name before clashes are considered; a worktree's is `repository/name`."""
+    """Return an agent's name before clashes are resolved. A worktree is named `repository/name`."""
     if agent.handle == fleet.operator:
         return YOU
     row = rules.row_of(fleet, agent) if fleet.rows else None
@@ -132,7 +134,7 @@ def project_of(fleet: Fleet, agent: Agent) -> str:
 
 @lru_cache(8192)
 def _without_host(handle: str, host: str) -> str:
-    """Return an address without its machine, which is cut and followed by a hash if it is long or has odd letters."""
+    """Strip the host suffix from a handle. A long or unusual host name appears truncated and followed by a hash."""
     pieces = {names.reduced(name, names.HOST_LIMIT) for name in (host, host.partition(".")[0])}
     endings = "|".join(map(re.escape, sorted({host, host.partition(".")[0], *pieces})))
     match = re.fullmatch(rf"(.+?)-(?:{endings})(?:-[0-9a-f]{{6}})?", handle, re.IGNORECASE) if host else None
@@ -141,7 +143,7 @@ def _without_host(handle: str, host: str) -> str:
 
 @lru_cache(8192)
 def _is_generated(handle: str, host: str, root: str) -> bool:
-    """Tell whether an address was derived from its folder, and not chosen by somebody."""
+    """Return whether a handle was generated from its folder name rather than chosen by the user."""
     stem = _without_host(handle, host)
     parent, base = (names.reduced(os.path.basename(path), names.BASE_LIMIT) for path in (os.path.dirname(root), root))
     if stem == handle or not os.path.basename(root) or not f"{stem}-".startswith(f"{base}-"):
@@ -161,11 +163,11 @@ def _machine(agent: Agent) -> str:
 
 
 def _tell_apart(fleet: Fleet, project: str, group: list[Agent]) -> dict[str, str]:
-    """Return a name for each of several lines of one project name."""
+    """Assign unique names to agents that share a project name."""
     local_roots = {agent.root for agent in group if rules.is_here(fleet, agent) and agent.root}
     by_name: dict[str, list[Agent]] = {}
     for agent in group:
-        if agent.handle in {project, fleet.operator}:  # commands take an address first, so it keeps its own name
+        if agent.handle in {project, fleet.operator}:  # commands match handles first, so this name cannot change
             name = project
         elif not rules.is_here(fleet, agent):
             name = f"{project}@{_machine(agent)}" if agent.host else agent.handle
@@ -174,25 +176,31 @@ def _tell_apart(fleet: Fleet, project: str, group: list[Agent]) -> dict[str, str
         else:
             name = project
         by_name.setdefault(name, []).append(agent)
-    listed: dict[str, str] = {}
+    unique_names: dict[str, str] = {}
     for name, alike in by_name.items():
         first, *others = sorted(alike, key=lambda agent: _precedence(fleet, agent, name))
         if not others or _precedence(fleet, first, name) < _precedence(fleet, others[0], name):
-            listed[first.handle] = name
+            unique_names[first.handle] = name
         else:
             others.append(first)
-        listed |= _with_suffixes(fleet, name, others)
-    return listed
+        unique_names |= _with_suffixes(fleet, name, others)
+    return unique_names
 
 
 def _precedence(fleet: Fleet, agent: Agent, name: str) -> int:
-    """Rank the claims to a plain name: an address, a terminal of ours, a running session, an entry left behind."""
+    """Rank an agent's claim to the unqualified name; lower wins.
+
+    The order is: a matching handle, one of our terminals, a running session, a leftover registry entry.
+    """
     claims = (agent.handle in {name, fleet.operator}, rules.row_of(fleet, agent), rules.session_of(fleet, agent), True)
     return next(rank for rank, claim in enumerate(claims) if claim)
 
 
 def _with_suffixes(fleet: Fleet, name: str, agents: list[Agent]) -> dict[str, str]:
-    """Give each line the first of these that no other has: its kind, the end of its id, its id, its key."""
+    """Make names unique by appending the agent's kind, the end of its id, or its whole id, whichever suffices.
+
+    If none is unique, the agent's key is used as its name.
+    """
 
     def kind(agent: Agent) -> str:
         return session.agent if (session := rules.session_of(fleet, agent)) else ""
@@ -201,14 +209,14 @@ def _with_suffixes(fleet: Fleet, name: str, agents: list[Agent]) -> dict[str, st
         row, session = rules.row_of(fleet, agent), rules.session_of(fleet, agent)
         if row:
             return row.id
-        # Claude Code takes a new session id at /clear, but keeps its process. Threads of a server share theirs.
+        # Claude Code gets a new session id on /clear but keeps its pid. Threads of one server share a pid.
         return (str(session.pid) if session.pid and session.door != BY_SERVER else session.id) if session else ""
 
     suffixes: tuple[Callable[[Agent], str], ...] = (kind, lambda agent: lasting_id(agent)[-4:], lasting_id)
-    listed: dict[str, str] = {}
+    unique_names: dict[str, str] = {}
     for suffix_of in suffixes:
         uses = Counter(map(suffix_of, agents))
         for agent in agents:
             if (suffix := suffix_of(agent)) and uses[suffix] == 1:
-                listed.setdefault(agent.handle, f"{name}~{suffix}")
-    return {agent.handle: listed.get(agent.handle, agent.handle) for agent in agents}
+                unique_names.setdefault(agent.handle, f"{name}~{suffix}")
+    return {agent.handle: unique_names.get(agent.handle, agent.handle) for agent in agents}

@@ -1,8 +1,8 @@
-"""A look at the comm home: what its registry, its inboxes and its registry lock say, as values of the fleet.
+"""Reads the comm home's registry, inboxes and registry lock into fleet values.
 
-The dashboard's engine looks again and again and a verb looks once; both make their fleet of these functions, so that
-`sot-tui list --json` and the nav cannot disagree. A look moves no cursor, takes no registry lock and writes nothing; a
-count shares the inbox lock of a mailbox for as long as it reads.
+The engine scans repeatedly and a verb scans once. Both use these functions, so `sot-tui list --json` and the dashboard
+cannot disagree. A scan moves no cursor, takes no registry lock and writes nothing. Counting mail holds a shared lock on
+the inbox while reading it.
 """
 
 from __future__ import annotations
@@ -31,12 +31,12 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 COUNT_WAIT_SECS = 0.2
-"""Seconds that a count waits for an inbox that is being written; who looks again soon counts it then."""
+"""How long counting waits for an inbox that is being written. The next scan retries."""
 SECOND_LOOK_SECS = 0.1
-"""Seconds between the two looks that show whether a held lock is more than a write of a moment."""
+"""The delay before the registry lock is rechecked, to rule out a brief write."""
 
 ROWS_SECS = 2.0
-"""Seconds in which this box's daemon lists its rows; one that is alive takes milliseconds."""
+"""The timeout for listing the local daemon's rows. A healthy daemon answers in milliseconds."""
 
 _NO_DAEMON = "no daemon runs, so what is said of rows may be old; open sot-tui, or start one with: sotd run"
 
@@ -50,54 +50,53 @@ _PHASES = {
 
 
 def lock(home: Home) -> LockState:
-    """Look at the registry lock."""
     return lock_state(home, lock_look.look(home))
 
 
-def lock_state(home: Home, found: lock_look.LockLook) -> LockState:
-    """Return a look at the registry lock as the fleet holds it."""
-    record = found.record
+def lock_state(home: Home, inspection: lock_look.LockLook) -> LockState:
+    """Convert the result of inspecting the registry lock to a `LockState`."""
+    record = inspection.record
     return LockState(
-        _PHASES[found.state],
+        _PHASES[inspection.state],
         record=record.line.rstrip("\n") if record else "",
         holder=f"{record.name} pid {record.pid} start {record.start}" if record else "",
-        age_s=found.age_s,
-        dead=found.provable,
-        verdict=found.verdict,
-        recovery=found.recovery,
+        age_s=inspection.age_s,
+        dead=inspection.provable,
+        verdict=inspection.verdict,
+        recovery=inspection.recovery,
         looked_at=home.clock.now(),
     )
 
 
 def mail(home: Home, handle: str, *, locked: bool = True) -> Mail:
-    """Count the unread mail of a handle; what could not be counted says so, and is never 0.
+    """Count a handle's unread mail. A failure is reported in `Mail.trust`, never as a count of 0.
 
-    Without the lock, which makes a file where there is none, a line that a writer then cuts back may be counted once.
+    Locking creates the lock file if it is missing. Without it, a line that a writer later rolls back may be counted.
     """
-    found = inbox.unread(home, handle, None if locked else "", COUNT_WAIT_SECS)
-    if isinstance(found, inbox.Count):
-        return Mail(MailCount.COUNTED, found.unread, found.oldest, total=found.total)
-    if isinstance(found, inbox.Busy):
-        return Mail(MailCount.BUSY, words=found.sentence)
-    return Mail(MailCount.FAULT, words=found.why)
+    result = inbox.unread(home, handle, None if locked else "", COUNT_WAIT_SECS)
+    if isinstance(result, inbox.Count):
+        return Mail(MailCount.COUNTED, result.unread, result.oldest, total=result.total)
+    if isinstance(result, inbox.Busy):
+        return Mail(MailCount.BUSY, words=result.sentence)
+    return Mail(MailCount.FAULT, words=result.why)
 
 
 def fleet(home: Home, environ: Mapping[str, str], settings: Config) -> Fleet | Unread:
-    """Read the whole fleet once, as the dashboard would show it; a registry without a good read is no fleet.
+    """Read the whole fleet once, as the dashboard would show it, or return the error if the registry is unreadable.
 
-    Raises Misuse when a variable makes no sense, Refused when the machine has no name.
+    Raises Misuse for an invalid environment variable, and Refused if the machine has no host name.
     """
-    from sot_tui.fleet import open_questions  # noqa: PLC0415  (behind the first frame)
+    from sot_tui.fleet import open_questions  # noqa: PLC0415  (not needed for the first frame)
 
-    book = registry.read(home)
-    if isinstance(book, Unread):
-        return book
-    seen, kept = states(home, environ, settings, book), unopened_mail.read(home, paths.own_state(environ))
-    handles = filter(names.is_file_safe, seen.agents)
-    counts = {name: unopened_mail.counted(mail(home, name), kept.get(name, ())) for name in handles}
-    if (person := seen.operator) in counts:
-        counts[person] = open_questions.counted(home, person, counts[person], kept.get(person, ()), counts)
-    return seen._replace(
+    snapshot = registry.read(home)
+    if isinstance(snapshot, Unread):
+        return snapshot
+    scanned, unopened = states(home, environ, settings, snapshot), unopened_mail.read(home, paths.own_state(environ))
+    handles = filter(names.is_file_safe, scanned.agents)
+    counts = {name: unopened_mail.counted(mail(home, name), unopened.get(name, ())) for name in handles}
+    if (operator := scanned.operator) in counts:
+        counts[operator] = open_questions.counted(home, operator, counts[operator], unopened.get(operator, ()), counts)
+    return scanned._replace(
         mail=MappingProxyType(counts),
         lock=_lock_seen_twice(home),
         aside=set_aside.read(home, environ).by_handle,
@@ -105,72 +104,74 @@ def fleet(home: Home, environ: Mapping[str, str], settings: Config) -> Fleet | U
     )
 
 
-def states(home: Home, environ: Mapping[str, str], settings: Config, book: Registry) -> Fleet:
-    """Read as much of the fleet as says what each line does: entries, rows and sessions. Raises as `fleet` does."""
+def states(home: Home, environ: Mapping[str, str], settings: Config, snapshot: Registry) -> Fleet:
+    """Read only what determines agents' states: registry entries, rows and sessions. Raises like `read_fleet`."""
     from sot_tui.fleet import open_questions, prompts, queue_file, state as rules  # noqa: PLC0415  (as above)
 
-    seen = from_registry.fleet(home, environ, settings, book)
-    if seen.operator in seen.agents:
-        seen = seen._replace(mail={seen.operator: open_questions.counted(home, seen.operator, Mail(), (), ())})
-    found, machine = rows(home, environ, seen.host), Machine(home, environ, settings.of("agent_folders"))
+    scanned = from_registry.fleet(home, environ, settings, snapshot)
+    if scanned.operator in scanned.agents:
+        scanned = scanned._replace(
+            mail={scanned.operator: open_questions.counted(home, scanned.operator, Mail(), (), ())}
+        )
+    daemon_rows, machine = rows(home, environ, scanned.host), Machine(home, environ, settings.of("agent_folders"))
     try:
-        sessions, linked = machine.look(), handle_links.read(home, environ, seen.agents)
+        sessions, linked = machine.look(), handle_links.read(home, environ, scanned.agents)
     finally:
         machine.close()
     try:
-        queues, queue_fault = queue_file.read(home, environ).queues, ""
+        queues, queue_error = queue_file.read(home, environ).queues, ""
     except OSError as error:
-        queues, queue_fault = {}, f"the queued prompts could not be read: {error.strerror}"
-    unseen = {
-        "prompts": queue_fault,
-        "rows": "the daemon did not list its rows, so they are missing here" if found is None else "",
+        queues, queue_error = {}, f"the queued prompts could not be read: {error.strerror}"
+    errors = {
+        "prompts": queue_error,
+        "rows": "the daemon did not list its rows, so they are missing here" if daemon_rows is None else "",
         "sessions": machine.fault,
-        "daemon": _NO_DAEMON if found == () and _has_rows(environ, seen) else "",
+        "daemon": _NO_DAEMON if daemon_rows == () and _has_rows(environ, scanned) else "",
     }
-    faults = tuple(Fault(duty, words, home.clock.now()) for duty, words in unseen.items() if words)
-    seen = seen._replace(rows={row.id: row for row in found or ()}, links=linked, faults=faults)
-    seen = seen._replace(sessions=session_lines.by_line(seen, sessions, linked, home.clock.now()))
-    lines = {prompts.target_of(seen, one): one.handle for one in rules.lines(seen)} if queues else {}
-    return seen._replace(queues={key: queue.shown(line=lines.get(key, "")) for key, queue in queues.items()})
+    faults = tuple(Fault(service, message, home.clock.now()) for service, message in errors.items() if message)
+    scanned = scanned._replace(rows={row.id: row for row in daemon_rows or ()}, links=linked, faults=faults)
+    scanned = scanned._replace(sessions=session_lines.by_line(scanned, sessions, linked, home.clock.now()))
+    lines = {prompts.target_of(scanned, agent): agent.handle for agent in rules.lines(scanned)} if queues else {}
+    return scanned._replace(queues={key: queue.shown(line=lines.get(key, "")) for key, queue in queues.items()})
 
 
 def rows(home: Home, environ: Mapping[str, str], host: str) -> tuple[RowSeen, ...] | None:
-    """Ask this box's daemon for its rows; None when it did not say them, which is not that it has none."""
+    """Request the local daemon's rows. Returns () if no daemon runs, and None if it gives no usable answer."""
     endpoint = endpoints.of_running_engine(home, environ)
     if not endpoint:
         return ()
-    from sot_tui.wire import client as wire  # noqa: PLC0415  (only where a daemon listens)
+    from sot_tui.wire import client as wire  # noqa: PLC0415  (only needed if a daemon is running)
 
-    asker = wire.caller(environ, host, "", home.path)
-    for op, key, row_in in (("tui.rows", "rows", _row), ("workspace.list", "workspaces", _row_of_older_daemon)):
-        answer = wire.ask(home.clock, endpoint, asker, op, {}, ROWS_SECS)
+    caller = wire.caller(environ, host, "", home.path)
+    for op, key, parse_row in (("tui.rows", "rows", _row), ("workspace.list", "workspaces", _row_of_older_daemon)):
+        answer = wire.ask(home.clock, endpoint, caller, op, {}, ROWS_SECS)
         if isinstance(answer, wire.NoAnswer):
             break
         with suppress(LookupError, TypeError, AttributeError):
-            return tuple(map(row_in, answer.payload[key]))
+            return tuple(map(parse_row, answer.payload[key]))
     return None
 
 
-def _has_rows(environ: Mapping[str, str], seen: Fleet) -> bool:
-    """Tell whether a handle is in a row whose capsule listens here."""
-    named = (one.workspace_id for one in seen.agents.values() if names.is_file_safe(one.workspace_id))
-    return any(os.path.exists(paths.lane_socket(paths.row_folder(environ, row))) for row in named)
+def _has_rows(environ: Mapping[str, str], scanned: Fleet) -> bool:
+    """Return whether any registered agent is in a row whose capsule socket exists on this machine."""
+    row_ids = (agent.workspace_id for agent in scanned.agents.values() if names.is_file_safe(agent.workspace_id))
+    return any(os.path.exists(paths.lane_socket(paths.row_folder(environ, row))) for row in row_ids)
 
 
-def _row(said: Any) -> RowSeen:
-    row = RowSeen(*said[: len(RowSeen._fields)])
+def _row(payload: Any) -> RowSeen:
+    row = RowSeen(*payload[: len(RowSeen._fields)])
     return row._replace(report=report.from_json(row.report), screen=report.from_json(row.screen))
 
 
-def _row_of_older_daemon(said: Any) -> RowSeen:
+def _row_of_older_daemon(payload: Any) -> RowSeen:
     keys = ("workspace_id", "slug", "label", "project_root", "agent", "phase", "agent_name")
-    return RowSeen._make(str(said[key]) for key in keys)
+    return RowSeen._make(str(payload[key]) for key in keys)
 
 
 def _lock_seen_twice(home: Home) -> LockState:
-    """Look at the lock, and once more when it seems to be wedged: one look alone may meet a write of a moment."""
-    seen = looked(LockState(), lock(home), home.clock.monotonic())
-    if seen.phase is LockPhase.FREE or seen.age_s < WEDGED_SECS:
-        return seen
+    """Inspect the registry lock, and recheck if it looks stuck, to rule out a brief write."""
+    state = looked(LockState(), lock(home), home.clock.monotonic())
+    if state.phase is LockPhase.FREE or state.age_s < WEDGED_SECS:
+        return state
     home.clock.sleep(SECOND_LOOK_SECS)
-    return looked(seen, lock(home), home.clock.monotonic())
+    return looked(state, lock(home), home.clock.monotonic())

@@ -1,4 +1,4 @@
-"""What waits for the person, as `sot-tui needs` lists it: each with an id, whole, and with its answers. Pure."""
+"""Builds the output of `sot-tui needs`: each need with its id, full text and possible answers. No I/O."""
 
 from __future__ import annotations
 
@@ -21,85 +21,89 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 HOOK, SERVER, KEYS = "hook", "server", "keys"
-"""The doors of an answer."""
+"""The answer channels."""
 TERMINAL = ""
-"""The door of a request whose hook has ended: only its own dialog takes an answer."""
+"""The answer channel of a request whose hook has exited: it can only be answered in the agent's own dialog."""
 _SUBJECT_CHARS = 200
 UNLISTED_SECS = 86400
-"""How long a question stays listed though it was read, if its asker has no line: it may have left for good."""
+"""How long a question that was read stays listed if its sender is not in the list and may have left for good."""
 
 
 def id_of(*facts: object) -> str:
-    """Return the id of what these facts tell from everything else; the next engine comes to the same."""
+    """Hash the identifying facts into a short id that is stable across engine restarts."""
     return sha256(ascii(facts).encode()).hexdigest()[:8]
 
 
 def subject_of(command: str, paths: Sequence[str]) -> str:
-    """Return the words by which a request is recognised on a screen; empty if it has none."""
+    """Return the text that identifies a request on screen: its command, its first file's name, or ""."""
     return command[:_SUBJECT_CHARS] or (os.path.basename(paths[0]) if paths else "")
 
 
 def is_about(lines: Sequence[str], subject: str) -> bool:
-    """Tell whether a dialog shows a subject, however its terminal has wrapped it."""
+    """Return whether a dialog's lines contain `subject`, ignoring line wrapping and borders."""
     return re.sub(r"[\s│]", "", subject) in re.sub(r"[\s│]", "", "".join(lines))
 
 
 def listed(fleet: Fleet, by_keys: Mapping[str, Request], now: float) -> list[dict[str, Any]]:
-    """Return the needs, those with answers first; `by_keys` has the dialogs on screens, by their lines."""
-    found = []
+    """Return all needs as JSON objects, answerable ones first. `by_keys` maps agent keys to on-screen dialogs."""
+    needs = []
     for need in rules.needs_you(fleet, now):
-        one = rules.line_of(fleet, need.handle)
-        asked = _with_dialog(rules.all_requests_of(fleet, one), by_keys.get(need.handle)) if one else []
-        if not asked and not (one and rules.verdict(fleet, one, now).source == MAIL):
-            words = (rules.derive(fleet, one, now).summary if one else "") or need.why.value
-            name = id_of(need.handle, need.why.name, one and need.since)
-            plain = Request(name, "", "", need.since or 0.0, need.why.name.lower(), words, (words,), ())
-            asked = [by_keys.get(need.handle, plain)]
-        asked += rules.questions_of(fleet, one) if one else []
-        found += [_object(fleet, one, request, is_blocked=need.why is Why.BLOCKED) for request in asked]
-    if you := fleet.agents.get(fleet.operator):
-        have = {need["id"] for need in found}
-        recent = (it for it in rules.questions_of(fleet, you) if now - it.since < UNLISTED_SECS)
-        found += [_object(fleet, you, it, is_blocked=False) for it in recent if it.id not in have]
-    return sorted(found, key=lambda need: not need["door"])
+        agent = rules.line_of(fleet, need.handle)
+        requests = _with_dialog(rules.all_requests_of(fleet, agent), by_keys.get(need.handle)) if agent else []
+        if not requests and not (agent and rules.verdict(fleet, agent, now).source == MAIL):
+            summary = (rules.derive(fleet, agent, now).summary if agent else "") or need.why.value
+            need_id = id_of(need.handle, need.why.name, agent and need.since)
+            plain = Request(need_id, "", "", need.since or 0.0, need.why.name.lower(), summary, (summary,), ())
+            requests = [by_keys.get(need.handle, plain)]
+        requests += rules.questions_of(fleet, agent) if agent else []
+        needs += [_object(fleet, agent, request, is_blocked=need.why is Why.BLOCKED) for request in requests]
+    if operator := fleet.agents.get(fleet.operator):
+        listed_ids = {need["id"] for need in needs}
+        recent = (question for question in rules.questions_of(fleet, operator) if now - question.since < UNLISTED_SECS)
+        needs += [
+            _object(fleet, operator, question, is_blocked=False) for question in recent if question.id not in listed_ids
+        ]
+    return sorted(needs, key=lambda need: not need["door"])
 
 
 def _with_dialog(requests: list[Request], dialog: Request | None) -> list[Request]:
-    """Put the dialog that a screen shows in the place of its request, so that it is one need."""
+    """Replace the request that matches the on-screen dialog with that dialog, so that it is not listed twice."""
     if dialog is None or not requests:
         return requests
-    matches = [asked for asked in requests if is_about(dialog.lines, subject_of(asked.command, asked.paths))]
-    same = max(matches, key=lambda asked: len(subject_of(asked.command, asked.paths)), default=requests[0])
-    return [dialog._replace(asker=same.asker), *(asked for asked in requests if asked is not same)]
+    matches = [request for request in requests if is_about(dialog.lines, subject_of(request.command, request.paths))]
+    same = max(matches, key=lambda request: len(subject_of(request.command, request.paths)), default=requests[0])
+    return [dialog._replace(asker=same.asker), *(request for request in requests if request is not same)]
 
 
-def _object(fleet: Fleet, one: Agent | None, asked: Request, *, is_blocked: bool) -> dict[str, Any]:
-    if asked.door == MAIL:
-        one = fleet.agents.get(asked.session, Agent(asked.session))
-    row, session = (rules.row_of(fleet, one), rules.session_of(fleet, one)) if one else (None, None)
-    where = f"row '{row.label}'" if row else explanation.where(session) if session else one and one.host
+def _object(fleet: Fleet, agent: Agent | None, request: Request, *, is_blocked: bool) -> dict[str, Any]:
+    if request.door == MAIL:
+        agent = fleet.agents.get(request.session, Agent(request.session))
+    row, session = (rules.row_of(fleet, agent), rules.session_of(fleet, agent)) if agent else (None, None)
+    where = f"row '{row.label}'" if row else explanation.where(session) if session else agent and agent.host
     return {
-        "id": asked.id,
-        "kind": asked.kind,
-        "name": labels.name_of(fleet, one) if one else "the registry",
-        "handle": one.handle if one and not one.label else None,
+        "id": request.id,
+        "kind": request.kind,
+        "name": labels.name_of(fleet, agent) if agent else "the registry",
+        "handle": agent.handle if agent and not agent.label else None,
         "row": row.id if row else None,
         "agent": session.agent if session else rules.program_of(row) or None,
         "session": session.id if session else None,
-        "folder": (session.folder if session else one and one.root) or None,
-        "subagent": asked.asker or None,
-        "since": stamp(asked.since) if asked.since else None,
-        "title": asked.title,
-        "text": "\n".join(line.replace("\n", "␊") for line in asked.lines),
-        "answers": _answers(asked),
-        "several": asked.several,
-        "words": asked.words or None,
-        "door": (asked.door or None) if asked.options or asked.words else None,
+        "folder": (session.folder if session else agent and agent.root) or None,
+        "subagent": request.asker or None,
+        "since": stamp(request.since) if request.since else None,
+        "title": request.title,
+        "text": "\n".join(line.replace("\n", "␊") for line in request.lines),
+        "answers": _answers(request),
+        "several": request.several,
+        "words": request.words or None,
+        "door": (request.door or None) if request.options or request.words else None,
         "where": (where or None) if is_blocked else None,
     }
 
 
-def _answers(asked: Request) -> list[dict[str, Any]]:
-    effects = asked.effects or [CHOICE if asked.kind == QUESTION else effect_of_label(it) for it in asked.options]
-    numbered = enumerate(zip(asked.options, effects, strict=False), 1)
+def _answers(request: Request) -> list[dict[str, Any]]:
+    effects = request.effects or [
+        CHOICE if request.kind == QUESTION else effect_of_label(option) for option in request.options
+    ]
+    numbered = enumerate(zip(request.options, effects, strict=False), 1)
     return [{"number": number, "label": label, "effect": effect} for number, (label, effect) in numbered]

@@ -1,7 +1,7 @@
-"""By which way an idle session is told of its mail: the one policy, for the engine and for `explain`. Pure.
+"""Chooses how an idle session is notified of mail. Shared by the engine and `explain`. No I/O.
 
-The contract's typed line is the way for the rows that it types into. A door is for everybody else, and for such a row
-once its prompt has not been free for a minute.
+Rows that support it get the protocol's typed wake line. Other sessions are notified through their agent's own channel
+(mail signal file, server or queue). So is such a row once its prompt has been busy for a minute.
 """
 
 from __future__ import annotations
@@ -21,35 +21,37 @@ HELD_BACK_SECS = 60.0
 _WORDS = {BY_BELL: "its bell", BY_SERVER: "its server", BY_QUEUE: "codex queue"}
 
 
-def is_typed(fleet: Fleet, one: Agent) -> bool:
-    """Tell whether the typed line comes first."""
-    row = rules.row_of(fleet, one)
+def is_typed(fleet: Fleet, agent: Agent) -> bool:
+    """Return whether the agent is notified primarily by typing the wake line into its terminal."""
+    row = rules.row_of(fleet, agent)
     return catalog.table_of(row.agent).woken if row else False
 
 
 def reachable(fleet: Fleet) -> dict[str, Session]:
-    """Return the sessions with a handle and an open door, by their handles."""
-    found = ((one, rules.session_of(fleet, one)) for one in (fleet.agents.values() if fleet.sessions else ()))
-    return {one.handle: session for one, session in found if session and session.door}
+    """Return, by handle, the sessions that have a channel for mail notifications."""
+    pairs = ((agent, rules.session_of(fleet, agent)) for agent in (fleet.agents.values() if fleet.sessions else ()))
+    return {agent.handle: session for agent, session in pairs if session and session.door}
 
 
 def is_at_rest(session: Session, *, in_turn: bool) -> bool:
-    """Tell whether a notice may begin a turn: the main turn has ended by itself, in sight, and no dialog is open.
+    """Return whether a mail notification may start a new turn.
 
-    `in_turn` is the mark beside its bell. Claude Code's file says `busy` for its sub-agents too, so the mark decides.
+    The main turn must have ended without interruption, the user must not have left the session, and no dialog may be
+    open. `in_turn` is the marker next to the mail signal file. It is authoritative because Claude Code's session file
+    also reports `busy` while only sub-agents run.
     """
-    said = session.report
-    is_over = said.state in {IDLE, ERROR} or catalog.table_of(session.agent).woken
-    return is_over and not in_turn and not said.asks and said.kind != INTERRUPTED and not session.maybe_left
+    report = session.report
+    is_over = report.state in {IDLE, ERROR} or catalog.table_of(session.agent).woken
+    return is_over and not in_turn and not report.asks and report.kind != INTERRUPTED and not session.maybe_left
 
 
-def way(fleet: Fleet, one: Agent) -> str:
-    """Say how a line is told of mail; empty where nothing is known of its session."""
-    session, row = rules.session_of(fleet, one), rules.row_of(fleet, one)
-    door = _WORDS.get(session.door, "") if session else ""
-    if is_typed(fleet, one):
-        return f"a typed line; {door} when its prompt has not been free for a minute" if door else "a typed line"
-    if door:
-        return f"{door}, once its turn is over; after an Esc, not before your next prompt"
-    agent = session.agent if session else row.agent if row else ""
-    return "its hooks, in its next turn; no door is open while it is idle" if agent in catalog.HOOKED else ""
+def way(fleet: Fleet, entry: Agent) -> str:
+    """Describe how an agent is notified of mail. Returns "" if nothing is known about its session."""
+    session, row = rules.session_of(fleet, entry), rules.row_of(fleet, entry)
+    channel = _WORDS.get(session.door, "") if session else ""
+    if is_typed(fleet, entry):
+        return f"a typed line; {channel} when its prompt has not been free for a minute" if channel else "a typed line"
+    if channel:
+        return f"{channel}, once its turn is over; after an Esc, not before your next prompt"
+    agent_key = session.agent if session else row.agent if row else ""
+    return "its hooks, in its next turn; no door is open while it is idle" if agent_key in catalog.HOOKED else ""

@@ -1,4 +1,4 @@
-"""Who is in which folder, and whether they are busy there. Pure."""
+"""Lists which agents work in which folder, and whether they are busy. No I/O."""
 
 from __future__ import annotations
 
@@ -16,21 +16,21 @@ _AT_REST = frozenset({State.DONE, State.IDLE, State.ERROR, State.ENDED, State.ST
 
 
 def of(fleet: Fleet, now: float, names: Mapping[str, str]) -> list[Occupant]:
-    """Return everybody but the person. Other machines count too, as they may share the folder."""
-    found = []
-    for one in rules.lines(fleet):
-        row, state = rules.row_of(fleet, one), rules.state_of(fleet, one, now)
-        in_dialog = state is State.BLOCKED and rules.verdict(fleet, one, now).fact != "question"
+    """Return every agent's folder and activity. Remote agents are included, because they may share the folder."""
+    occupants = []
+    for agent in rules.lines(fleet):
+        row, state = rules.row_of(fleet, agent), rules.state_of(fleet, agent, now)
+        in_dialog = state is State.BLOCKED and rules.verdict(fleet, agent, now).fact != "question"
         at_prompt = state is State.SHELL and row is not None and not row.running
         if state is not State.YOU:
-            found.append(
+            occupants.append(
                 Occupant(
-                    names.get(one.handle) or rules.named(one),
-                    row.root if row else one.root,
-                    one.handle,
+                    names.get(agent.handle) or rules.named(agent),
+                    row.root if row else agent.root,
+                    agent.handle,
                     row.id if row else "",
                     in_turn=state is State.WORKING or in_dialog,
                     at_rest=state in _AT_REST or at_prompt,
                 )
             )
-    return found
+    return occupants

@@ -1,4 +1,7 @@
-"""The questions in the person's inbox, as part of its count: each is its asker's need, and not also a new message."""
+"""Adds the questions in the user's inbox to its mail count.
+
+Each question is shown as a need of its sender, so it is not also counted as a new message.
+"""
 
 from __future__ import annotations
 
@@ -16,29 +19,31 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Mail
 
 
-def counted(home: Home, person: str, mail: Mail, waits: Sequence[Waits], listed: Container[str]) -> Mail:
-    """Add them to a count. That of an asker who is not `listed` has no line to stand on, so it stays a message too."""
+def counted(home: Home, operator: str, mail: Mail, unopened_messages: Sequence[Waits], listed: Container[str]) -> Mail:
+    """Add the user's open questions to `mail`. A question whose sender is not in `listed` also counts as a message."""
     try:
-        asked, answered = questions.put_to(home, person).values(), questions.marked(home, person)
-    except Unreadable as fault:
-        return mail._replace(trust=MailCount.FAULT, words=mail.words or fault.sentence)
-    unopened = {one.line for one in waits}
-    new = (one for one in asked if one.line in unopened or (not one.read and one.line <= mail.total))
+        asked, answered = questions.put_to(home, operator).values(), questions.marked(home, operator)
+    except Unreadable as error:
+        return mail._replace(trust=MailCount.FAULT, words=mail.words or error.sentence)
+    unopened = {item.line for item in unopened_messages}
+    new = (item for item in asked if item.line in unopened or (not item.read and item.line <= mail.total))
     return mail._replace(
-        questions=tuple(as_request(one) for one in asked if one.id not in answered),
-        not_news=sum(one.id in answered or one.asker in listed for one in new),
+        questions=tuple(as_request(item) for item in asked if item.id not in answered),
+        not_news=sum(item.id in answered or item.asker in listed for item in new),
     )
 
 
-def as_request(one: questions.Question) -> Request:
-    """Return a question in the form that dialogs have."""
-    lines = tuple(one.text.split("\n"))
-    return Request(one.id, one.asker, MAIL, one.since, QUESTION, one.title, lines, one.choices, OWN_WORDS)
+def as_request(question: questions.Question) -> Request:
+    """Convert a mailed question to a `Request`, the type that also represents dialogs."""
+    lines = tuple(question.text.split("\n"))
+    return Request(
+        question.id, question.asker, MAIL, question.since, QUESTION, question.title, lines, question.choices, OWN_WORDS
+    )
 
 
-def stamp(home: Home, person: str) -> int:
-    """Return a number that changes with each answer."""
+def stamp(home: Home, operator: str) -> int:
+    """Return a number that changes whenever the user answers a question."""
     try:
-        return home.disk.stat(questions.marks_file(home, person)).st_size
+        return home.disk.stat(questions.marks_file(home, operator)).st_size
     except OSError:
         return 0

@@ -1,7 +1,7 @@
-"""What a person has marked for the screen alone: names, pins, notes, the theme. One small file under the state root.
+"""The user's display preferences (names, pins, notes, theme), stored in one file under the state root.
 
-Windows share it, so each change is made under a lock on what the file holds then. A file that cannot be read is never
-written over, and what is not known here is kept.
+Dashboard windows share the file, so each change is a read-modify-write under a lock. An unreadable file is never
+overwritten, and unknown keys are preserved.
 """
 
 from __future__ import annotations
@@ -18,61 +18,59 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 SCREEN = ":screen"
-"""What the marks of the dashboard itself stand under; no line has such a key."""
+"""The key for dashboard-wide preferences. No agent has this key."""
 
 
 class Mark(NamedTuple):
-    """The marks of one line."""
+    """The name, note and flags that the user has set on one agent."""
 
     name: str = ""
     note: str = ""
     pinned: bool = False
     unseen: bool = False
-    """The clearing of its `done` was taken back."""
+    """The user has marked the agent's finished work as unseen again."""
 
 
 class Marks(NamedTuple):
-    """All marks, by what they are of."""
+    """All of the user's marks, by agent key."""
 
     said: Mapping[str, Mapping[str, object]] = MappingProxyType({})
     fault: str = ""
-    """Why they could not be read or saved."""
+    """Why the marks could not be read or saved."""
 
     def of(self, key: str) -> Mark:
-        """Return the marks of a line."""
-        said = self.said.get(key)
-        if said is None:
+        fields = self.said.get(key)
+        if fields is None:
             return _NONE
         return Mark(
-            self.text("name", key), self.text("note", key), said.get("pinned") is True, said.get("unseen") is True
+            self.text("name", key), self.text("note", key), fields.get("pinned") is True, fields.get("unseen") is True
         )
 
     def text(self, name: str, key: str = SCREEN) -> str:
-        """Return one mark that is a text."""
-        found = self.said.get(key, {}).get(name)
-        return found if isinstance(found, str) else ""
+        """Return a string-valued mark, or "" if it is missing or not a string."""
+        value = self.said.get(key, {}).get(name)
+        return value if isinstance(value, str) else ""
 
     def changed(self, key: str, values: Mapping[str, object]) -> Marks:
-        """Return them with other values for a key; what is empty takes no room."""
-        kept = {name: value for name, value in {**self.said.get(key, {}), **values}.items() if value}
-        return Marks({name: said for name, said in {**self.said, key: kept}.items() if said})
+        """Return a copy with `values` merged into the marks for `key`. Empty values are dropped."""
+        merged = {name: value for name, value in {**self.said.get(key, {}), **values}.items() if value}
+        return Marks({name: fields for name, fields in {**self.said, key: merged}.items() if fields})
 
 
 _NONE = Mark()
 
 
 class MarksFile:
-    """The file."""
+    """Reads and updates `marks.json`."""
 
     def __init__(self, home: Home, environ: Mapping[str, str]) -> None:
         self.path = f"{paths.own_state(environ)}/marks.json"
         self._file = JsonFile(home.disk, self.path)
 
     def read(self) -> Marks:
-        """Return what it holds."""
         try:
             return self._file.read(
-                lambda fields: Marks({key: expect(dict, one) for key, one in fields["marks"].items()})
+                lambda fields: Marks({key: expect(dict, value) for key, value in fields["marks"].items()})
             )
         except FileNotFoundError:
             return Marks()
@@ -82,7 +80,7 @@ class MarksFile:
             return Marks(fault=f"{self.path} could not be read: {error.strerror}")
 
     def change(self, key: str, values: Mapping[str, object]) -> str:
-        """Save other values for a key; return why they were not."""
+        """Merge `values` into the stored marks for `key`. Returns an error message, or "" on success."""
         try:
             with self._file.locked():
                 marks = self.read()

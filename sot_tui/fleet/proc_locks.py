@@ -1,9 +1,9 @@
-"""Who holds an inbox lock, and who waits for it, as the kernel lists it in /proc/locks (Linux).
+"""Finds the processes that hold or wait for inbox locks, using /proc/locks (Linux).
 
-A holder is read from the kernel's own list and never found by trying a lock, because a try can keep a
-writer waiting. The list names a process, a file's device and inode, and who waits behind whom; it tells no time, so an
-age is counted from our own looks. What the list cannot show is said: another system, a holder on another machine, a
-process of another pid namespace. Nothing here takes a lock, opens a lock file or writes.
+Locks are never probed by acquiring them, because that could block a writer. /proc/locks lists the process, device,
+inode and waiters but no time, so a lock's age is measured from our own scans. Blind spots are reported: other operating
+systems, holders on other machines, and other pid namespaces. This module takes no lock, opens no lock file and writes
+nothing.
 """
 
 from __future__ import annotations
@@ -23,116 +23,113 @@ if TYPE_CHECKING:
 PROC_LOCKS = "/proc/locks"
 """The kernel's list of file locks (proc_locks(5))."""
 FIRST_PID_NAMESPACE = "4026531836"
-"""The inode of the pid namespace that the kernel starts with; a process in it sees every holder of this machine."""
+"""The inode of the initial pid namespace, from which every lock holder on this machine is visible."""
 
 _ENDING = ".lock"
 
 
 class Process(NamedTuple):
-    """A process that holds or waits."""
+    """A process that holds or waits for an inbox lock."""
 
     pid: int
     writes: bool
-    """Whether it holds, or wants, the lock as a writer does; else as one of several readers."""
+    """True for an exclusive (write) lock, False for a shared one."""
     start: str = ""
-    """Its start as the proof of death has it; empty when the process is gone or it could not be read."""
+    """The start time, in the format used to prove a process dead; empty if the process is gone or unreadable."""
     name: str = ""
-    """Its program, as the kernel has it. Foreign text."""
+    """The program name from the kernel. Untrusted."""
     gone: bool = False
-    """Whether it has ended: then a process that it started holds the lock on."""
+    """The process has exited, so a child that inherited the lock still holds it."""
 
 
 class Hold(NamedTuple):
-    """One inbox lock that is held."""
-
     handle: str
     holders: tuple[Process, ...]
     """One writer, or any number of readers; empty when only a waiter was seen."""
     waiters: tuple[Process, ...] = ()
     first_mono: float = 0.0
-    """The monotonic moment at which it was first seen held so; it may have been held for longer."""
+    """The monotonic time at which these holders were first seen. They may have held the lock for longer."""
 
 
 class InboxLocks(NamedTuple):
-    """What a look at the inbox locks found."""
+    """The result of one scan of the inbox locks."""
 
     held: tuple[Hold, ...] = ()
-    """By handle. An inbox that is not named is free, as far as this box can see."""
+    """Sorted by handle. Any other inbox is unlocked, as far as this machine can see."""
     unknown: str = ""
-    """Why nothing is known at all; empty when the list was read."""
+    """Why the scan failed; empty on success."""
     unseen: str = ""
-    """Whose locks this box cannot see; empty when it sees every one."""
+    """Describes the locks that this machine cannot see; empty if it sees all."""
     mono: float = 0.0
-    """The monotonic moment of the look."""
+    """The monotonic time of the scan."""
 
-    def seen_s(self, hold: Hold) -> float:
-        """Return for how many seconds a lock has been seen held so."""
-        return max(0.0, self.mono - hold.first_mono)
+    def seen_s(self, lock: Hold) -> float:
+        """Return for how many seconds the lock has been observed with the same holders."""
+        return max(0.0, self.mono - lock.first_mono)
 
 
 def look(home: Home) -> InboxLocks:
-    """Look at who holds the inbox locks of a comm home, and who waits for them."""
+    """Find the processes that hold or wait for a comm home's inbox locks."""
     mono = home.clock.monotonic()
     if sys.platform != "linux":
         return InboxLocks(unknown="this system does not tell who holds a file lock", mono=mono)
     try:
-        listed = [line for line in parse(home.disk.read(PROC_LOCKS)) if line.kind == "FLOCK"]
+        table = [line for line in parse(home.disk.read(PROC_LOCKS)) if line.kind == "FLOCK"]
         mount = mount_under(home, home.inboxes)
-        held = _held(home, listed, mount, mono) if listed else ()
+        held = _held(home, table, mount, mono) if table else ()
     except OSError as error:
         return InboxLocks(unknown=f"the kernel's list could not be read: {error.strerror}", mono=mono)
     return InboxLocks(held, unseen=_unseen(home, mount), mono=mono)
 
 
-def since(was: InboxLocks, seen: InboxLocks) -> InboxLocks:
-    """Return a look with what an earlier one knew: since when each lock has been seen held by the very same."""
-    before = {hold.handle: hold for hold in was.held}
-    told = []
-    for hold in seen.held:
-        same = before.get(hold.handle)
-        known = same is not None and same.holders == hold.holders
-        told.append(hold._replace(first_mono=same.first_mono) if same is not None and known else hold)
-    return seen._replace(held=tuple(told))
+def since(previous: InboxLocks, current: InboxLocks) -> InboxLocks:
+    """Copy first-seen times from the previous scan for locks whose holders have not changed."""
+    previous_by_handle = {lock.handle: lock for lock in previous.held}
+    locks = []
+    for lock in current.held:
+        earlier = previous_by_handle.get(lock.handle)
+        is_unchanged = earlier is not None and earlier.holders == lock.holders
+        locks.append(lock._replace(first_mono=earlier.first_mono) if earlier is not None and is_unchanged else lock)
+    return current._replace(held=tuple(locks))
 
 
 def who(process: Process) -> str:
-    """Return who a process is, in words."""
     if process.pid <= 0:
         return "a process that the kernel does not name"
     name = f" {process.name}" if process.name else ""
     return f"pid {process.pid}{name}"
 
 
-def verdict(hold: Hold) -> str:
-    """Return what is known about the holders, in words."""
-    if not hold.holders:
+def verdict(lock: Hold) -> str:
+    """Describe whether the lock's holders are still alive."""
+    if not lock.holders:
         return "its holder is not shown; somebody waits for it"
-    ended = [str(process.pid) for process in hold.holders if process.gone]
+    ended = [str(process.pid) for process in lock.holders if process.gone]
     if ended:
         return f"pid {', '.join(ended)} has ended; a process that it started holds the lock on"
     return "alive: the kernel lets the lock go by itself when its holder ends"
 
 
-def next_step(hold: Hold) -> str:
-    """Return what a person can do about a lock that stays held."""
-    pids = " ".join(str(process.pid) for process in hold.holders if process.pid > 0 and not process.gone)
+def next_step(lock: Hold) -> str:
+    """Return advice for the user about a lock that is not being released."""
+    pids = " ".join(str(process.pid) for process in lock.holders if process.pid > 0 and not process.gone)
     if not pids:
         return "wait; nothing has to be cleared by hand"
     return f"wait; if it hangs, end it (kill {pids}): nothing has to be cleared by hand"
 
 
-def _held(home: Home, listed: list[Listed], mount: Mount | None, mono: float) -> tuple[Hold, ...]:
+def _held(home: Home, table: list[Listed], mount: Mount | None, mono: float) -> tuple[Hold, ...]:
     by_file: dict[tuple[tuple[int, int], int], list[Listed]] = {}
-    for line in listed:
+    for line in table:
         by_file.setdefault((line.device, line.inode), []).append(line)
-    found = []
+    locks = []
     for name in sorted(_names(home)):
         lines = _of_file(home, f"{home.inboxes}/{name}", mount, by_file)
         if lines:
             holders = tuple(_process(home, line) for line in lines if not line.waits)
             waiters = tuple(_process(home, line) for line in lines if line.waits)
-            found.append(Hold(name.removesuffix(_ENDING), holders, waiters, mono))
-    return tuple(found)
+            locks.append(Hold(name.removesuffix(_ENDING), holders, waiters, mono))
+    return tuple(locks)
 
 
 def _names(home: Home) -> list[str]:
@@ -171,14 +168,14 @@ def _process(home: Home, line: Listed) -> Process:
 
 
 def _unseen(home: Home, mount: Mount | None) -> str:
-    """Return whose locks are not in this kernel's list, or are not shown to this process."""
-    told = []
+    """Describe the locks that are invisible here because of the file system type or the pid namespace."""
+    caveats = []
     if mount is None:
-        told.append("whether other machines use this folder is not known, and their locks are not shown")
+        caveats.append("whether other machines use this folder is not known, and their locks are not shown")
     elif mount.kind in NETWORK_KINDS:
-        told.append(f"this folder is on {mount.kind}: a lock that another machine holds is not shown")
+        caveats.append(f"this folder is on {mount.kind}: a lock that another machine holds is not shown")
     elif mount.kind not in FRESH_KINDS:
-        told.append(f"this folder is on {mount.kind}: a lock that is held from elsewhere is not shown")
+        caveats.append(f"this folder is on {mount.kind}: a lock that is held from elsewhere is not shown")
     if home.procs.pid_namespace() != FIRST_PID_NAMESPACE:
-        told.append("a holder outside this pid namespace (a container) is not shown")
-    return "; ".join(told)
+        caveats.append("a holder outside this pid namespace (a container) is not shown")
+    return "; ".join(caveats)

@@ -1,4 +1,4 @@
-"""Which lines take prompts, and which queue belongs to each. Pure."""
+"""Determines which agents accept prompts, and which prompt queue belongs to each. No I/O."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ NO_QUEUE = PromptQueue()
 
 
 def target_of(fleet: Fleet, agent: Agent) -> str:
-    """Return the key of a line's queue, or an empty string for a line that only takes mail.
+    """Return the key of an agent's prompt queue, or "" if it only accepts mail.
 
-    The key outlives the line's own, which changes when the agent joins or clears its conversation.
+    Unlike the agent's list key, this key does not change when the agent joins or clears its conversation.
     """
     row, session = rules.row_of(fleet, agent), rules.session_of(fleet, agent)
     if row is not None:
@@ -30,7 +30,7 @@ def target_of(fleet: Fleet, agent: Agent) -> str:
 
 
 def agent_in(row: RowSeen | None) -> str:
-    """Return the key of the agent in a terminal of ours, or an empty string if there is none."""
+    """Return the kind of agent (such as `codex`) that runs in one of our terminals, or "" if there is none."""
     if row is None:
         return ""
     reporting = catalog.reporting(row.report.app) if row.running != "" else None
@@ -46,10 +46,9 @@ def session_target(session: Session) -> str:
 
 
 def takes_prompts(fleet: Fleet, agent: Agent) -> bool:
-    """Tell an agent from a shell, the user's own line, or a peer that only has an inbox."""
+    """Return whether prompts can be sent to this entry. False for shells, the user, and peers with only an inbox."""
     return bool(target_of(fleet, agent))
 
 
 def queue_of(fleet: Fleet, agent: Agent) -> PromptQueue:
-    """Return the prompts that wait for a line."""
     return fleet.queues.get(target_of(fleet, agent), NO_QUEUE) if fleet.queues else NO_QUEUE

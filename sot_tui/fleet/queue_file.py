@@ -20,41 +20,41 @@ _FILE_BYTES = 1 << 25
 
 
 class Prompt(NamedTuple):
-    """One queued prompt."""
-
     id: str
     text: str
     queued_at: float = 0.0
     attempt: str = ""
-    """Names a delivery that has begun. It is saved first, so that the next engine can find out how it ended."""
+    """The id of a delivery in progress. It is saved before sending, so a restarted engine can check the outcome."""
     skips_pause: bool = False
-    """The user gave it to an idle agent while the queue was paused."""
+    """The user sent this prompt to an idle agent while the queue was paused."""
     first_task: bool = False
 
 
 class Queue(NamedTuple):
-    """The prompts for one agent."""
+    """One agent's prompt queue, as stored on disk."""
 
     prompts: tuple[Prompt, ...] = ()
     name: str = ""
-    """What the agent was called, for the drafts that outlive it."""
+    """The agent's display name, used to label drafts that remain after it ends."""
     owner: str = ""
-    """Tells this agent from a later one under the same key; empty if that is not known."""
+    """Distinguishes this agent from a later one with the same key; empty if unknown."""
     acknowledged: str | None = None
-    """The stopped turn that the user knows of, and that therefore pauses nothing. None before the first look."""
+    """The stopped turn that the user has acknowledged, which no longer pauses the queue. None before the first poll."""
     hold: str = ""
-    """A pause that lasts until the user ends it."""
+    """The cause of a pause that only the user can end."""
     paused: str = ""
-    """The reason that is shown, of a hold or of a stopped turn."""
+    """The displayed reason for the pause, whether it comes from `hold` or from a stopped turn."""
 
     def shown(self, waiting: str = "", line: str = "", stuck: bool = False) -> PromptQueue:
-        """Return it as the fleet holds it."""
-        prompts = tuple(QueuedPrompt(one.id, one.text, one.queued_at, bool(one.attempt)) for one in self.prompts)
+        """Convert to the `PromptQueue` that is published in the fleet."""
+        prompts = tuple(
+            QueuedPrompt(prompt.id, prompt.text, prompt.queued_at, bool(prompt.attempt)) for prompt in self.prompts
+        )
         return PromptQueue(prompts, self.paused, waiting, line if stuck or self.hold == UNDELIVERED else "")
 
 
 class Stored(NamedTuple):
-    """The whole file."""
+    """The contents of `tui/prompts.json`."""
 
     queues: Mapping[str, Queue]
     delivered: tuple[str, ...] = ()
@@ -62,12 +62,11 @@ class Stored(NamedTuple):
 
 
 def path(environ: Mapping[str, str]) -> str:
-    """Return the file's path."""
     return f"{paths.own_state(environ)}/prompts.json"
 
 
 def read(home: Home, environ: Mapping[str, str]) -> Stored:
-    """Return the queues. Raises OSError, which includes `json_file.Damaged`."""
+    """Read the prompt queues from disk. Raises OSError, which includes `json_file.Damaged`."""
     try:
         return JsonFile(home.disk, path(environ), _FILE_BYTES).read(_parse)
     except FileNotFoundError:
@@ -75,7 +74,7 @@ def read(home: Home, environ: Mapping[str, str]) -> Stored:
 
 
 def write(home: Home, environ: Mapping[str, str], stored: Stored) -> None:
-    """Replace the file in one step; raises OSError."""
+    """Write the prompt queues to disk atomically. Raises OSError."""
     queues = {
         key: {**queue._asdict(), "prompts": [prompt._asdict() for prompt in queue.prompts]}
         for key, queue in stored.queues.items()
@@ -85,7 +84,7 @@ def write(home: Home, environ: Mapping[str, str], stored: Stored) -> None:
 
 def _parse(fields: dict[str, Any]) -> Stored:
     queues = {key: _queue(queue) for key, queue in fields["queues"].items()}
-    return Stored({key: one for key, one in queues.items() if one.prompts}, tuple(map(str, fields["delivered"])))
+    return Stored({key: queue for key, queue in queues.items() if queue.prompts}, tuple(map(str, fields["delivered"])))
 
 
 def _queue(fields: dict[str, Any]) -> Queue:
@@ -96,7 +95,7 @@ def _queue(fields: dict[str, Any]) -> Queue:
 
 
 def _known(fields: dict[str, Any], example: Prompt | Queue) -> dict[str, Any]:
-    """Return the fields that this version knows; raises TypeError if one has another type than in the example."""
+    """Drop unknown fields. Raises TypeError if a field's type differs from its type in `example`."""
     known = {name: fields[name] for name in example._fields if name in fields}
     for name, value in known.items():
         expected = type(getattr(example, name))

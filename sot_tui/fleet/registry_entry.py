@@ -1,4 +1,4 @@
-"""A registry entry as the fleet holds it. Pure."""
+"""Parses a raw registry entry into an `Agent`. No I/O."""
 
 from __future__ import annotations
 
@@ -19,13 +19,17 @@ _MADE_BY = {
 
 
 def agent(handle: str, entry: object) -> Agent:
-    """Return the agent that a registry entry describes; what has the wrong type in it counts as not said."""
+    """Parse a registry entry. Fields of the wrong type are treated as missing."""
     if not isinstance(entry, dict):
         return Agent(handle, malformed=True)
     recorded = _RECORDED.get(_text(entry, "state"))
-    told = [name for name in facts.FACTS if name != "note" and entry.get(name) is not None and entry[name] is not False]
+    set_facts = [
+        name for name in facts.FACTS if name != "note" and entry.get(name) is not None and entry[name] is not False
+    ]
     summary = _text(entry, "summary")
-    if recorded is None and (told or entry.get("status_at") == ""):  # the reference lists the latter as idle
+    if recorded is None and (
+        set_facts or entry.get("status_at") == ""
+    ):  # the reference implementation shows this as idle
         derived = facts.derive(entry)
         recorded, summary = _RECORDED[derived.state], derived.summary
     return Agent(
@@ -38,14 +42,14 @@ def agent(handle: str, entry: object) -> Agent:
         status=_text(entry, "status"),
         state=recorded,
         summary=summary,
-        fact=_fact(recorded, told),
+        fact=_fact(recorded, set_facts),
         by=_text(entry, "floor"),
-        done="done" in told,
+        done="done" in set_facts,
         joined=_text(entry, "joined"),
         last_seen=_text(entry, "last_seen"),
         status_at=_text(entry, "status_at"),
-        question=_text(entry, "question") if "question" in told else None,
-        waiting=_text(entry, "waiting") if "waiting" in told else None,
+        question=_text(entry, "question") if "question" in set_facts else None,
+        waiting=_text(entry, "waiting") if "waiting" in set_facts else None,
         note=_text(entry, "note"),
     )
 
@@ -60,5 +64,5 @@ def _texts(entry: dict[str, Any], key: str) -> tuple[str, ...]:
     return tuple(item for item in value if isinstance(item, str)) if isinstance(value, list) else ()
 
 
-def _fact(state: State | None, told: list[str]) -> str:
-    return next((name for name in _MADE_BY.get(state, ()) if name in told), "") if state else ""
+def _fact(state: State | None, set_facts: list[str]) -> str:
+    return next((name for name in _MADE_BY.get(state, ()) if name in set_facts), "") if state else ""

@@ -1,8 +1,9 @@
-"""Which line a session belongs to: its row's, its handle's, or one of its own. Pure.
+"""Matches each session to a list entry: its row's, its handle's, or a new one. No I/O.
 
-A handle's link names its session. Where none does (no hooks, and a new id since the join), a session belongs to the one
-live handle of its project, as long as it is the only session there: that is whom it would act as. A session in a
-container has no process that leads to its row, so it is matched by its conversation's id, else by folder and time.
+A handle's link identifies its session. Without a matching link (no hooks, and a new session id since the join), a
+session that is alone in its project belongs to that project's only live handle, since it would act as that handle. A
+session in a container cannot be traced to its row by pid, so it is matched by conversation id, or else by folder and
+time.
 """
 
 from __future__ import annotations
@@ -19,57 +20,63 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet, RowSeen
 
 _SKEW_SECS = 10.0
-"""How far apart an agent's file and its terminal may report the same change."""
+"""The largest expected delay between an agent's session file and its terminal reporting the same change."""
 
 
 def by_line(fleet: Fleet, sessions: Iterable[Session], links: Mapping[str, Link], now: float) -> dict[str, Session]:
-    """Return the sessions by the keys of their lines."""
-    newest = sorted(sessions, key=lambda one: (one.elsewhere, -one.report.since))
+    """Return the sessions keyed by the list entry that each belongs to."""
+    newest = sorted(sessions, key=lambda item: (item.elsewhere, -item.report.since))
     if not newest:
         return {}
-    here = [one for one in fleet.agents.values() if rules.is_here(fleet, one) and one.handle != fleet.operator]
-    rows = {*fleet.rows, *(one.workspace_id for one in here if one.workspace_id)}
-    plain = sorted((one for one in here if not one.workspace_id), key=lambda one: one.joined)
-    linked = {links[one.handle].session: one.handle for one in plain if one.handle in links}
-    by_process = {(link.session, link.pid): one.handle for one in plain if (link := links.get(one.handle)) and link.pid}
-    # Where one conversation is open twice, a handle stays with the process that has joined as it.
+    local_agents = [
+        item for item in fleet.agents.values() if rules.is_here(fleet, item) and item.handle != fleet.operator
+    ]
+    rows = {*fleet.rows, *(item.workspace_id for item in local_agents if item.workspace_id)}
+    rowless = sorted((item for item in local_agents if not item.workspace_id), key=lambda item: item.joined)
+    linked = {links[item.handle].session: item.handle for item in rowless if item.handle in links}
+    by_process = {
+        (link.session, link.pid): item.handle for item in rowless if (link := links.get(item.handle)) and link.pid
+    }
+    # If a conversation is open twice, the handle stays with the process that joined under it.
     taken = {by_process.get((session.id, session.pid)) for session in newest}
     linked = {session_id: handle for session_id, handle in linked.items() if handle not in taken}
-    found: dict[str, Session] = {}
-    left: list[Session] = []
+    matched: dict[str, Session] = {}
+    unmatched: list[Session] = []
     for session in newest:
         handle = by_process.get((session.id, session.pid)) or linked.get(session.id, "")
         key = rules.row_key(session.row) if session.row in rows else handle
-        if key and key not in found and not session.elsewhere:
-            found[key] = session
+        if key and key not in matched and not session.elsewhere:
+            matched[key] = session
         else:
-            left.append(session)
-    if any(session.elsewhere for session in left):
-        conversations = {one.workspace_id: links[one.handle].session for one in here if one.handle in links}
-        for row, session in _in_containers(fleet, found, left, conversations, now):
-            left.remove(session)
-            if not rules.end_of(row):  # a container that is killed leaves its file behind
-                found[rules.row_key(row.id)] = session._replace(row=row.id)
-    free = [one for one in plain if one.handle not in found and one.root and rules.is_live(fleet, one, now)]
-    free = [one for one in free if one.handle not in links or not links[one.handle].gone]
-    for session in sorted(left, key=lambda one: one.pid):
-        handles = [one.handle for one in free if one.root == session.folder]
-        if session.door == BY_SERVER:  # there a handle that a thread has taken is that thread's alone
+            unmatched.append(session)
+    if any(session.elsewhere for session in unmatched):
+        conversations = {item.workspace_id: links[item.handle].session for item in local_agents if item.handle in links}
+        for row, session in _in_containers(fleet, matched, unmatched, conversations, now):
+            unmatched.remove(session)
+            if not rules.end_of(row):  # a killed container leaves its session file behind
+                matched[rules.row_key(row.id)] = session._replace(row=row.id)
+    available = [
+        item for item in rowless if item.handle not in matched and item.root and rules.is_live(fleet, item, now)
+    ]
+    available = [item for item in available if item.handle not in links or not links[item.handle].gone]
+    for session in sorted(unmatched, key=lambda item: item.pid):
+        handles = [item.handle for item in available if item.root == session.folder]
+        if session.door == BY_SERVER:  # on a shared server, a linked handle belongs to its thread only
             handles = [handle for handle in handles if handle not in links or not links[handle].session]
-        alone = sum(other.folder == session.folder for other in left) == 1 and not session.elsewhere
+        alone = sum(other.folder == session.folder for other in unmatched) == 1 and not session.elsewhere
         key = handles[0] if alone and len(handles) == 1 else rules.session_key(session)
-        found[f"{key}:{session.pid}" if key in found else key] = session  # one conversation may be open twice
-    return dict(sorted(found.items()))
+        matched[f"{key}:{session.pid}" if key in matched else key] = session  # one conversation may be open twice
+    return dict(sorted(matched.items()))
 
 
 def _in_containers(
-    fleet: Fleet, found: Mapping[str, Session], left: list[Session], conversations: Mapping[str, str], now: float
+    fleet: Fleet, matched: Mapping[str, Session], unmatched: list[Session], conversations: Mapping[str, str], now: float
 ) -> list[tuple[RowSeen, Session]]:
-    """Pair rows that have no session with sessions in containers; `conversations` has the rows' ids."""
-    rows = [row for row in fleet.rows.values() if rules.row_key(row.id) not in found]
+    """Pair rows that have no session with sessions in containers. `conversations` maps row ids to conversation ids."""
+    rows = [row for row in fleet.rows.values() if rules.row_key(row.id) not in matched]
     candidates = [
         (session.id != conversations.get(row.id), abs(session.report.since - row.report.since), row, session)
-        for session in left
+        for session in unmatched
         if session.elsewhere
         for row in rows
         if _may_run_in(fleet, row, session, conversations.get(row.id, ""), now)
@@ -82,7 +89,11 @@ def _in_containers(
 
 
 def _may_run_in(fleet: Fleet, row: RowSeen, session: Session, conversation: str, now: float) -> bool:
-    """A wrong match would hide a session, so one that asks while the row does not keeps its own line."""
+    """Return whether a session in a container could be the one running in `row`.
+
+    A wrong match would hide a session, so a session that waits for an answer while the row does not is never matched by
+    folder.
+    """
     report = session.report
     if rules.end_of(row):
         return session.id == conversation and report.since <= row.since + _SKEW_SECS
@@ -93,7 +104,7 @@ def _may_run_in(fleet: Fleet, row: RowSeen, session: Session, conversation: str,
     if report.asks and not (row.report.asks or row.screen.asks) and now > report.since + _SKEW_SECS:
         return False
     earlier = fleet.sessions.get(rules.row_key(row.id))
-    if earlier and not earlier.elsewhere:  # its agent runs here, and has just removed its file
+    if earlier and not earlier.elsewhere:  # the agent runs locally and has just removed its file
         return False
     folders = {row.root, row.folder, earlier.folder if earlier else ""} - {""}
     return session.folder in folders and report.since >= row.report.since - _SKEW_SECS

@@ -1,8 +1,8 @@
-"""What the person set aside, kept under the state root: the dashboard's own file, no part of the comm home.
+"""Stores snoozed needs in a file under the state root, outside the comm home.
 
-One JSON object: the path of a comm home, below it handles, below each the facts that its need had when it was set
-aside (`fleet.state.Aside`). The file is replaced whole. One that cannot be read sets nothing aside, so that no need
-stays hidden, and is never written over: what it holds may be the person's.
+The file is one JSON object: comm home path, then handle, then the need's facts when it was snoozed
+(`fleet.values.Snooze`). It is replaced atomically. If it is unreadable, nothing counts as snoozed, so no need stays
+hidden. It is then never overwritten, because it may hold the user's data.
 """
 
 from __future__ import annotations
@@ -21,34 +21,34 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 FILE_LIMIT = 1 << 22
-"""Bytes of the file that are read; a mark has a hundred."""
+"""The maximum file size in bytes. One snooze takes about 100."""
 
 
 class Marks(NamedTuple):
-    """What is set aside in one comm home."""
+    """The snoozed needs of one comm home."""
 
     by_handle: Mapping[str, Aside]
     fault: str = ""
-    """Why the file could not be read; empty when it was, or is not there."""
+    """Why the file could not be read; empty if it was read or does not exist."""
 
 
 def read(home: Home, environ: Mapping[str, str]) -> Marks:
-    """Return what the person set aside in this comm home."""
+    """Read this comm home's snoozed needs."""
     try:
-        said = _file(home, environ).load(lambda fields: fields.get(home.path), None)
+        stored = _file(home, environ).load(lambda fields: fields.get(home.path), None)
     except Unreadable as error:
         return Marks(MappingProxyType({}), error.sentence)
-    found = {handle: _mark(mark) for handle, mark in said.items()} if isinstance(said, dict) else {}
-    return Marks(MappingProxyType({handle: mark for handle, mark in found.items() if mark is not None}))
+    parsed = {handle: _mark(snooze) for handle, snooze in stored.items()} if isinstance(stored, dict) else {}
+    return Marks(MappingProxyType({handle: snooze for handle, snooze in parsed.items() if snooze is not None}))
 
 
 def write(home: Home, environ: Mapping[str, str], by_handle: Mapping[str, Aside]) -> str:
-    """Keep what is set aside in this comm home, whatever the file holds for another; return what went wrong, or ""."""
+    """Store this comm home's snoozes, preserving those of others. Returns an error message, or "" on success."""
     file = _file(home, environ)
     try:
-        whole: dict[str, object] = file.load(dict, {})
-        whole[home.path] = {handle: mark._asdict() for handle, mark in by_handle.items()}
-        file.save({of: marks for of, marks in whole.items() if marks})
+        by_home: dict[str, object] = file.load(dict, {})
+        by_home[home.path] = {handle: snooze._asdict() for handle, snooze in by_handle.items()}
+        file.save({home_path: snoozes for home_path, snoozes in by_home.items() if snoozes})
     except Unreadable as error:
         return error.sentence
     return ""
@@ -58,9 +58,11 @@ def _file(home: Home, environ: Mapping[str, str]) -> JsonFile:
     return JsonFile(home.disk, paths.set_aside_file(environ), FILE_LIMIT)
 
 
-def _mark(said: object) -> Aside | None:
-    if not isinstance(said, dict):
+def _mark(stored: object) -> Aside | None:
+    if not isinstance(stored, dict):
         return None
-    mark = Aside(said.get("state", ""), said.get("status_at", ""), said.get("unread", 0), said.get("oldest", ""))
-    texts = (mark.state, mark.status_at, mark.oldest)
-    return mark if all(isinstance(text, str) for text in texts) and type(mark.unread) is int else None
+    snooze = Aside(
+        stored.get("state", ""), stored.get("status_at", ""), stored.get("unread", 0), stored.get("oldest", "")
+    )
+    texts = (snooze.state, snooze.status_at, snooze.oldest)
+    return snooze if all(isinstance(text, str) for text in texts) and type(snooze.unread) is int else None

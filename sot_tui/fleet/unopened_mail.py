@@ -1,8 +1,8 @@
-"""Messages to the person that a poll has listed and nobody has opened yet, kept under the state root.
+"""Tracks messages to the user that a poll has listed but the user has not opened yet.
 
-The contract's cursor passes a whole batch once it is listed, so the cursor cannot tell whether the person has seen one
-of its messages. This list does: one JSON object, the real path of a comm home, below it handles, below each the lines.
-It is the dashboard's own and no part of the comm home; a file that cannot be read keeps nobody from their mail.
+The protocol's cursor advances past a whole batch once it is listed, so it cannot track single messages. This file does,
+as one JSON object: the comm home's real path, then handle, then inbox lines. It is stored under the state root, outside
+the comm home. If it is unreadable, mail is still accessible.
 """
 
 from __future__ import annotations
@@ -21,68 +21,68 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Mail
 
 FILE = "waiting.json"
-"""Its name in the folder of what the dashboard keeps (`paths.own_state`)."""
+"""The file's name within `paths.own_state`."""
 FILE_LIMIT = 1 << 22
-"""Bytes of the file that are read; a message has about fifty."""
+"""The maximum file size in bytes. One message takes about 50."""
 MOST = 5000
-"""Messages that are kept for one handle, the newest ones."""
+"""Only this many of the newest messages are tracked per handle."""
 
 
 class Waits(NamedTuple):
-    """One message that was listed and not opened."""
+    """A reference to an inbox message that was listed but not opened."""
 
     line: int
     mark: str
-    """`<crc>-<len>` of its line: the same number in a new or cut-back inbox is another message."""
+    """`<crc>-<len>` of the line. In a recreated or truncated inbox, the same line number is a different message."""
     at: str
-    """The stamp that its sender wrote."""
+    """The sender's timestamp."""
 
 
 def read(home: Home, own_state: str) -> dict[str, tuple[Waits, ...]]:
-    """Return what waits for the person in this comm home, by handle, each list in the order of its lines."""
-    said = _file(home, own_state).fields_or_empty().get(home.disk.real_path(home.path))
-    if not isinstance(said, dict):
+    """Read this comm home's unopened messages by handle, in inbox order."""
+    stored = _file(home, own_state).fields_or_empty().get(home.disk.real_path(home.path))
+    if not isinstance(stored, dict):
         return {}
     return {
-        handle: tuple(one for row in rows if (one := _waits(row)) is not None)
-        for handle, rows in said.items()
+        handle: tuple(message for row in rows if (message := _waits(row)) is not None)
+        for handle, rows in stored.items()
         if isinstance(rows, list)
     }
 
 
 def write(home: Home, own_state: str, by_handle: Mapping[str, Sequence[Waits]]) -> None:
-    """Store the list of this comm home, and keep those of others; raises Unreadable."""
+    """Store this comm home's unopened messages, preserving those of others. Raises Unreadable."""
     file = _file(home, own_state)
-    kept = {handle: [list(one) for one in rows[-MOST:]] for handle, rows in by_handle.items() if rows}
-    whole = file.fields_or_empty() | {home.disk.real_path(home.path): kept}
-    file.save({of: rows for of, rows in whole.items() if rows})
+    unopened = {handle: [list(message) for message in rows[-MOST:]] for handle, rows in by_handle.items() if rows}
+    by_home = file.fields_or_empty() | {home.disk.real_path(home.path): unopened}
+    file.save({home_path: rows for home_path, rows in by_home.items() if rows})
 
 
 def keep(home: Home, own_state: str, handle: str, batch: Batch) -> None:
-    """Add the messages that `poll` has listed for the user; raises Unreadable."""
-    kept = read(home, own_state)
+    """Record the messages that `poll` has just listed for the user as unopened. Raises Unreadable."""
+    unopened = read(home, own_state)
     fresh = {
         Waits(number, cursor.line_hash(line), frame.ts)
         for number, line in enumerate(batch.lines, batch.start + 1)
         if frames.counts(line, handle) and (frame := frames.parse_line(line))
     }
     if fresh:
-        write(home, own_state, {**kept, handle: sorted(fresh.union(kept.get(handle, ())))})
+        write(home, own_state, {**unopened, handle: sorted(fresh.union(unopened.get(handle, ())))})
 
 
-def counted(mail: Mail, rows: Sequence[Waits]) -> Mail:
-    """Return a count of mail with what waits to be opened; a line that an inbox has no more waits for nobody."""
-    there = [one for one in rows if mail.trust is not MailCount.COUNTED or one.line <= mail.total]
-    return mail._replace(waiting=len(there), waiting_since=there[0].at if there else "")
+def counted(mail: Mail, messages: Sequence[Waits]) -> Mail:
+    """Add the unopened messages to a mail count, ignoring those that are no longer in the inbox."""
+    present = [message for message in messages if mail.trust is not MailCount.COUNTED or message.line <= mail.total]
+    return mail._replace(waiting=len(present), waiting_since=present[0].at if present else "")
 
 
 def _file(home: Home, own_state: str) -> JsonFile:
     return JsonFile(home.disk, f"{own_state}/{FILE}", FILE_LIMIT)
 
 
-def _waits(said: Any) -> Waits | None:
-    if not isinstance(said, list) or len(said) != len(Waits._fields):
+def _waits(stored: Any) -> Waits | None:
+    if not isinstance(stored, list) or len(stored) != len(Waits._fields):
         return None
-    line, mark, at = said
+    line, mark, at = stored
     good = type(line) is int and line > 0 and isinstance(mark, str) and isinstance(at, str)
     return Waits(line, mark, at) if good else None

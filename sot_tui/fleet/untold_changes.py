@@ -1,6 +1,7 @@
-"""What has changed on this machine and was not told yet: a plan's limit, a line's state. It touches nothing.
+"""Detects state changes and usage limits on this machine that have not been reported yet. No I/O.
 
-Evidence comes by several ways and at several moments, and again after a restart. None of that makes one change two.
+Evidence of one change can arrive from several sources, at different times, and again after a restart. It is reported
+only once.
 """
 
 from __future__ import annotations
@@ -22,19 +23,20 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Agent, Fleet
 
 FILES_DUTY = "agents' files"
-"""The name of the fault that says that sessions could not be read; they are missing then, but have not ended."""
+"""The service name under which a failure to read sessions is reported. Sessions are then missing, but have not ended.
+"""
 SETTLE_SECS = 6.0
-"""Seconds in which an agent that has failed writes down why, and until when."""
+"""How long a failed agent is given to record the reason and the limit's reset time."""
 _LIMIT_SECS = 3600.0
-"""For how long a limit is news, and for how long one without a known reset counts as the same."""
+"""How long a limit counts as new, and the assumed duration of a limit whose reset time is unknown."""
 _UNSETTLED = (NO_REASON, catalog.DEFAULT.vague)
-"""What a limit may look like in its first moment."""
+"""Placeholder summaries that a usage limit may have before the details arrive."""
 _REPEATS = (State.BLOCKED, State.ERROR, State.DONE)
-"""States that can follow themselves: the next question, the next turn's end."""
+"""States that can occur twice in a row, such as two questions or two finished turns."""
 
 
 class NewLimit(NamedTuple):
-    """A limit that is to be told; `key` is to be remembered."""
+    """A usage limit to report. The caller stores `key` to avoid reporting it again."""
 
     key: str
     first: Agent
@@ -42,79 +44,90 @@ class NewLimit(NamedTuple):
     words: str
 
 
-def limits(fleet: Fleet, now: float, told: Collection[str]) -> Iterator[NewLimit]:
-    """Yield the limits that are new. Whoever stops before the reset of one that was told is part of it."""
+def limits(fleet: Fleet, now: float, reported_keys: Collection[str]) -> Iterator[NewLimit]:
+    """Yield the usage limits not reported yet.
+
+    An agent that stops before a reported limit resets is part of that limit.
+    """
     for plan, stopped in rules.limited(fleet, now).items():
-        one, found = stopped[0]
-        since, prefix = found.since or 0.0, f"limit:{plan.agent}:{plan.account!a}"
-        ends = (end for name, _, end in (key.rpartition(":") for key in told) if name == prefix and end.isdecimal())
+        agent, verdict = stopped[0]
+        since, prefix = verdict.since or 0.0, f"limit:{plan.agent}:{plan.account!a}"
+        ends = (
+            end for name, _, end in (key.rpartition(":") for key in reported_keys) if name == prefix and end.isdecimal()
+        )
         is_due = not plan.host and SETTLE_SECS <= now - since < _LIMIT_SECS
         if is_due and all(float(end) < since for end in ends):
-            end = max(found.until or since + _LIMIT_SECS, since + 60)
-            who = labels.name_of(fleet, one) + (f" and {len(stopped) - 1} more" if stopped[1:] else "")
-            words = f"{who}: {usage.limit_summary(found.until, found.summary, now)}"
-            yield NewLimit(f"{prefix}:{end:.0f}", one, f"{visible(plan.name, 64)} limit reached", visible(words, 300))
+            end = max(verdict.until or since + _LIMIT_SECS, since + 60)
+            names = labels.name_of(fleet, agent) + (f" and {len(stopped) - 1} more" if stopped[1:] else "")
+            message = f"{names}: {usage.limit_summary(verdict.until, verdict.summary, now)}"
+            yield NewLimit(
+                f"{prefix}:{end:.0f}", agent, f"{visible(plan.name, 64)} limit reached", visible(message, 300)
+            )
 
 
 class Change(NamedTuple):
-    """A line has come into a state."""
+    """An agent's transition to a new state."""
 
     one: Agent
     state: State
     was: State | None
     fleet: Fleet | None = None
-    """For a session that has ended and left the list: the last fleet that had it."""
+    """For a session that has ended and left the list, the last fleet that contained it."""
 
 
-def _lacks_words(found: Verdict, session: Session | None) -> bool:
-    """Tell whether an agent has reported a state whose words it has yet to write down."""
-    if found.summary in _UNSETTLED:
+def _lacks_words(verdict: Verdict, session: Session | None) -> bool:
+    """Return whether an agent has reported a state but has not yet written the accompanying text."""
+    if verdict.summary in _UNSETTLED:
         return True
     if session is None or not session.transcript:
         return False
-    if found.state is State.DONE:
+    if verdict.state is State.DONE:
         return not session.finished
-    return found.state is State.BLOCKED and found.summary in claude_files.DIALOGS
+    return verdict.state is State.BLOCKED and verdict.summary in claude_files.DIALOGS
 
 
 class Changes:
-    """Follows the lines of this machine from a moment on; what was so before is no change."""
+    """Detects state changes of local agents by comparing successive fleets. Earlier changes are ignored."""
 
     def __init__(self, fleet: Fleet, now: float, rows: Collection[str]) -> None:
         self._began, self._unread = now, set(rows)
-        """The rows whose screens were not read yet: a dialog on one may be old."""
+        """Rows whose screens have not been read yet. A dialog found there may predate tracking."""
         self._last: dict[str, Verdict] = {}
         self._dates: dict[str, dict[State, tuple[float | None, str]]] = {}
         self._limits: set[str] = set()
         self._fleet = fleet
         self._gone: set[str] = set()
-        """The handles whose sessions' end was told; their entries may say so later."""
+        """Handles whose session end was already reported. The registry may reflect it later."""
         self.new(fleet, now)
 
     def new(self, fleet: Fleet, now: float) -> list[Change]:
         """Return the changes since the last call."""
         changes, last, dates = [], self._last, self._dates
         self._last, self._dates = {}, {}
-        for one in rules.lines(fleet):
-            row, session = rules.row_of(fleet, one), rules.session_of(fleet, one)
-            if not rules.is_here(fleet, one) or one.handle == fleet.operator or (row and row.beside):
+        for agent in rules.lines(fleet):
+            row, session = rules.row_of(fleet, agent), rules.session_of(fleet, agent)
+            if not rules.is_here(fleet, agent) or agent.handle == fleet.operator or (row and row.beside):
                 continue
-            # A line that joins gets another key, but keeps its row or its session.
-            keys = list(filter(None, (row and row.id, one.handle, session and f"{session.id}:{session.pid}")))
-            known = next((key for key in keys if key in last), "")
-            was, seen, found = last.get(known), dates.get(known, {}), rules.verdict(fleet, one, now)
-            if _lacks_words(found, session) and now - (found.since or 0.0) < SETTLE_SECS:
-                found = was or found._replace(state=State.SILENT)
-            is_old = found.source == SCREEN and row is not None and row.id in self._unread
-            date = (found.since, found.summary)
-            # The registry's stamps have whole seconds, so there an equal date may be another change.
-            is_back = seen.get(found.state) == date and found.source != REGISTRY
-            has_left = not row and not session and (one.handle in self._gone or one.handle in self._fleet.sessions)
-            is_told = found.state is State.ENDED and has_left
-            if not is_old and not is_back and not is_told and self._is_change(was, found):
-                changes.append(Change(one, found.state, was.state if was else None))
-            self._last |= dict.fromkeys(keys, found)
-            self._dates |= dict.fromkeys(keys, seen | {found.state: date})
+            # An agent's key changes when it joins, but its row and session do not.
+            keys = list(filter(None, (row and row.id, agent.handle, session and f"{session.id}:{session.pid}")))
+            known_key = next((key for key in keys if key in last), "")
+            previous, seen_states, verdict = (
+                last.get(known_key),
+                dates.get(known_key, {}),
+                rules.verdict(fleet, agent, now),
+            )
+            if _lacks_words(verdict, session) and now - (verdict.since or 0.0) < SETTLE_SECS:
+                verdict = previous or verdict._replace(state=State.SILENT)
+            is_old = verdict.source == SCREEN and row is not None and row.id in self._unread
+            signature = (verdict.since, verdict.summary)
+            # Registry timestamps have one-second resolution, so an equal time may still be a new change.
+            is_repeat = seen_states.get(verdict.state) == signature and verdict.source != REGISTRY
+            has_left = not row and not session and (agent.handle in self._gone or agent.handle in self._fleet.sessions)
+            is_reported = verdict.state is State.ENDED and has_left
+            if not is_old and not is_repeat and not is_reported and self._is_change(previous, verdict):
+                changes.append(Change(agent, verdict.state, previous.state if previous else None))
+            self._last |= dict.fromkeys(keys, verdict)
+            self._dates |= dict.fromkeys(keys, seen_states | {verdict.state: signature})
         changes += self._ended(fleet, last)
         self._fleet, self._gone = fleet, (self._gone & fleet.agents.keys()) - fleet.sessions.keys()
         self._unread -= {row.id for row in fleet.rows.values() if row.screen.source}
@@ -125,21 +138,32 @@ class Changes:
         return changes
 
     def _ended(self, fleet: Fleet, last: Mapping[str, Verdict]) -> Iterator[Change]:
-        """Yield a change for each session outside our terminals that is gone, unless its process has only moved on."""
-        if fleet.sessions is self._fleet.sessions or any(fault.duty == FILES_DUTY for fault in fleet.faults):
+        """Yield a change for each session outside our terminals that has ended.
+
+        A session does not count if its process has only switched to another session.
+        """
+        if fleet.sessions is self._fleet.sessions or any(error.duty == FILES_DUTY for error in fleet.faults):
             return
         running = {key for session in fleet.sessions.values() for key in (session.id, session.pid) if key}
         for key, session in self._fleet.sessions.items():
-            one = None if session.id in running or session.pid in running else rules.line_of(self._fleet, key)
-            if one and one.handle in last and not rules.row_of(self._fleet, one):
-                self._gone.add(one.handle)
-                yield Change(one, State.ENDED, last[one.handle].state, self._fleet)
+            agent = None if session.id in running or session.pid in running else rules.line_of(self._fleet, key)
+            if agent and agent.handle in last and not rules.row_of(self._fleet, agent):
+                self._gone.add(agent.handle)
+                yield Change(agent, State.ENDED, last[agent.handle].state, self._fleet)
 
-    def _is_change(self, was: Verdict | None, found: Verdict) -> bool:
-        began = int(self._began) if found.source == REGISTRY else self._began
-        if found.state is State.LIMITED or (found.since or 0.0) < began:
+    def _is_change(self, previous: Verdict | None, verdict: Verdict) -> bool:
+        began = int(self._began) if verdict.source == REGISTRY else self._began
+        if verdict.state is State.LIMITED or (verdict.since or 0.0) < began:
             return False
-        if was is None or was.state is not found.state:
+        if previous is None or previous.state is not verdict.state:
             return True
-        same_way = (was.source, was.fact) == (found.source, found.fact) and found.source not in {SCREEN, TITLE}
-        return same_way and found.state in _REPEATS and found.since != was.since and found.summary != was.summary
+        same_source = (previous.source, previous.fact) == (verdict.source, verdict.fact) and verdict.source not in {
+            SCREEN,
+            TITLE,
+        }
+        return (
+            same_source
+            and verdict.state in _REPEATS
+            and verdict.since != previous.since
+            and verdict.summary != previous.summary
+        )

@@ -1,4 +1,4 @@
-"""The fleet: one frozen value of what the registry, the inboxes, the lock, the rows and the agents themselves say."""
+"""Defines `Fleet` and its parts: an immutable snapshot of the registry, inboxes, lock, rows and sessions."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from types import MappingProxyType
 
 from sot_tui.agents.report import NOTHING, Report
 from sot_tui.agents.sessions.handle_links import Link  # noqa: TC001  (as below)
-from sot_tui.agents.sessions.session import Session  # noqa: TC001  (a window reads a fleet by its types)
+from sot_tui.agents.sessions.session import Session  # noqa: TC001  (decoding a fleet uses its annotations)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
 
@@ -15,128 +15,130 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 DOUBT_SECS = 300
-"""Seconds after which a `working` is doubted when the settings name no others; a running turn's heartbeat stamps about
-once a minute."""
+"""The default age at which a `working` state becomes uncertain. A running turn sends a heartbeat about once a minute.
+"""
 
 MAIL = "mail"
-"""The door of a question that came by `sot-tui ask`, and the source of the state that it makes."""
+"""The answer channel, and the evidence source, of a question sent with `sot-tui ask`."""
 
 WEDGED_SECS = 2.0
-"""Seconds past which a held registry lock is worth a person's glance."""
+"""A registry lock held for longer than this is reported to the user."""
 
 
 class State(Enum):
-    """What a line of the nav says; the value is the word shown."""
+    """An agent's state. The value is the word that is displayed."""
 
     BLOCKED = "blocked"
-    """A dialog or a question waits on a person."""
+    """A dialog or question is waiting for the user."""
     ERROR = "error"
-    """Its turn failed."""
+    """The last turn failed."""
     LIMITED = "limited"
-    """A plan's limit has stopped its turn."""
+    """The plan's usage limit stopped the turn."""
     INTERRUPTED = "interrupted"
-    """A reboot or a killed terminal has cut its turn off, and it runs again without having continued."""
+    """A reboot or a killed terminal interrupted the turn. The agent was restarted but has not continued."""
     DONE = "done"
-    """A turn that a user started has ended, and nobody has viewed it."""
+    """A turn that the user started has finished and has not been viewed."""
     WORKING = "working"
-    """A turn runs."""
     WAITING = "waiting"
-    """The session waits on something that is no person."""
+    """The session is waiting for something other than the user."""
     IDLE = "idle"
-    """The session said, or its facts say, that nothing is going on."""
+    """The session or its registry facts report no activity."""
     SHELL = "shell"
     """No agent: a shell at its prompt, or a program that reports nothing."""
     ELSEWHERE = "elsewhere"
-    """A session of a container or another machine, known only by a file."""
+    """A session in a container or on another machine, known only from its file."""
     SILENT = "no signal"
     """There is no evidence of any state."""
     YOU = "you"
-    """The person's own handle: no session, no work state."""
+    """The user's own handle, which has no session or work state."""
     ENDED = "ended"
-    """Its process is gone; a row stays."""
+    """The process has exited. Its row, if any, remains."""
     STALE = "stale"
-    """No stamp within the ten minutes: whoever sends to it is refused."""
+    """No heartbeat for ten minutes, so messages to this handle are refused."""
 
-    __hash__ = object.__hash__  # an enum's own is written in Python, and every line asks for it several times
+    __hash__ = object.__hash__  # Enum.__hash__ is slow Python code, and this is called several times per agent
 
 
 class Agent(NamedTuple):
-    """One entry of the registry, as far as a person is shown it. Every text in it is foreign."""
+    """The displayed fields of one registry entry. All strings are untrusted."""
 
     handle: str
     host: str = ""
-    """The declared host of the box it runs on; empty when the entry names none."""
+    """The declared host name of the agent's machine; may be empty."""
     workspace_id: str = ""
-    """The row that holds it; empty outside any row."""
+    """The id of the agent's row; empty outside a row."""
     repo: str = ""
     root: str = ""
     expertise: tuple[str, ...] = ()
-    """What it says it can be asked about."""
+    """The topics that the agent offers to answer questions about."""
     status: str = ""
-    """The lifecycle word, `idle` or `spawning`."""
+    """The lifecycle status, `idle` or `spawning`."""
     state: State | None = None
-    """The recorded work state, else what the facts derive to; None when the entry holds neither."""
+    """The recorded work state, or else the one derived from the facts; None if the entry has neither."""
     summary: str = ""
     fact: str = ""
-    """Which fact made the state: `dialog`, `question`, `floor`, `waiting`, `done`, or empty."""
+    """The fact that determined the state: `dialog`, `question`, `floor`, `waiting`, `done`, or empty."""
     by: str = ""
     """Who started the running turn, `user` or `machine`; empty when none runs."""
     done: bool = False
-    """Whether the fact `done` is set, whatever the state says."""
+    """Whether the `done` fact is set, regardless of the state."""
     joined: str = ""
     last_seen: str = ""
     status_at: str = ""
     malformed: bool = False
-    """The registry holds something under this handle that is no object."""
+    """The registry's value for this handle is not a JSON object."""
     label: str = ""
-    """The name of a row or a session that no entry stands for; empty for a handle."""
+    """The name of a row or session that has no registry entry; empty otherwise."""
     question: str | None = None
-    """The facts that outlast a turn, whatever the state says; None where one is not set."""
+    """This and the next field are facts that outlast a turn, regardless of the state; None if unset."""
     waiting: str | None = None
     note: str = ""
 
 
 class RowSeen(NamedTuple):
-    """One row that the daemon of this box runs, as far as a person is shown it."""
+    """A snapshot of one row (a terminal managed by the local daemon), for display."""
 
     id: str
     slug: str
     label: str
     root: str
     agent: str
-    """The key of its agent, `none` for a shell, or the name of the command it runs."""
+    """The agent's key, `none` for a shell, or the name of the row's command."""
     phase: str
-    """The wire's word for where its run stands."""
+    """The run's lifecycle phase, as named in the wire protocol."""
     handle: str = ""
-    """The handle it has; empty when it has none."""
+    """Empty if the row has no handle."""
     ended: str = ""
-    """How its last run ended; empty while it runs."""
+    """How the last run ended; empty while running."""
     error: str = ""
-    """Why its last start failed."""
+    """Why the last start failed."""
     crashed: bool = False
-    """Its run ended badly, and nobody had asked it to end."""
+    """The run failed without having been asked to stop."""
     since: float = 0.0
-    """When its run ended, or what is `running` began; 0 when that is not known."""
+    """When the run ended, or when the `running` program started; 0 if unknown."""
     running: str | None = None
-    """What has its terminal where that is no agent: a program's name, empty for a shell at its prompt."""
+    """The foreground program's name if it is not an agent; empty for a shell at its prompt."""
     report: Report = NOTHING
-    """What its program has told the terminal."""
+    """The status that the program has reported to the terminal."""
     screen: Report = NOTHING
-    """What the screen shows: a dialog, or the hints of an agent that reports nothing. No source: it was not read."""
+    """The status read from the screen: a dialog, or hints from an agent that sends no reports.
+
+    Has no source until read.
+    """
     folder: str = ""
-    """Where its agent works, if that is below the root."""
+    """The agent's working directory, if it is a subfolder of the root."""
     beside: str = ""
     """For a side shell, the id of its agent's row, or the folder of a session that has no row."""
     is_agent: bool = False
-    """It was started as an agent, and not as a shell or a command."""
+    """The row was started as an agent, not as a shell or command."""
     runs: str = ""
-    """The key of the agent that has its terminal, also where the user started that in a shell; empty for none."""
+    """The key of the foreground agent, even if the user started it from a shell; empty if there is none."""
     interrupted: float = 0.0
-    """When the turn began that the end of a run has cut off; 0 if there is none."""
+    """The start time of a turn that was interrupted when the run ended; 0 if there is none."""
 
 
 class QueuedPrompt(NamedTuple):
-    """A prompt from the user that its agent has not taken yet."""
+    """A prompt from the user that has not been delivered to its agent yet."""
 
     id: str
     text: str
@@ -146,7 +148,7 @@ class QueuedPrompt(NamedTuple):
 
 
 class PromptQueue(NamedTuple):
-    """The prompts that wait for one agent, the next one first."""
+    """The prompts queued for one agent, in delivery order."""
 
     prompts: tuple[QueuedPrompt, ...] = ()
     paused: str = ""
@@ -154,24 +156,24 @@ class PromptQueue(NamedTuple):
     waiting: str = ""
     """What delays the next prompt although the agent is idle, such as a draft in its input box."""
     stuck_line: str = ""
-    """The key of its agent's line if a prompt could not be delivered, which needs the user."""
+    """The agent's list key if a prompt could not be delivered and the user must act."""
 
 
 class Request(NamedTuple):
-    """A permission or a question that waits at a door. Every text in it but the id is foreign."""
+    """A permission request or question that awaits the user's answer. All strings except the id are untrusted."""
 
     id: str
     session: str
-    """The id of the session that it is of; for a dialog on a screen, that of the row; for mail, the asker."""
+    """The session id; the row id for an on-screen dialog; the sender's handle for mail."""
     door: str
     since: float
     kind: str
     title: str
     lines: tuple[str, ...]
-    """All of it."""
+    """The full text."""
     options: tuple[str, ...]
     words: str = ""
-    """What an answer in words means; empty when none is taken."""
+    """The meaning of a free-text answer; empty if free text is not accepted."""
     several: bool = False
     """More than one option may be chosen."""
     asker: str = ""
@@ -182,7 +184,7 @@ class Request(NamedTuple):
     """`diff` or `markdown` if the lines from `body_start` on are in that format."""
     body_start: int = 0
     action: str = ""
-    """What a permission is for: `command`, `edit` or `read`; empty for anything else."""
+    """The action to permit: `command`, `edit` or `read`; empty for anything else."""
     command: str = ""
     """The shell command of the action `command`, exactly as it would run."""
     paths: tuple[str, ...] = ()
@@ -190,13 +192,13 @@ class Request(NamedTuple):
     folder: str = ""
     """The working directory of the action; empty if unknown."""
     escalates: bool = False
-    """It also asks for more than the action, such as running outside the agent's sandbox."""
+    """The request also asks for extra privileges, such as running outside the agent's sandbox."""
     pid: int = 0
-    """The agent's process, which tells two terminals of one conversation apart; 0 if any of them may show it."""
+    """The agent's pid, to distinguish two terminals with the same conversation; 0 if either may show the request."""
 
 
 class MailCount(Enum):
-    """How far a count of unread mail can be trusted."""
+    """Whether counting an inbox's unread mail succeeded."""
 
     UNKNOWN = "not counted yet"
     COUNTED = "counted"
@@ -205,39 +207,39 @@ class MailCount(Enum):
 
 
 class Mail(NamedTuple):
-    """What one inbox holds for its handle."""
+    """The message counts and open questions of one inbox."""
 
     trust: MailCount = MailCount.UNKNOWN
     unread: int = 0
     """Lines past the cursor that are addressed to the handle by someone else; the last good number when not COUNTED."""
     oldest: str = ""
-    """The stamp of the oldest unread line, as its sender wrote it; empty when none or unknown."""
+    """The sender's timestamp on the oldest unread message; empty if none or unknown."""
     words: str = ""
-    """Why it could not be counted; empty otherwise."""
+    """Why counting failed; empty otherwise."""
     total: int = 0
-    """Whole lines in the inbox, whomever they are to; the last good number when not COUNTED."""
+    """Complete lines in the inbox, for any recipient; the last good number when not COUNTED."""
     waiting: int = 0
-    """Messages to the person that a poll has listed and nobody has opened; 0 for every other handle."""
+    """Messages to the user that a poll has listed but the user has not opened; 0 for other handles."""
     waiting_since: str = ""
-    """The stamp of the oldest of them."""
+    """The timestamp of the oldest `waiting` message."""
     questions: tuple[Request, ...] = ()
-    """The open questions to the person, oldest first; none for every other handle."""
+    """The open questions to the user, oldest first; empty for other handles."""
     not_news: int = 0
     """How many of the unread and waiting messages are questions that are answered, or shown as needs."""
 
     @property
     def for_person(self) -> int:
-        """Return how many messages its owner has not seen: a listed one counts until it is opened."""
+        """The number of messages that the recipient has not seen. A listed message counts until it is opened."""
         return max(0, self.unread + self.waiting - self.not_news)
 
     @property
     def first(self) -> str:
-        """Return the stamp of the oldest of them: what was listed lies before what was not."""
+        """The timestamp of the oldest unseen message. Listed messages are always older than unread ones."""
         return self.waiting_since or self.oldest
 
 
 class Reading(Enum):
-    """What came of the last look at the registry."""
+    """The outcome of the last attempt to read the registry."""
 
     NOT_YET = "not read yet"
     PRESENT = "read"
@@ -245,92 +247,94 @@ class Reading(Enum):
 
 
 class RegistryState(NamedTuple):
-    """How the registry itself is."""
+    """Whether the registry could be read, and its protocol version."""
 
     reading: Reading = Reading.NOT_YET
     read_at: float | None = None
-    """When it was last read well; the agents of the fleet are of that moment."""
+    """The time of the last successful read, from which the fleet's agents date."""
     missing: bool = False
     why: str = ""
-    """What was wrong with it; empty while it is read."""
+    """The read error; empty while reads succeed."""
     version: object = None
-    """The protocol_version it names; None when it names none."""
+    """The registry's `protocol_version`, or None if it has none."""
     no_home: bool = False
-    """Whether there is no comm home at all."""
+    """The comm home does not exist."""
 
 
 class LockPhase(Enum):
-    """What stands at the registry lock's path."""
+    """The condition of the registry lock file."""
 
     UNKNOWN = "not looked at yet"
     FREE = "free"
     HELD = "held"
-    """A record that names a holder."""
+    """The lock file identifies its holder."""
     OLDER_VERSION = "held by an older version"
     UNPARSABLE = "a record that names no holder"
     UNREADABLE = "could not be read"
 
 
 class LockState(NamedTuple):
-    """The registry lock as the last look found it; a look takes nothing and writes nothing."""
+    """The registry lock as last inspected. Inspecting neither takes the lock nor writes anything."""
 
     phase: LockPhase = LockPhase.UNKNOWN
     record: str = ""
-    """The record as it stands in the file, one line."""
+    """The lock file's single line, verbatim."""
     holder: str = ""
     """`<host> pid <pid> start <tick>`; empty when no record names one."""
     age_s: float = 0.0
-    """Seconds it had been held at `looked_at`, by its file or by our own looks, whichever says more."""
+    """Seconds held at `looked_at`: the larger of the file's age and the time we have observed it."""
     dead: bool = False
-    """Whether this box proves the holder dead: the only lock that Recover is offered for."""
+    """This machine has proved the holder dead. Recover is only offered in that case."""
     verdict: str = ""
-    """The proof in words."""
+    """A description of the evidence that the holder is alive or dead."""
     recovery: str = ""
     """The next step, word for word as the FAILED line gives it; empty when the lock is free."""
     looks: int = 0
-    """In how many looks, one after the other, this very record was found."""
+    """The number of consecutive inspections that found this same record."""
     first_mono: float = 0.0
-    """The monotonic moment of the first of them."""
+    """The monotonic time of the first of those inspections."""
     looked_at: float = 0.0
 
     def held_s(self, now: float) -> float:
-        """Return for how many seconds it is held at `now`."""
         return max(self.age_s, self.age_s + now - self.looked_at)
 
     @property
     def grip(self) -> str:
-        """Say in a word how it stands: what could not be looked at is not known to be held."""
+        """Either "held" or "unreadable". An unreadable lock is not known to be held."""
         return "unreadable" if self.phase is LockPhase.UNREADABLE else "held"
 
     @property
     def wedged(self) -> bool:
-        """Tell whether it is held past two seconds, seen by two looks: one alone may meet a write of a moment."""
+        """Whether the lock has been held for two seconds or more.
+
+        This takes two inspections, because a single one may coincide with a brief write.
+        """
         return self.phase not in {LockPhase.UNKNOWN, LockPhase.FREE} and self.looks > 1 and self.age_s >= WEDGED_SECS
 
 
-def looked(was: LockState, seen: LockState, mono: float) -> LockState:
-    """Return the lock after one more look, at the monotonic moment `mono`, that found `seen`."""
-    if seen.phase is LockPhase.FREE:
-        return seen
-    if (seen.phase, seen.record) != (was.phase, was.record):
-        return seen._replace(looks=1, first_mono=mono)
-    # A file's age is by the file server's clock; that we have seen it for so long is by our own.
-    age = max(seen.age_s, mono - was.first_mono)
-    return seen._replace(looks=was.looks + 1, first_mono=was.first_mono, age_s=age)
+def looked(previous: LockState, current: LockState, mono: float) -> LockState:
+    """Merge a new inspection of the registry lock, made at monotonic time `mono`, into the previous state."""
+    if current.phase is LockPhase.FREE:
+        return current
+    if (current.phase, current.record) != (previous.phase, previous.record):
+        return current._replace(looks=1, first_mono=mono)
+    # The file's age depends on the file server's clock, while the observed time uses our own.
+    age = max(current.age_s, mono - previous.first_mono)
+    return current._replace(looks=previous.looks + 1, first_mono=previous.first_mono, age_s=age)
 
 
 class LockCleared(NamedTuple):
-    """A dead holder's lock that was seen and is gone now."""
+    """Records that the registry lock of a dead process was removed, and by whom."""
 
     record: str
-    """`LockState.record` as it was."""
+    """The removed lock's `LockState.record`."""
     by: str
-    """Words that follow "cleared by": you, sot-tui, another process (HOST pid N), or hand."""
+    """The text after "cleared by": you, sot-tui, another process (HOST pid N), or hand."""
     at: float
 
 
 class Fault(NamedTuple):
-    """A duty of the engine that does not do its work now."""
+    """An ongoing failure of one of the engine's services."""
 
     duty: str
     sentence: str
@@ -338,18 +342,18 @@ class Fault(NamedTuple):
 
 
 class Aside(NamedTuple):
-    """What a need was when the person set it aside; while all of it is still so, it needs nobody."""
+    """An agent's state and mail when the user snoozed it. The snooze lasts while they are unchanged."""
 
     state: str = ""
     """The recorded work state; empty when the entry names none."""
     status_at: str = ""
     unread: int = 0
     oldest: str = ""
-    """The stamp of the oldest unread message: as many new ones are not the same need."""
+    """The timestamp of the oldest unread message, so that the same number of new messages ends the snooze."""
 
 
 class Unwoken(NamedTuple):
-    """Why a handle's row is not woken, and since when."""
+    """Why a row with unread mail has not been woken, and since when."""
 
     reason: str
     since: float
@@ -357,28 +361,28 @@ class Unwoken(NamedTuple):
 
 
 class Stance(Enum):
-    """Whether the engine behind a fleet writes."""
+    """Whether an engine runs the services that write to the comm home, or only reads."""
 
     HOST = "host"
-    """It runs the duties: it stamps the operator, polls, files, clears."""
+    """Runs the services: sends the operator's heartbeat, polls, files messages and clears flags."""
     VIEWER = "viewer"
-    """Another dashboard runs the duties; this one only looks, and takes them over when that one ends."""
+    """Only reads while another dashboard runs the services, and takes over when that one exits."""
     READ_ONLY = "read-only"
-    """It only looks, and goes on doing so."""
+    """Only reads, and never takes over."""
 
 
 class Fleet(NamedTuple):
-    """Everything the screens show, at one revision. Nobody changes one: `engine.next_fleet` makes the next."""
+    """An immutable snapshot of everything the screens show. `engine.next_fleet` builds each new revision."""
 
     home: str = ""
     """Path of the comm home."""
     host: str = ""
-    """The declared host of this box."""
+    """The declared host name of this machine."""
     operator: str = ""
-    """The person's own handle; empty when they have none."""
+    """The user's own handle; empty if they have none."""
     revision: int = 0
     agents: Mapping[str, Agent] = MappingProxyType({})
-    """Every entry of the last registry that was read well, in the order of their handles."""
+    """The entries from the last successful registry read, sorted by handle."""
     mail: Mapping[str, Mail] = MappingProxyType({})
     registry: RegistryState = RegistryState()
     lock: LockState = LockState()
@@ -386,31 +390,31 @@ class Fleet(NamedTuple):
     live_secs: float = LIVE_SECS
     doubt_secs: float = DOUBT_SECS
     aside: Mapping[str, Aside] = MappingProxyType({})
-    """What the person set aside, by handle; a mark counts only while the handle's facts are still the same."""
+    """Snoozes by handle. Each applies only while the agent's state and mail are unchanged."""
     stance: Stance = Stance.HOST
     stance_why: str = ""
-    """Why nothing is written from here, in one sentence; empty for the host."""
+    """Why this engine does not write, in one sentence; empty for the host."""
     events: int = 0
-    """How many lines the event log has had."""
+    """The number of events logged so far."""
     rows: Mapping[str, RowSeen] = MappingProxyType({})
-    """The rows that the daemon of this box runs, by their ids, in the order of their slugs."""
+    """The local daemon's rows by id, sorted by slug."""
     unwoken: Mapping[str, Unwoken] = MappingProxyType({})
     """Why the rows with unread mail are not woken, by handle."""
     sessions: Mapping[str, Session] = MappingProxyType({})
-    """What the agents of this machine write down of their sessions, by the key of the line that each belongs to."""
+    """The sessions discovered on this machine, by the list key of the entry that each belongs to."""
     links: Mapping[str, Link] = MappingProxyType({})
-    """What is known of the process behind a handle."""
+    """The session and process linked to each handle."""
     requests: Mapping[str, Request] = MappingProxyType({})
-    """What waits at the doors, by id, the oldest first."""
+    """Pending requests by id, oldest first."""
     away: bool = False
-    """The person has said so: hooks that hide their dialog wait for an answer from here."""
+    """Away mode is on, so hooks that hide their dialog wait for an answer from the dashboard."""
     lock_cleared: LockCleared | None = None
     """Who cleared the last dead lock that this engine saw."""
     queues: Mapping[str, PromptQueue] = MappingProxyType({})
-    """The queues that are not empty, by `fleet.prompts.target_of`."""
+    """The non-empty prompt queues, by `fleet.prompts.queue_key`."""
 
     def mail_of(self, handle: str) -> Mail:
-        """Return what is known of a handle's mail."""
+        """Return a handle's mail counts, or an empty `Mail` if its inbox has not been counted."""
         return self.mail.get(handle, _NO_MAIL)
 
 

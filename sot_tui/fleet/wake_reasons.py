@@ -1,8 +1,8 @@
-"""Why a row with unread mail is not woken, kept under the state root for whoever asks without the daemon.
+"""Stores why rows with unread mail have not been woken, so that `explain` can show it without asking the daemon.
 
-The daemon that runs the rows writes one JSON object: the path of its comm home, below it handles, below each the reason
-and since when. `explain` reads it. A file that is older than a few of the daemon's ticks says nothing: nobody keeps it.
-It is this program's own, no part of the comm home, and nothing that is done depends on it.
+The daemon writes one JSON object under the state root: comm home path, then handle, then the reason and its start time.
+A file older than a few daemon ticks is ignored as abandoned. The file is informational only, and is not part of the
+comm home.
 """
 
 from __future__ import annotations
@@ -19,30 +19,30 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 FILE_LIMIT = 1 << 20
-"""Bytes of the file that are read; a reason has a hundred."""
+"""The maximum file size in bytes. One reason takes about 100."""
 FRESH_SECS = 30.0
-"""Seconds after which what it says is of no use: the daemon writes it at each change, and every ten seconds."""
+"""The age at which the file is ignored. The daemon rewrites it on every change and every ten seconds."""
 KEEP_SECS = 10.0
-"""Seconds between two writes where nothing has changed."""
+"""The interval between writes when nothing has changed."""
 
 
 def read(home: Home, environ: Mapping[str, str]) -> dict[str, Unwoken]:
-    """Return what the daemon of this box says of the rows of this comm home, nothing where none speaks."""
-    whole = JsonFile(home.disk, paths.wakes_file(environ), FILE_LIMIT).fields_or_empty()
-    said, at = whole.get(home.path), whole.get("at")
-    if not isinstance(said, dict) or not isinstance(at, (int, float)) or home.clock.now() - at > FRESH_SECS:
+    """Return, by handle, why rows have not been woken. Empty if the file is missing or out of date."""
+    contents = JsonFile(home.disk, paths.wakes_file(environ), FILE_LIMIT).fields_or_empty()
+    stored, at = contents.get(home.path), contents.get("at")
+    if not isinstance(stored, dict) or not isinstance(at, (int, float)) or home.clock.now() - at > FRESH_SECS:
         return {}
-    return {handle: found for handle, one in said.items() if (found := _unwoken(one)) is not None}
+    return {handle: failure for handle, value in stored.items() if (failure := _unwoken(value)) is not None}
 
 
 def write(home: Home, environ: Mapping[str, str], by_handle: Mapping[str, Unwoken]) -> None:
-    """Store the reasons; raises Unreadable."""
-    whole = {"at": home.clock.now(), home.path: {handle: one._asdict() for handle, one in by_handle.items()}}
-    JsonFile(home.disk, paths.wakes_file(environ)).save(whole)
+    """Store why each handle's row has not been woken. Raises Unreadable."""
+    contents = {"at": home.clock.now(), home.path: {handle: value._asdict() for handle, value in by_handle.items()}}
+    JsonFile(home.disk, paths.wakes_file(environ)).save(contents)
 
 
-def _unwoken(said: Any) -> Unwoken | None:
-    if not isinstance(said, dict):
+def _unwoken(stored: Any) -> Unwoken | None:
+    if not isinstance(stored, dict):
         return None
-    reason, since = said.get("reason"), said.get("since")
+    reason, since = stored.get("reason"), stored.get("since")
     return Unwoken(reason, since) if isinstance(reason, str) and isinstance(since, (int, float)) else None
