@@ -1,1 +1,1 @@
-"""What differs between agents: one table for each, and the readers of what they write down."""
+"""Agent-specific code: a definition of each supported agent, and readers for their session files and transcripts."""

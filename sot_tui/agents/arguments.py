@@ -1,7 +1,7 @@
-"""Sorts an agent's command-line arguments: which may be repeated at the next start, and which must not.
+"""Classifies an agent's command-line arguments by whether they may be repeated when the agent is restarted.
 
-A prompt, or an option that picks a conversation, is meant for one start. The facts are in each table's `options`.
-An option that a table does not list is assumed to take one value.
+A prompt, or an option that selects a conversation, applies to one start only. Each agent's `options` lists them. An
+unlisted option is assumed to take one value.
 """
 
 from __future__ import annotations
@@ -29,86 +29,86 @@ class Argument(NamedTuple):
 
     @property
     def value(self) -> str:
-        """Return the option's first value, or the positional argument."""
+        """The option's first value, or the positional argument."""
         if not self.option:
             return self.words[0]
         return self.words[1] if len(self.words) > 1 else self.words[0][len(self.option) :].removeprefix("=")
 
     def is_among(self, names: str) -> bool:
-        """Tell whether a list of `Options` names it. `-c=KEY` there stands for `-c KEY=VALUE`."""
+        """Return whether this option is in a space-separated list of names, where `-c=KEY` matches `-c KEY=VALUE`."""
         setting = f"{self.option}={self.value.partition('=')[0].strip()}"
         return bool(self.option) and not {self.option, setting}.isdisjoint(names.split())
 
 
-def parse(table: Table, words: Sequence[str]) -> list[Argument]:
+def parse(table: Table, argv: Sequence[str]) -> list[Argument]:
     """Group each option with its values. Everything after `--` is positional."""
-    head, tail = split_at_separator(words)
-    found: list[Argument] = []
+    head, tail = split_at_separator(argv)
+    parsed: list[Argument] = []
     takes_value = False
-    for word in head:
-        if _is_option(word):
-            option = word.partition("=")[0] if word.startswith("--") or table.options.long_short_options else word[:2]
-            found.append(Argument(option, (word,)))
-            takes_value = word == option and option not in table.options.switches.split()
+    for arg in head:
+        if _is_option(arg):
+            option = arg.partition("=")[0] if arg.startswith("--") or table.options.long_short_options else arg[:2]
+            parsed.append(Argument(option, (arg,)))
+            takes_value = arg == option and option not in table.options.switches.split()
         elif takes_value:
-            found[-1] = found[-1]._replace(words=(*found[-1].words, word))
-            takes_value = found[-1].is_among(table.options.lists)
+            parsed[-1] = parsed[-1]._replace(words=(*parsed[-1].words, arg))
+            takes_value = parsed[-1].is_among(table.options.lists)
         else:
-            found.append(Argument("", (word,)))
-    return found + [Argument("", (word,)) for word in tail[1:]]
+            parsed.append(Argument("", (arg,)))
+    return parsed + [Argument("", (arg,)) for arg in tail[1:]]
 
 
-def split_at_separator(words: Sequence[str]) -> tuple[Words, Words]:
-    """Return the words before `--`, and the rest, which begins with it."""
-    at = words.index("--") if "--" in words else len(words)
-    return tuple(words[:at]), tuple(words[at:])
+def split_at_separator(argv: Sequence[str]) -> tuple[Words, Words]:
+    """Split the arguments at the first `--`, which stays at the start of the second part."""
+    index = argv.index("--") if "--" in argv else len(argv)
+    return tuple(argv[:index]), tuple(argv[index:])
 
 
-def repeatable(table: Table, words: Sequence[str]) -> Words:
-    """Return the arguments without prompts and without the options that are meant for one start."""
+def repeatable(table: Table, argv: Sequence[str]) -> Words:
+    """Return the arguments to reuse on restart, dropping prompts and options that apply to one start only."""
     options = table.options
     once = f"{options.prompts} {options.selectors} {options.once} {options.batch}"
     return _joined(
         argument
-        for argument in parse(table, words)
+        for argument in parse(table, argv)
         if (not argument.is_among(once) if argument.option else not options.takes_prompt)
     )
 
 
-def without_mode(table: Table, words: Sequence[str]) -> Words:
+def without_mode(table: Table, argv: Sequence[str]) -> Words:
     """Return the arguments without those that set the permission mode."""
-    head, tail = split_at_separator(words)
+    head, tail = split_at_separator(argv)
     return (*_joined(argument for argument in parse(table, head) if not argument.is_among(table.options.modes)), *tail)
 
 
-def has_any(table: Table, words: Sequence[str], names: str) -> bool:
-    """Tell whether the arguments contain one of these options, or begin with one of these subcommands."""
-    found = parse(table, words)
-    subcommand = next((argument.value for argument in found if not argument.option), "")
-    return subcommand in names.split() or any(argument.is_among(names) for argument in found)
+def has_any(table: Table, argv: Sequence[str], names: str) -> bool:
+    """Return whether the arguments contain one of the named options, or begin with one of the named subcommands."""
+    parsed = parse(table, argv)
+    subcommand = next((argument.value for argument in parsed if not argument.option), "")
+    return subcommand in names.split() or any(argument.is_among(names) for argument in parsed)
 
 
 def agent_of_command(command: Sequence[str], tables: Mapping[str, Table]) -> Table | None:
-    """Return the agent that a command line starts interactively. `claude -p …` and `codex login` start none."""
+    """Return the agent that a command starts interactively, or None (as for `claude -p …` or `codex login`)."""
     program = command[0].rpartition("/")[2] if command else ""
     for table in tables.values():
-        # A user's file with start arguments may describe a script: its program is then just an interpreter.
+        # A custom agent with start arguments may be a script, in which case its program is only the interpreter.
         if program and table.program.rpartition("/")[2] == program and (table.package or not table.start):
             return None if has_any(table, command[1:], table.options.batch) else table
     return None
 
 
-def problem(table: Table, words: Sequence[str], *, from_user: bool) -> str | None:
-    """Return why these arguments are refused, if they are.
+def problem(table: Table, argv: Sequence[str], *, from_user: bool) -> str | None:
+    """Return an error message if an agent may not be started with these arguments, otherwise None.
 
-    Only the user may prompt an agent. So anyone else may pass nothing that could be read as a prompt, which includes
-    a separate value after an option that might take none.
+    Only the user may prompt an agent. Other callers may not pass anything that could be read as a prompt, which
+    includes a separate value after an option that might take none.
     """
-    if any("\0" in word or word.encode("utf-8", "replace").decode() != word for word in words):
+    if any("\0" in arg or arg.encode("utf-8", "replace").decode() != arg for arg in argv):
         return "an argument is not valid text"
-    if sum(len(word.encode()) + 1 for word in words) > MAX_BYTES:
+    if sum(len(arg.encode()) + 1 for arg in argv) > MAX_BYTES:
         return f"the arguments are longer than {MAX_BYTES >> 10} KiB"
-    for argument in () if from_user else parse(table, words):
+    for argument in () if from_user else parse(table, argv):
         first, shown = argument.words[0], visible(argument.words[0], 40)
         is_cluster = not first.startswith("--") and first != argument.option
         if not argument.option or is_cluster or argument.is_among(table.options.prompts):
@@ -118,10 +118,10 @@ def problem(table: Table, words: Sequence[str], *, from_user: bool) -> str | Non
     return None
 
 
-def _is_option(word: str) -> bool:
-    name = word.partition("=")[0]
+def _is_option(arg: str) -> bool:
+    name = arg.partition("=")[0]
     return name.startswith("-") and name.lstrip("-")[:1].isalpha() and name.split() == [name]
 
 
 def _joined(arguments: Iterable[Argument]) -> Words:
-    return tuple(word for argument in arguments for word in argument.words)
+    return tuple(arg for argument in arguments for arg in argument.words)

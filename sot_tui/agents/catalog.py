@@ -1,4 +1,4 @@
-"""The agents that ship, and which of them a command line runs."""
+"""The built-in agent definitions, and lookups by key, program name or command line."""
 
 from __future__ import annotations
 
@@ -14,68 +14,70 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.table import Table
 
-SHIPPED: dict[str, Table] = {one.TABLE.key: one.TABLE for one in (claude, codex, gemini, copilot, opencode, pi, shell)}
+SHIPPED: dict[str, Table] = {
+    module.TABLE.key: module.TABLE for module in (claude, codex, gemini, copilot, opencode, pi, shell)
+}
 
 DEFAULT, SHELL = claude.TABLE, shell.TABLE
-"""What is meant where no agent is named, and what a row without an agent runs."""
+"""The default agent, and the definition for a row without an agent."""
 
 HOOKED = {key: table for key, table in SHIPPED.items() if table.hooks}
-"""Those whose hooks we install."""
+"""The agents for which we install hooks."""
 
 IN_CONTRACT = (claude.TABLE, codex.TABLE)
-"""Those that the protocol knows. They alone count in the mail's walk of a process's ancestors."""
+"""The agents that the protocol defines. Only they count when mail commands search a process's ancestors."""
 
 _SHELLS = frozenset({"sh", "ash", "bash", "csh", "dash", "elvish", "fish", "ksh", "mksh", "nu", "pwsh", "tcsh", "zsh"})
 INTERPRETERS = _SHELLS | {"bun", "node", "perl", "python", "ruby"}
 
 
 def table_of(key: str) -> Table:
-    """Return what holds for an agent whatever a person's file says: one that does not ship may do what a shell may."""
+    """Return an agent's built-in definition, ignoring user overrides. Custom agents get the shell's definition."""
     return SHIPPED.get(key, SHELL)
 
 
-def program_in(words: Sequence[str]) -> str:
-    """Return the name of what a command line runs: for an interpreter with a script, the script's."""
-    name = os.path.basename(words[0]).removeprefix("-") if words else ""
-    if name.rstrip("0123456789.") in INTERPRETERS and "-c" not in words[1:2]:
-        name = next((os.path.basename(word) for word in words[1:] if not word.startswith("-")), name)
+def program_in(argv: Sequence[str]) -> str:
+    """Return the name of the program that a command line runs, or of the script if the program is an interpreter."""
+    name = os.path.basename(argv[0]).removeprefix("-") if argv else ""
+    if name.rstrip("0123456789.") in INTERPRETERS and "-c" not in argv[1:2]:
+        name = next((os.path.basename(arg) for arg in argv[1:] if not arg.startswith("-")), name)
     return name.removesuffix(".exe").removesuffix(".js")
 
 
-def is_prompt(words: Sequence[str]) -> bool:
-    """Tell whether a command line is that of a shell which takes its commands from the person."""
-    return program_in(words) in _SHELLS and all(word.startswith("-") for word in words[1:])
+def is_prompt(argv: Sequence[str]) -> bool:
+    """Return whether a command line starts an interactive shell."""
+    return program_in(argv) in _SHELLS and all(arg.startswith("-") for arg in argv[1:])
 
 
 def running(program: str, tables: Mapping[str, Table] = SHIPPED) -> Table | None:
-    """Return the agent whose program has this name."""
+    """Return the definition of the agent with this program name, or None."""
     return next((table for table in tables.values() if program and os.path.basename(table.program) == program), None)
 
 
 def reporting(app: str) -> Table | None:
-    """Return the agent that calls itself so in its reports."""
+    """Return the definition of the agent that uses this `app` name in its status reports, or None."""
     return next((table for table in SHIPPED.values() if app and table.app == app), None)
 
 
 def accounts(table: Table, environ: Mapping[str, str]) -> dict[str, str]:
-    """Return the name and folder of each further account of an agent."""
-    from sot_tui.comm.names import is_file_safe  # noqa: PLC0415  (a capsule loads this module, and nothing of comm)
+    """Return the config folder of each additional account of an agent, by account name."""
+    from sot_tui.comm.names import is_file_safe  # noqa: PLC0415  (capsules import this module but must not load comm)
 
     folder = expanded(table.accounts, environ)
     try:
-        found = {name: f"{folder}/{name}" for name in sorted(os.listdir(folder))}
+        folders = {name: f"{folder}/{name}" for name in sorted(os.listdir(folder))}
     except OSError:
         return {}
     return {
-        name: path for name, path in found.items() if is_file_safe(name) and name != "default" and os.path.isdir(path)
+        name: path for name, path in folders.items() if is_file_safe(name) and name != "default" and os.path.isdir(path)
     }
 
 
 def own_folder(environ: Mapping[str, str]) -> str:
-    """Return the folder of the agents that the person describes."""
+    """Return the folder that holds the user's custom agent definitions."""
     return f"{paths.config_folder(environ)}/agents"
 
 
 def is_known(key: str, environ: Mapping[str, str]) -> bool:
-    """Tell whether an agent ships or has a file; what the file says is for the engine to read."""
+    """Return whether an agent is built in or has a definition file. The file is not read or validated."""
     return key in SHIPPED or ("/" not in key and os.path.lexists(f"{own_folder(environ)}/{key}.toml"))

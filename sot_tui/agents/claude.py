@@ -1,9 +1,9 @@
-"""Claude Code: it reports its state to its terminal, and writes it to a file for each session."""
+"""The definition of Claude Code, which reports its state to the terminal and also writes it to a per-session file."""
 
 from sot_tui.agents.table import DAY_S, NOTIFY, Entry, Options, Table
 
 ASK_TOOL = "AskUserQuestion"
-"""The tool by which it asks the user."""
+"""The tool that Claude Code calls to ask the user a question."""
 
 _FOOTER = r"─\n(?:[^─\n]*\n){0,5} *[⏸⏵]+ %s on\b[^─]*\Z"
 """The mode is shown below the input box, after the user's status line."""
@@ -16,7 +16,7 @@ TABLE = Table(
     new=("--session-id", "{id}"),
     resume=("--resume", "{id}"),
     fork=("--resume", "{id}", "--fork-session"),
-    # The survey could pass for a dialog, and one key in the agent view carries the conversation out of its row.
+    # The survey could be mistaken for a dialog, and one key in the agent view moves the conversation out of its row.
     environment=(("CLAUDE_CODE_DISABLE_FEEDBACK_SURVEY", "1"), ("CLAUDE_CODE_DISABLE_AGENT_VIEW", "1")),
     folder="~/.claude",
     folder_variable="CLAUDE_CONFIG_DIR",
@@ -108,13 +108,13 @@ TABLE = Table(
         Entry("Stop", "stop-gently", timeout_s=30),
         Entry("StopFailure", "failure"),
         Entry("SessionStart", "watch"),
-        Entry("CwdChanged", "watch"),  # a change of folder drops what was watched
+        Entry("CwdChanged", "watch"),  # changing directory clears the watch list
         Entry("PostToolUseFailure", "tool-failed"),
         Entry("FileChanged", "bell", wakes=True),
         Entry("Elicitation", "form"),
     ),
     optional_hooks=("form",),
-    # None at SubagentStop: a sub-agent pushes nothing.
+    # No SubagentStop hook, because sub-agents send no notifications.
     push_hooks=(
         Entry("Stop", "stop-gently --notify", timeout_s=90),
         Entry(

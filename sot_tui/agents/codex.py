@@ -1,31 +1,31 @@
-"""Codex: it reports its state to its terminal, without words, and chooses the ids of its conversations itself."""
+"""The definition of Codex, which reports its state to the terminal without text and picks its own conversation ids."""
 
 from sot_tui.agents.table import DAY_S, Entry, Options, Table
 
 SERVER, SHARED, _UNIX = "app-server", "--managed-daemon", "unix://"
-"""The arguments that make it a server, and the one that plain sessions share."""
+"""The arguments that start a Codex server, and that mark the server shared by ordinary sessions."""
 
 SETTINGS = frozenset({"-c", "--config", "--enable", "--disable"})
-"""Options with a value that may stand before a subcommand."""
+"""Options that take a value and may precede a subcommand."""
 
 LOCKS = "thread-writer-locks"
-"""Its folder with a lock for each open thread."""
+"""The subfolder that holds one lock file per open thread."""
 
 PLAN_QUESTION = "Implement this plan?"
-"""The heading of the menu that follows a plan. Only its terminal knows of it."""
+"""The heading of the menu shown after a plan. The menu exists only in the terminal, not on the server."""
 
 SANDBOX_STEP = "sot-tui hooks install --sandbox"
-"""What lets the message commands out of its sandbox."""
+"""The command that lets the messaging commands run outside Codex's sandbox."""
 
 TABLE = Table(
     key="codex",
     name="Codex",
     program="codex",
-    # Its commands run in a login shell, whose profile may set PATH anew: then `sot-tui` would not be found.
+    # Commands run in a login shell, whose profile may reset PATH so that `sot-tui` is not found.
     start=("-c", "shell_environment_policy.set.PATH={path}"),
-    # The shared server would run a row's hooks outside the row, and go on working after the row's end.
+    # The shared server would run a row's hooks outside the row, and keep working after the row has ended.
     server=(SERVER, "--listen", "unix://{socket}"),
-    client=("--remote", "unix://{socket}", "-C", "{root}"),  # without -C it asks no question of trust
+    client=("--remote", "unix://{socket}", "-C", "{root}"),  # without -C, Codex skips the trust prompt
     serverless=("--no-daemon",),
     resume=("resume", "{id}"),
     fork=("fork", "{id}"),
@@ -87,6 +87,6 @@ TABLE = Table(
 )
 
 
-def own_socket(words: list[str] | tuple[str, ...]) -> str:
-    """Return the socket that a command line names, as a server or as its client; the shared server names none."""
-    return next((word.removeprefix(_UNIX) for word in words if word.startswith(f"{_UNIX}/")), "")
+def own_socket(argv: list[str] | tuple[str, ...]) -> str:
+    """Return the Unix socket named in a Codex server or client command line. The shared server has none."""
+    return next((arg.removeprefix(_UNIX) for arg in argv if arg.startswith(f"{_UNIX}/")), "")

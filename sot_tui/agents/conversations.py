@@ -1,8 +1,8 @@
-"""Which conversation is a row's own, and whether there is anything in it to take up.
+"""Tracks each row's current conversation, and whether it can be resumed.
 
-The id stands in the row's folder, in `conversation.<agent>`. A start writes it; then whoever hears of a newer one (a
-hook, or the engine from the agent's own files) replaces it. Beside it stands the agent's folder as the running agent
-had it, for a wrapper may have moved that. The agent's files are only read.
+The id is stored in `conversation.<agent>` in the row's folder. It is written at start, and replaced when a hook or the
+engine sees a newer one. The config folder that the running agent used is stored next to it, because a wrapper script
+may have changed it. The agent's own files are never modified.
 """
 
 from __future__ import annotations
@@ -24,34 +24,37 @@ FILE = "conversation"
 _ARGUMENTS = f"{FILE}-arguments"
 
 _HEAD_BYTES = 1 << 17
-"""Bytes at the beginning of a conversation's file in which its folder and its first prompt stand."""
+"""A transcript's working directory and first prompt are expected within this many bytes of its start."""
 
 
 class Past(NamedTuple):
-    """A conversation that a row is to start in."""
+    """An existing conversation that a new row should resume or fork."""
 
     id: str
     folder: str
-    """The agent's own folder that holds it."""
+    """The agent's config folder that contains the conversation."""
     fork: bool = False
 
 
 def is_id(text: str) -> bool:
-    """Tell whether a text is safe as an id: it becomes an argument and a part of a glob."""
+    """Return whether a string is a conversation id that is safe to use as an argument and in a glob."""
     return re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_-]{0,79}", text) is not None
 
 
 def of_row(home: Home, row_folder: str, agent: str) -> str | None:
-    """Return the id of a row's conversation, empty while it has none, None where none was ever kept; raises OSError."""
+    """Read a row's conversation id. Raises OSError.
+
+    Returns "" if the row has no conversation yet, and None if no id was ever stored.
+    """
     try:
-        said = home.disk.read_up_to(f"{row_folder}/{FILE}.{agent}", 1024).decode("ascii", "replace").strip()
+        stored_id = home.disk.read_up_to(f"{row_folder}/{FILE}.{agent}", 1024).decode("ascii", "replace").strip()
     except FileNotFoundError:
         return None
-    return said if is_id(said) else ""
+    return stored_id if is_id(stored_id) else ""
 
 
 def keep(home: Home, row_folder: str, agent: str, conversation: str) -> None:
-    """Make a conversation a row's own; raises OSError."""
+    """Store a row's conversation id, and associate the run's extra arguments with it. Raises OSError."""
     if of_row(home, row_folder, agent) != conversation:
         _write(home, row_folder, f"{FILE}.{agent}", f"{conversation}\n")
         with suppress(FileNotFoundError):
@@ -60,17 +63,17 @@ def keep(home: Home, row_folder: str, agent: str, conversation: str) -> None:
                 _write(home, row_folder, f"{_ARGUMENTS}.{agent}.{conversation}", os.fsdecode(current))
 
 
-def keep_arguments(home: Home, row_folder: str, agent: str, conversation: str, words: Sequence[str]) -> None:
-    """Store a run's extra arguments for its conversation and for those that follow in it; raises OSError."""
+def keep_arguments(home: Home, row_folder: str, agent: str, conversation: str, argv: Sequence[str]) -> None:
+    """Store a run's extra arguments for its current conversation and any later ones in that run. Raises OSError."""
     name = f"{_ARGUMENTS}.{agent}"
-    if words or os.path.lexists(f"{row_folder}/{name}"):
+    if argv or os.path.lexists(f"{row_folder}/{name}"):
         for file in (name, f"{name}.{conversation}")[: 1 + bool(conversation)]:
-            _write(home, row_folder, file, "".join(f"{word}\0" for word in words))
+            _write(home, row_folder, file, "".join(f"{arg}\0" for arg in argv))
 
 
 def arguments_of(home: Home, rows_folder: str, agent: str, conversation: str) -> tuple[str, ...]:
     """Return the extra arguments with which a conversation last ran in any row, even a removed one; raises OSError."""
-    from glob import escape, glob  # noqa: PLC0415  (a hook only keeps an id)
+    from glob import escape, glob  # noqa: PLC0415  (slow to import, and hooks do not need it)
 
     files = glob(f"{escape(rows_folder)}/*/{_ARGUMENTS}.{escape(agent)}.{conversation}")
     data = home.disk.read_up_to(max(files, key=os.path.getmtime), _HEAD_BYTES) if files else b""
@@ -78,7 +81,7 @@ def arguments_of(home: Home, rows_folder: str, agent: str, conversation: str) ->
 
 
 def folder_of_row(home: Home, row_folder: str, agent: str) -> str:
-    """Return the folder in which a row's agent was seen to keep its conversations, if it was; raises OSError."""
+    """Read the config folder that a row's agent was seen to use, or "" if none is stored. Raises OSError."""
     try:
         return os.fsdecode(home.disk.read_up_to(f"{row_folder}/{FILE}-folder.{agent}", 8192)).replace("\0", "")
     except FileNotFoundError:
@@ -87,12 +90,12 @@ def folder_of_row(home: Home, row_folder: str, agent: str) -> str:
 
 def _write(home: Home, row_folder: str, name: str, text: str) -> None:
     paths.make_folder(home.disk, row_folder)
-    draft = f"{row_folder}/.{FILE}.{home.procs.pid()}.{home.procs.serial()}"
-    home.disk.replace(draft, f"{row_folder}/{name}", os.fsencode(text))
+    temp_path = f"{row_folder}/.{FILE}.{home.procs.pid()}.{home.procs.serial()}"
+    home.disk.replace(temp_path, f"{row_folder}/{name}", os.fsencode(text))
 
 
 def follow(home: Home, row_folder: str, agent: str, reported: str, folder: str = "") -> None:
-    """Keep the id that a row's agent has reported; where that fails, its next report tries again."""
+    """Store the conversation id that a row's agent reported. Errors are ignored, since the next report retries."""
     if is_id(reported) and os.path.isdir(row_folder):
         with suppress(OSError):
             keep(home, row_folder, agent, reported)
@@ -101,15 +104,15 @@ def follow(home: Home, row_folder: str, agent: str, reported: str, folder: str =
 
 
 def files_of(table: Table, folder: str, conversation: str) -> list[str]:
-    """Return the files in which an agent keeps a conversation."""
-    from glob import escape, glob  # noqa: PLC0415  (a hook only keeps an id)
+    """Return the paths of a conversation's transcript files."""
+    from glob import escape, glob  # noqa: PLC0415  (slow to import, and hooks do not need it)
 
-    below = table.conversation.replace("{id}", conversation).replace("{short}", conversation[:8])
-    return glob(os.path.join(escape(folder), below))
+    pattern = table.conversation.replace("{id}", conversation).replace("{short}", conversation[:8])
+    return glob(os.path.join(escape(folder), pattern))
 
 
 def can_resume(table: Table, folder: str, conversation: str) -> bool:
-    """Tell whether a conversation can be taken up: agents end at once on one in which nothing was said."""
+    """Return whether a conversation can be resumed. Agents exit immediately if asked to resume an empty one."""
     if not (table.resume and conversation):
         return False
     try:
@@ -117,12 +120,15 @@ def can_resume(table: Table, folder: str, conversation: str) -> bool:
     except FileNotFoundError:
         pass
     except OSError:
-        return True  # unreadable is not absent
+        return True  # an unreadable folder may still contain it
     return not table.conversation or bool(files_of(table, folder, conversation))
 
 
 def point_at(table: Table, environ: dict[str, str], folder: str) -> None:
-    """Make an agent use a folder. Its default one is never named: that would move Claude Code's login."""
+    """Update `environ` so that the agent uses `folder` as its config folder.
+
+    The default folder is never set explicitly, because that would change where Claude Code looks for its login.
+    """
     if table.folder_variable and os.path.realpath(table.folder_in(environ)) != os.path.realpath(folder):
         environ.pop(table.folder_variable, None)
         if os.path.realpath(table.folder_in(environ)) != os.path.realpath(folder):
@@ -130,18 +136,19 @@ def point_at(table: Table, environ: dict[str, str], folder: str) -> None:
 
 
 def of_older_row(table: Table, folder: str, root: str, created: float) -> str:
-    """Return the conversation of a row of stored format 1, which kept no id; empty when there is none.
+    """Find the conversation of a row in stored format 1, which recorded no id. Returns "" if there is none.
 
-    That is the newest one in the row's folder, written since the row was made, that began with that format's prompt.
+    It is the newest conversation in the row's directory that was written after the row was created and began with that
+    format's first prompt.
     """
-    places = [f'"cwd":{jsonline.encode(path).rstrip()}'.encode() for path in (root, os.path.realpath(root))]
-    found = []
+    cwd_fields = [f'"cwd":{jsonline.encode(path).rstrip()}'.encode() for path in (root, os.path.realpath(root))]
+    candidates = []
     for path in files_of(table, folder, "*") if table.conversation else ():
-        named = re.search(r"([0-9a-f-]{36})\.jsonl$", path)
+        match = re.search(r"([0-9a-f-]{36})\.jsonl$", path)
         with suppress(OSError):
-            if named and os.path.isfile(path) and (written := os.stat(path).st_mtime) >= created:
+            if match and os.path.isfile(path) and (written := os.stat(path).st_mtime) >= created:
                 with open(path, "rb") as file:
                     head = file.read(_HEAD_BYTES)
-                if table.format_1_prompt.encode() in head and any(place in head for place in places):
-                    found.append((written, named[1]))
-    return max(found)[1] if found else ""
+                if table.format_1_prompt.encode() in head and any(field in head for field in cwd_fields):
+                    candidates.append((written, match[1]))
+    return max(candidates)[1] if candidates else ""

@@ -1,4 +1,4 @@
-"""GitHub Copilot CLI: it logs the events of each session, and sends its progress to the terminals that it knows."""
+"""The definition of GitHub Copilot CLI, which logs each session's events and reports progress to known terminals."""
 
 from sot_tui.agents.table import DAY_S, Entry, Options, Table
 

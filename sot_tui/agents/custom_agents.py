@@ -1,7 +1,8 @@
-"""The agents that a person adds or changes: `<config folder>/agents/NAME.toml`, with the keys of a table.
+"""Loads custom agents and overrides from `<config folder>/agents/NAME.toml`.
 
-Only the engine reads them. A file cannot make an agent one that is typed into, has hooks, or counts in the walk of
-ancestors. A file with a fault is not used at all, and its agent does not start: half a start line is nobody's wish.
+The keys are fields of `AgentDefinition`, and only the engine reads the files. A file cannot enable typed wakes or
+hooks, or make its agent count in the search of a process's ancestors. A file with an error is rejected entirely and its
+agent does not start, because a partial command line is never what the user intended.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
 
 KEYS = Table._fields[Table._fields.index("name") : Table._fields.index("app")]
-"""What a file may set."""
+"""The fields that a file may set."""
 
 _LISTS = frozenset({"search", "start", "new", "resume", "fork"})
 _PATTERNS = frozenset({"titles", "progress", "screen"})
@@ -29,14 +30,14 @@ _TAKEN = frozenset({catalog.SHELL.key, catalog.SHELL.name, "command"})
 
 
 class Known(NamedTuple):
-    """Every agent there is, and what is wrong with the files that are not used; each by its key."""
+    """All agent definitions, and the error for each rejected file, both by agent key."""
 
     tables: Mapping[str, Table] = catalog.SHIPPED
     faults: Mapping[str, str] = {}
 
 
 def read(disk: Disk, environ: Mapping[str, str]) -> Known:
-    """Return the agents that ship, with what the person's files add and change."""
+    """Load the built-in agent definitions, merged with the user's definition files."""
     folder = catalog.own_folder(environ)
     try:
         names = sorted(name for name in disk.listdir(folder) if name.endswith(".toml") and not name.startswith("."))
@@ -44,40 +45,42 @@ def read(disk: Disk, environ: Mapping[str, str]) -> Known:
         return Known()
     except OSError as error:
         return Known(faults={"": f"{folder} could not be read: {error.strerror}"})
-    tables, faults = dict(catalog.SHIPPED), {}
+    tables, errors = dict(catalog.SHIPPED), {}
     for name in names:
         key, path = name.removesuffix(".toml"), f"{folder}/{name}"
-        said, wrong = config.read_toml(path, disk)
-        said = said and config.respelled(said, KEYS)
-        fault = (
-            f"{path}: {wrong or 'it is a link that leads nowhere'}" if said is None else _fault(disk, path, key, said)
+        fields, read_error = config.read_toml(path, disk)
+        fields = fields and config.respelled(fields, KEYS)
+        problem = (
+            f"{path}: {read_error or 'it is a link that leads nowhere'}"
+            if fields is None
+            else _fault(disk, path, key, fields)
         )
-        if said is None or fault:
-            faults[key] = fault
+        if fields is None or problem:
+            errors[key] = problem
         else:
             table = tables.get(key) or Table(key, key, key, joins_as=key)
-            tables[key] = table._replace(**{field: _frozen(value) for field, value in said.items()})
-    return Known(tables, faults)
+            tables[key] = table._replace(**{field: _frozen(value) for field, value in fields.items()})
+    return Known(tables, errors)
 
 
-def _fault(disk: Disk, path: str, key: str, said: dict[str, Any]) -> str:
+def _fault(disk: Disk, path: str, key: str, fields: dict[str, Any]) -> str:
     if key in _TAKEN:
         return f"{path}: the name {key} is taken; rename the file"
     if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,23}", key):
         return f"{path}: an agent's name has up to 24 letters, digits, dots, dashes and underscores; rename the file"
-    if unknown := config.unknown_keys(path, said, KEYS, lambda name: config.line_of(path, disk, name)):
+    if unknown := config.unknown_keys(path, fields, KEYS, lambda name: config.line_of(path, disk, name)):
         return unknown[0]
-    for field, value in said.items():
-        if why := _unfit(field, value):
-            return f"{path}: {field} {why}{config.line_of(path, disk, field)}"
+    for field, value in fields.items():
+        if error := _unfit(field, value):
+            return f"{path}: {field} {error}{config.line_of(path, disk, field)}"
     return ""
 
 
 def _unfit(field: str, value: Any) -> str:
-    """Return what is wrong with a value, as the rest of a sentence that begins with its key."""
+    """Return an error to print after the field's name, or "" if the value is valid."""
     if field in _LISTS:
-        fits = isinstance(value, list) and all(map(_is_text, value))
-        return "" if fits else 'must be a list of strings, like ["--model", "small"]'
+        is_valid = isinstance(value, list) and all(map(_is_text, value))
+        return "" if is_valid else 'must be a list of strings, like ["--model", "small"]'
     if field not in {*_PATTERNS, "environment"}:
         if not _is_text(value):
             return "must be a string"
@@ -85,7 +88,7 @@ def _unfit(field: str, value: Any) -> str:
     if not isinstance(value, dict) or not all(map(_is_text, value.values())):
         return f"must be a table of strings, below a line [{field}]"
     if field in _PATTERNS:
-        return next((why for state, pattern in value.items() if (why := _no_meaning(state, pattern))), "")
+        return next((error for state, pattern in value.items() if (error := _no_meaning(state, pattern))), "")
     return next((f"cannot set {config.quoted(name)}" for name in value if not name.isidentifier()), "")
 
 

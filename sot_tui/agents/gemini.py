@@ -1,4 +1,4 @@
-"""Gemini CLI: its whole state stands in the title of its window."""
+"""The definition of Gemini CLI, which reports its state only in the window title."""
 
 from sot_tui.agents.table import Entry, Options, Table
 

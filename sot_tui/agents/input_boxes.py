@@ -1,4 +1,4 @@
-"""How each agent draws its input box, and what it does with pasted text. `wake/input_box.py` reads screens by it."""
+"""Describes how each agent draws its input box and handles pasted text, for `wake/input_box.py`."""
 
 from __future__ import annotations
 
@@ -9,49 +9,50 @@ if TYPE_CHECKING:
     from sot_tui.agents.table import Pairs
 
 BORDERED, OPEN, BARRED = "bordered", "open", "barred"
-"""A box lies between two horizontal borders, has only a mark before its first line, or stands beside a vertical bar."""
+"""The box is between two horizontal borders, has only a prompt symbol, or is next to a vertical bar."""
 
 ESC, ERROR = "esc", "error"
-"""How a turn can end early."""
+"""The ways a turn can end early."""
 
 
 class BoxStyle(NamedTuple):
-    """One agent's input box. The patterns are regexes."""
+    """The regexes and rules for recognising one agent's input box and typing into it."""
 
     shape: str
     mark: str = ""
-    """Matches what stands before the text on the first line."""
+    """Matches the prefix of the first line."""
     margin: str = " *"
-    """The same for the other lines."""
+    """Matches the prefix of the other lines."""
     shell_mark: str = "(?!)"
     """Matches the first line in shell mode."""
     hint: str = "(?!)"
-    """Matches what an empty box shows. Dim text counts as a hint anyway."""
+    """Matches the placeholder of an empty box. Dim text always counts as a placeholder."""
     grey_hints: bool = False
-    """Grey text is a hint too, because the user's text is never grey."""
+    """Grey text is also a placeholder, because the user's text is never grey."""
     collapsed: str = "(?!)"
     """Matches the placeholder for a long paste, with its spaces removed."""
     busy: str = "(?!)"
-    """Found in the top border or below the box while the agent works or starts."""
+    """Matches the top border, or text below the box, while the agent is working or starting."""
     busy_above: str = "(?!)"
-    """The same for the last lines above the box. These may be part of an answer, so it has to be stricter."""
+    """Like `busy`, for the lines just above the box. It must be stricter, since those may be part of an answer."""
     modes: Pairs = ()
-    """Reasons not to type, each with a pattern that is found in the box's hint or below its text."""
+    """Reasons not to type, each with a pattern to search for in the placeholder or below the box's text."""
     before_bang: str | None = ""
-    """What keeps a leading `!` from running a shell command. None if nothing does."""
+    """The prefix that stops a leading `!` from running a shell command; None if there is none."""
     needs_space: str = ""
-    """Found in a text that needs a space behind it, or Enter would complete its last word or take a final backslash
-    for a new line. An agent that trims the space again always gets one."""
+    """Matches text that needs a trailing space, because Enter would otherwise autocomplete the last word or treat a
+    final backslash as a newline. An agent that trims the space always gets one.
+    """
     piece: str = "(?s).+"
-    """Matches as much as one paste may hold without the agent passing it on as an attachment."""
+    """Matches the longest chunk that can be pasted without the agent turning it into an attachment."""
     menu_for: str = "(?!)"
-    """Matches the whole of a command for which Enter picks from a menu."""
+    """Fully matches a command for which Enter selects from a menu."""
     menu_entry: str = "(?!)"
     """Matches an entry of that menu. Group 1 is its name."""
     aliases: Pairs = ()
     """Commands that the menu lists under another name."""
     stops: Pairs = ()
-    """ESC and ERROR, each with a pattern of the text above the box, without its empty lines."""
+    """Patterns that detect ESC and ERROR in the non-empty lines above the box."""
 
 
 _SHELL, _VIM = "its input box is in shell mode", "its input box is in vim's normal mode"
@@ -72,7 +73,7 @@ STYLES = {
         grey_hints=True,
         collapsed=r"\[(?:Pastedtext|\.\.\.Truncatedtext|Image)#\d+[^\]]*\]",
         busy=r"esc to interrupt",
-        # It does not show vim's normal mode, but there too a paste is inserted as text and Enter sends it.
+        # Vim's normal mode is not shown, but pasting and Enter work there too.
         modes=(_VIM_MODES, ("it shows a sub-agent", r"(?m)^Message @\S|^[ ❯]+◯ main")),
         before_bang=" ",
         piece=r"[^\n]{1,350}\n?|\n",
@@ -125,7 +126,7 @@ STYLES = {
         stops=(
             (ESC, r"·\s+interrupted\Z"),
             (ERROR, _last(" +Error: ", " *┃| +Error: ")),
-            (ERROR, r"┃\n +▣ .*(?:\n(?! *┃).*)?\Z"),  # 1.x draws an error beside a bar, where the answer would be
+            (ERROR, r"┃\n +▣ .*(?:\n(?! *┃).*)?\Z"),  # 1.x draws errors next to a bar, in place of the answer
             (ESC, r"▣ (?![^▣]*·\s+\d+(?:\.\d+)?(?:ms|s|m|h)\b)[^▣┃]*\Z"),  # and no duration after a refusal
         ),
     ),
@@ -140,6 +141,6 @@ STYLES = {
 
 
 def style_of(agent: str, program: str = "") -> BoxStyle | None:
-    """Return an agent's style. One that the user has described gets the style of the program that it runs, if any."""
+    """Return an agent's input box style. A custom agent gets the style of the built-in program that it runs, if any."""
     running = catalog.running(program)
     return STYLES.get(agent) or (STYLES.get(running.key) if running else None)

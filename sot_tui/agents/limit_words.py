@@ -1,4 +1,4 @@
-"""The words in which agents say that a limit has stopped them, and the reset that they name in them."""
+"""Recognises agents' usage limit messages, and parses the reset time in them."""
 
 from __future__ import annotations
 
@@ -19,35 +19,38 @@ _RESET = (
     r"(\d\d?)(?=:|\s?[ap]m)(?::(\d\d))?\s?([ap]m)?(?: \(([\w/+-]{1,40})\))?"
 )
 _JUST_PAST_SECS = 120
-"""Words name no seconds, so a reset that seems just past is not tomorrow's."""
+"""Messages omit seconds, so a reset time this far in the past means today rather than tomorrow."""
 _HALF_YEAR_SECS = 183 * 86400
 
 
-def is_limit(words: str) -> bool:
-    """Tell whether words begin as such a refusal does, and ask nothing: `continue` must never answer a question."""
-    return re.match(_OPENING, words) is not None and not re.search(r"\?(?!\w)", words)
+def is_limit(message: str) -> bool:
+    """Return whether a message reports a usage limit.
+
+    A message with a question never counts, because an automatic `continue` must not answer it.
+    """
+    return re.match(_OPENING, message) is not None and not re.search(r"\?(?!\w)", message)
 
 
 @lru_cache(256)
-def reset_in(words: str, said_at: float) -> float:
-    """Return the moment that `resets 7pm (Europe/Berlin)` or `try again at Dec 28th, 2026 7:05 PM` means, else 0."""
-    from datetime import datetime, timedelta  # noqa: PLC0415  (only a limit needs them)
+def reset_in(message: str, sent_at: float) -> float:
+    """Parse the reset time in `resets 7pm (Europe/Berlin)` or `try again at Dec 28th, 2026 7:05 PM`; 0 on failure."""
+    from datetime import datetime, timedelta  # noqa: PLC0415  (only needed once a limit is hit)
     from zoneinfo import ZoneInfo  # noqa: PLC0415
 
-    found = re.search(_RESET, words)
-    if not found or not said_at:
+    match = re.search(_RESET, message)
+    if not match or not sent_at:
         return 0.0
-    month, day, hour, minute, half, zone = found.groups("")
+    month, day, hour, minute, am_pm, zone = match.groups("")
     try:
-        reset = datetime.fromtimestamp(said_at, ZoneInfo(zone) if zone else None).replace(
-            hour=int(hour) % 12 + 12 * (half.lower() == "pm") if half else int(hour),
+        reset = datetime.fromtimestamp(sent_at, ZoneInfo(zone) if zone else None).replace(
+            hour=int(hour) % 12 + 12 * (am_pm.lower() == "pm") if am_pm else int(hour),
             minute=int(minute or 0),
             second=0,
             microsecond=0,
         )
         if month:
             reset = reset.replace(month=_MONTHS.index(month.lower()) + 1, day=int(day))
-        if reset.timestamp() < said_at - (_HALF_YEAR_SECS if month else _JUST_PAST_SECS):
+        if reset.timestamp() < sent_at - (_HALF_YEAR_SECS if month else _JUST_PAST_SECS):
             reset = reset.replace(year=reset.year + 1) if month else reset + timedelta(days=1)
         return reset.timestamp()
     except (ValueError, LookupError, OSError, OverflowError):

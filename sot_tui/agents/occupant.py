@@ -1,4 +1,4 @@
-"""An agent or a shell, as far as a merge has to know it: `fleet` finds them, `work` keeps out of their way."""
+"""Describes an agent or shell that works in a folder. `fleet` lists them so that merges in `work` can avoid them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from sot_tui.base.light_typing import NamedTuple
 
 
 class Occupant(NamedTuple):
-    """One line of the list that has a folder."""
+    """An agent or shell that works in a folder, and whether it is busy."""
 
     name: str
     folder: str
@@ -14,4 +14,4 @@ class Occupant(NamedTuple):
     row: str = ""
     in_turn: bool = False
     at_rest: bool = False
-    """It is known to be doing nothing, so ending it interrupts nothing."""
+    """Known to be idle, so ending it interrupts nothing."""

@@ -1,4 +1,4 @@
-"""opencode: version 2 reports its state. That of version 1 is read from the hints below its input box."""
+"""The definition of opencode. Version 2 reports its state; for version 1 it is read from hints below the input box."""
 
 from sot_tui.agents.table import Options, Table
 

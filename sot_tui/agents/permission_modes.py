@@ -1,8 +1,8 @@
-"""Finds the permission mode that a conversation was last in, so that resuming it does not change the mode.
+"""Finds a conversation's last permission mode, so that resuming it does not change the mode.
 
-Codex, Copilot CLI and opencode restore it themselves. Claude Code records it only with a prompt and at a clean exit,
-and lets the settings override its default mode. Gemini CLI does not record it. So the capsule also notes the mode that
-these two show on screen, in `conversation-mode.<agent>` in the row's folder.
+Codex, Copilot CLI and opencode restore the mode themselves. Claude Code records it only with a prompt and on a clean
+exit, and lets the settings override its default mode. Gemini CLI does not record it. So for these two, the capsule also
+stores the mode shown on screen in `conversation-mode.<agent>` in the row's folder.
 """
 
 from __future__ import annotations
@@ -30,19 +30,19 @@ class _Seen(NamedTuple):
 
 
 def on_screen(table: Table, lines: Sequence[str]) -> str | None:
-    """Return the mode that an agent's footer shows."""
+    """Return the permission mode shown in an agent's footer, or None."""
     footer = "\n".join([line for line in lines if line][-FOOTER_LINES:])
     return next((mode for mode, pattern in table.modes if re.search(pattern, footer, re.MULTILINE)), None)
 
 
 def note(disk: Disk, row_folder: str, table: Table, mode: str) -> None:
-    """Store the mode that a row's agent shows; raises OSError."""
+    """Store the permission mode that a row's agent shows. Raises OSError."""
     path = _path(row_folder, table)
     disk.replace(f"{path}.draft", path, f"{mode}\n".encode())
 
 
 def last(disk: Disk, table: Table, transcripts: Sequence[str], row_folder: str = "") -> str | None:
-    """Return the last mode by the row's screen and the transcript. If it is unclear which is newer, the stricter."""
+    """Return the last permission mode from the screen or the transcript. If unsure which is newer, use the stricter."""
     order = [mode for mode, _ in table.modes]
     shown = _noted(disk, _path(row_folder, table)) if row_folder else None
     recorded = _recorded(table, transcripts[0]) if transcripts and table.mode_key else None
@@ -51,21 +51,25 @@ def last(disk: Disk, table: Table, transcripts: Sequence[str], row_folder: str =
     return min((seen.mode for seen in (shown, recorded) if seen and seen.mode in order), key=order.index, default=None)
 
 
-def restored(table: Table, words: Sequence[str], mode: str | None) -> Words:
-    """Return the arguments with which a conversation is resumed in its last mode.
+def restored(table: Table, argv: Sequence[str], mode: str | None) -> Words:
+    """Return the arguments that resume a conversation in its last permission mode.
 
-    The mode without any checks is restored only if the arguments allow it: no file or screen can switch it on.
+    The mode that skips all checks is restored only if the arguments allow it, so no file or screen text can enable it.
     """
-    others = arguments.without_mode(table, words)
+    others = arguments.without_mode(table, argv)
     if not table.modes:
         return others
     if mode is None:
-        return tuple(words)
-    parsed, unchecked = arguments.parse(table, words), table.modes[-1][0]
-    asked = any(one.is_among(table.options.unchecked) for one in parsed)
-    if mode == unchecked and not asked and not any(one.is_among(table.allow_unchecked) for one in parsed):
+        return tuple(argv)
+    parsed, unchecked = arguments.parse(table, argv), table.modes[-1][0]
+    requests_unchecked = any(argument.is_among(table.options.unchecked) for argument in parsed)
+    if (
+        mode == unchecked
+        and not requests_unchecked
+        and not any(argument.is_among(table.allow_unchecked) for argument in parsed)
+    ):
         return others
-    keep_allowed = (table.allow_unchecked,) if asked and table.allow_unchecked else ()
+    keep_allowed = (table.allow_unchecked,) if requests_unchecked and table.allow_unchecked else ()
     return (*others, *keep_allowed, table.options.modes.split()[0], mode)
 
 
@@ -80,8 +84,8 @@ def _noted(disk: Disk, path: str) -> _Seen | None:
 
 
 def _recorded(table: Table, path: str) -> _Seen | None:
-    """Return the mode in the newest record that has one, and when the transcript was last written."""
-    import mmap  # noqa: PLC0415  (a capsule reads no transcript)
+    """Return the last permission mode recorded in a transcript, with the file's modification time."""
+    import mmap  # noqa: PLC0415  (capsules do not read transcripts)
 
     from sot_tui.agents.sessions.session import newest_with, text  # noqa: PLC0415  (as above)
 

@@ -1,4 +1,4 @@
-"""pi: version 1 reports its state. That of older ones is read from the spinner above its input box."""
+"""The definition of pi. Version 1 reports its state; for older ones it is read from the spinner above the input box."""
 
 from sot_tui.agents.table import Options, Table
 

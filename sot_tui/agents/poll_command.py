@@ -15,42 +15,42 @@ BY_NAME = (f"{program.NAME} poll", SCRIPT)
 
 
 def by_path(environ: Mapping[str, str]) -> str:
-    """Return the command in a form that does not depend on PATH."""
+    """Return the poll command with the program's full path, so that it does not depend on PATH."""
     return f"{program.shell_word(program.lasting_path(environ))} poll"
 
 
 def is_poll(line: str, environ: Mapping[str, str]) -> bool:
-    """Tell whether a command line is the poll and nothing else."""
+    """Return whether a command line is exactly the mail poll command."""
     line = line.strip(" \n")
     return line in BY_NAME or (line.endswith(" poll") and line == by_path(environ))
 
 
 def safe_spellings(environ: Mapping[str, str], workspace: str) -> list[str]:
-    """Return the spellings that run this program even if the agent puts files into its workspace or a temp folder.
+    """Return the forms of the poll command that an agent cannot hijack with files in its workspace or a temp folder.
 
-    For agents that cannot be made to run `by_path` instead.
+    Used for agents that cannot be made to run `absolute_poll_command`.
     """
     writable = [os.path.realpath(folder) for folder in (workspace, "/tmp", environ.get("TMPDIR") or "/tmp")]  # noqa: S108
-    own = program.lasting_path(environ)
-    if _is_writable(own, writable):
+    own_path = program.lasting_path(environ)
+    if _is_writable(own_path, writable):
         return []
     spellings = [by_path(environ)]
-    found = _find(program.NAME, environ, writable)
-    if found and os.path.realpath(found) == os.path.realpath(own):
+    executable = _find(program.NAME, environ, writable)
+    if executable and os.path.realpath(executable) == os.path.realpath(own_path):
         spellings.append(BY_NAME[0])
-        ours = f"{paths.own_state(environ)}/bin/{SCRIPT}"
-        if not environ.get(program.NAMED_BY) and _find(SCRIPT, environ, writable) == ours:
+        own_script = f"{paths.own_state(environ)}/bin/{SCRIPT}"
+        if not environ.get(program.NAMED_BY) and _find(SCRIPT, environ, writable) == own_script:
             spellings.append(SCRIPT)
     return spellings
 
 
 def _find(name: str, environ: Mapping[str, str], writable: list[str]) -> str:
-    """Search PATH, and give up at the first folder that the agent can write to."""
+    """Search PATH for a program, stopping at the first folder that the agent can write to."""
     for folder in environ.get("PATH", "").split(os.pathsep):
         if _is_writable(f"{folder or '.'}/{name}", writable):
             break
-        if found := program.on_path(name, {"PATH": folder}):
-            return found
+        if executable := program.on_path(name, {"PATH": folder}):
+            return executable
     return ""
 
 

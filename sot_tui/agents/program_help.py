@@ -1,4 +1,4 @@
-"""Asks an agent's program which options it has, where versions differ."""
+"""Detects version-dependent options of an agent's program from its `--help` output."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ HELP_SECS = 15.0
 
 
 def lists_option(program: str, option: str, environ: Mapping[str, str]) -> bool:
-    """Tell whether `program --help` mentions an option. A program that does not answer is assumed to lack it."""
+    """Return whether `program --help` mentions an option. Returns False if the program does not respond."""
     try:
         return option.encode() in _help(program, os.stat(program).st_ctime_ns, tuple(environ.items())).split()
     except OSError:
@@ -24,5 +24,5 @@ def lists_option(program: str, option: str, environ: Mapping[str, str]) -> bool:
 
 @lru_cache(maxsize=4)
 def _help(program: str, _changed_at: int, environ: tuple[tuple[str, str], ...]) -> bytes:
-    done = runner.run([program, "--help"], HELP_SECS, env=dict(environ), cwd="/")
-    return done.stdout + done.stderr
+    result = runner.run([program, "--help"], HELP_SECS, env=dict(environ), cwd="/")
+    return result.stdout + result.stderr

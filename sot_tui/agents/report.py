@@ -1,8 +1,8 @@
-"""What an agent says of its own state, by whatever way, as one kind of value. Pure; all words in it are foreign.
+"""An agent's self-reported status, in one format for all sources. No I/O; all text is untrusted.
 
-The richest way is the status report to its terminal, `OSC 7501 ; key=value:key=value`: a `state`, with `blocked` a
-`kind`, its words as base64 in `msg`. A report with an `id` is of a part (a sub-agent, a background command, a question
-at the start), and `state=clear` takes a report back.
+The most detailed source is the terminal status report, `OSC 7501 ; key=value:key=value`. It has a `state`, a `kind` if
+`blocked`, and base64 text in `msg`. A report with an `id` describes a background task (a sub-agent, a background
+command, a startup question), and `state=clear` withdraws a report.
 """
 
 from __future__ import annotations
@@ -18,78 +18,84 @@ IDLE, WORKING, BLOCKED, DONE, ERROR = STATES = ("idle", "working", "blocked", "d
 
 REPORT, TITLE, PROGRESS, SCREEN, FILE, SERVER = "report", "title", "progress", "screen", "session file", "server"
 ASKED = "request"
-"""The ways by which it is known."""
+"""The sources of a status report."""
 
 WORDS_LIMIT, NAME_LIMIT, PARTS_LIMIT = 1000, 120, 32
-"""Characters of a report's words, those of anything else in it, and the parts that are kept."""
+"""The maximum length of a report's text and of its other strings, and the maximum number of background tasks."""
 
 
 class Part(NamedTuple):
-    """Something that goes on beside the main turn."""
+    """A sub-agent, command or question that runs alongside an agent's main turn."""
 
     id: str
     state: str
     says: str
     since: float
     command: bool = False
-    """It is a command in the background, which may never end."""
+    """The task is a background command, which may never end."""
     port: int = 0
-    """The port that this command listens on, which makes it a server rather than work."""
+    """The port that the command listens on. A command with a port counts as a server, not as work."""
 
 
 class Report(NamedTuple):
-    """What an agent said last."""
+    """An agent's most recently reported status."""
 
     state: str = ""
-    """That of the main turn: one of `STATES`, or empty when it said none."""
+    """The main turn's state: one of `STATES`, or empty if none was reported."""
     says: str = ""
     source: str = ""
     since: float = 0.0
-    """When it came into this state, in seconds since the epoch; 0 when that is not known."""
+    """When the agent entered this state, in seconds since the epoch; 0 if unknown."""
     kind: str = ""
-    """What kind of dialog it is blocked by."""
+    """The kind of dialog that blocks the agent."""
     app: str = ""
     parts: tuple[Part, ...] = ()
     unsure: bool = False
-    """It may be waiting for a permission instead: this way does not tell."""
+    """The source cannot distinguish working from waiting for a permission."""
     vague: bool = False
-    """Its words say no more than that a dialog is open."""
+    """The text only indicates that some dialog is open."""
 
     @property
     def asks(self) -> bool:
-        """Tell whether the main turn or a part waits for the person."""
+        """Whether the main turn or a background task is waiting for the user."""
         return self.state == BLOCKED or any(part.state == BLOCKED for part in self.parts)
 
 
 NOTHING = Report()
 
 
-def after(was: Report, text: str, now: float) -> Report:
-    """Return what stands after one more status report; one with a state that is not known changes nothing."""
-    said = {key: value for key, _, value in (field.partition("=") for field in text.split(":"))}
-    state, name = said.get("state", ""), said.get("id", "")[:NAME_LIMIT]
+def after(previous: Report, text: str, now: float) -> Report:
+    """Apply the payload of an OSC 7501 sequence to the previous status. An unknown state is ignored."""
+    fields = {key: value for key, _, value in (field.partition("=") for field in text.split(":"))}
+    state, name = fields.get("state", ""), fields.get("id", "")[:NAME_LIMIT]
     if state == "clear":
-        left = tuple(part for part in was.parts if not f"{part.id}/".startswith(f"{name}/"))
-        return was._replace(parts=left) if name and (left or was.state) else NOTHING
+        remaining = tuple(part for part in previous.parts if not f"{part.id}/".startswith(f"{name}/"))
+        return previous._replace(parts=remaining) if name and (remaining or previous.state) else NOTHING
     if state not in STATES:
-        return was
-    says, app = _decoded(said.get("msg", "")), said.get("app", was.app)[:NAME_LIMIT]
+        return previous
+    message, app = _decoded(fields.get("msg", "")), fields.get("app", previous.app)[:NAME_LIMIT]
     if not name:
-        same = state == was.state and (state == WORKING or says == was.says)
+        same = state == previous.state and (state == WORKING or message == previous.says)
         return Report(
-            state, says, REPORT, was.since if same else now, said.get("kind", "")[:NAME_LIMIT], app, was.parts
+            state,
+            message,
+            REPORT,
+            previous.since if same else now,
+            fields.get("kind", "")[:NAME_LIMIT],
+            app,
+            previous.parts,
         )
-    since = next((part.since for part in was.parts if (part.id, part.state) == (name, state)), now)
-    parts = [part for part in was.parts if part.id != name]
+    since = next((part.since for part in previous.parts if (part.id, part.state) == (name, state)), now)
+    parts = [part for part in previous.parts if part.id != name]
     if state in {WORKING, BLOCKED}:
-        parts.append(Part(name, state, (says or _decoded(said.get("title", "")))[:NAME_LIMIT], since))
-    parts.sort(key=lambda part: part.state == BLOCKED)  # of too many, none that asks is dropped
-    return was._replace(source=REPORT, app=app, parts=tuple(parts[-PARTS_LIMIT:]))
+        parts.append(Part(name, state, (message or _decoded(fields.get("title", "")))[:NAME_LIMIT], since))
+    parts.sort(key=lambda part: part.state == BLOCKED)  # sort blocked tasks last, so truncation keeps them
+    return previous._replace(source=REPORT, app=app, parts=tuple(parts[-PARTS_LIMIT:]))
 
 
-def from_json(said: Any) -> Report:
-    """Return a report that another process of ours sent as a list; raises TypeError for what is none."""
-    report = Report(*said[: len(Report._fields)])
+def from_json(data: Any) -> Report:
+    """Decode a report that another sot-tui process sent as a JSON list. Raises TypeError if it is malformed."""
+    report = Report(*data[: len(Report._fields)])
     parts: Any = report.parts
     return report._replace(parts=tuple(Part(*part[: len(Part._fields)]) for part in parts))
 

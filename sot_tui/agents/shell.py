@@ -1,4 +1,4 @@
-"""A shell, or a command of the person's: no agent, until one is started in it."""
+"""The definition used for a row that runs a shell or the user's own command, until an agent is started in it."""
 
 from sot_tui.agents.table import Table
 

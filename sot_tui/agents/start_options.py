@@ -1,4 +1,4 @@
-"""What each agent accepts for a single run, so that one started here needs nothing installed in its own folder."""
+"""Each agent's options for loading hooks, skills and policies for one run, without installing anything."""
 
 from __future__ import annotations
 
@@ -15,31 +15,31 @@ Version = tuple[int, ...]
 
 
 class StartOptions(NamedTuple):
-    """One agent's options. An empty field means that it has no such option."""
+    """An agent's options for per-run setup. An empty field means that the agent has no such option."""
 
     summary: str = ""
-    """What it gets, for `doctor`."""
+    """A description of the setup, for `doctor`."""
     plugin: str = ""
     """Loads a plugin folder; can be repeated."""
     plugins_since: Version = ()
     modules_since: Version = ()
     """The first version that runs a plugin's modules."""
     plugins_forbidden: str = ""
-    """The managed setting under which it refuses to start with that option."""
+    """The managed setting that makes the agent refuse to start with the plugin option."""
     settings: str = ""
     """Takes settings as JSON. Only the last one counts."""
     sources: str = ""
-    """Limits which settings files it loads."""
+    """Restricts which settings files are loaded."""
     plugin_hooks_only: str = ""
     """The managed setting under which hooks run only from plugins."""
     events_since: tuple[tuple[str, Version], ...] = ()
     """Hook events that older versions reject, together with the rest of the settings."""
     cached_policy: str = ""
-    """The file in its folder that holds managed settings from a server."""
+    """The file in the config folder that caches managed settings from a server."""
     poll_event: str = ""
-    """The event of a hook that allows reading mail, if its usual hooks do not."""
+    """The hook event used to allow mail polls, if the usual hooks do not."""
     deny: str = ""
-    """Gives it deny rules, which such a hook would override."""
+    """Sets deny rules, which that hook would override."""
     skill: str = ""
     """Loads a folder of skills."""
     no_skills: tuple[str, ...] = ()
@@ -71,7 +71,7 @@ _OPTIONS = {
         ),
         cached_policy="remote-settings.json",
     ),
-    # It would ask whether to trust any hook. Its server takes the rest: see `doors/server_companion.py`.
+    # Codex asks whether to trust every hook. The rest is set through its server: see `doors/server_companion.py`.
     codex.TABLE.key: StartOptions(summary="skills and permission to read its mail"),
     copilot.TABLE.key: StartOptions(
         summary="hooks, skills and permission to read its mail",
@@ -80,7 +80,7 @@ _OPTIONS = {
         poll_event="preToolUse",
         deny="--deny-tool",
     ),
-    # It takes hooks for one run only from a file that root owns.
+    # Gemini CLI accepts per-run hooks only from a file owned by root.
     gemini.TABLE.key: StartOptions(
         summary="permission to read its mail", policy="--policy", policy_folder="policies", policy_setting="policyPaths"
     ),
@@ -90,7 +90,7 @@ _OPTIONS = {
 
 
 def of(table: Table) -> StartOptions:
-    """Return an agent's options; a custom agent has none."""
+    """Return an agent's options for per-run setup. A custom agent has none."""
     return _OPTIONS.get(table.key, StartOptions())
 
 
@@ -101,10 +101,10 @@ def known_hooks(table: Table, version: Version) -> tuple[Entry, ...]:
 
 
 def folder(environ: Mapping[str, str]) -> str:
-    """Return the folder of the files that these options name."""
+    """Return the folder of the plugin, settings and policy files that are passed to agents at start."""
     return f"{paths.own_state(environ)}/agent-setup"
 
 
 def skills_folder(environ: Mapping[str, str]) -> str:
-    """Return the folder with one subfolder for each skill. Its parent is a plugin."""
+    """Return the folder with one subfolder per skill. Its parent folder is a plugin."""
     return f"{folder(environ)}/sot-skills/skills"

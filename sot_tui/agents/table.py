@@ -1,4 +1,4 @@
-"""The keys that describe an agent. Each agent that ships is one `Table` of plain values; see docs/agents.md."""
+"""The schema of an agent definition. Each built-in agent is one `AgentDefinition`; see docs/agents.md."""
 
 from __future__ import annotations
 
@@ -9,34 +9,34 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 HOOK, NOTIFY = "hook", "notify"
-"""The two verbs that an agent runs: what keeps the session's state, and what tells a person who is away."""
+"""The two verbs that hooks run. One tracks the session's state, and the other notifies a user who is away."""
 
 DAY_S = 86400
-"""How long a hook may wait for a person."""
+"""How long a hook may wait for the user."""
 
 Words = tuple[str, ...]
 Pairs = tuple[tuple[str, str], ...]
 
 
 class Entry(NamedTuple):
-    """One hook that an agent is to run."""
+    """A hook to install in an agent's settings."""
 
     event: str
-    """The agent's name of the event."""
+    """The agent's name for the event."""
     words: str
-    """What follows the verb."""
+    """The arguments after the verb."""
     matcher: str = ""
-    """The tools at which it runs; empty for all of them, or for an event that has none."""
+    """The tools that trigger the hook; empty for all tools, or for an event without one."""
     timeout_s: int = 15
-    """Seconds after which the agent ends it: the longest of its waits, and some."""
+    """Seconds after which the agent kills the hook: its longest wait, plus a margin."""
     verb: str = HOOK
-    """What follows `sot-tui`."""
+    """The `sot-tui` subcommand to run."""
     wakes: bool = False
-    """It runs beside the session, and begins a turn by its exit code 2."""
+    """The hook runs in the background, and starts a turn by exiting with code 2."""
 
 
 class Options(NamedTuple):
-    """What we need to know about an agent's command line. Each string is a list of names, separated by spaces."""
+    """Classifies an agent's command-line options. Each string is a space-separated list of names."""
 
     switches: str = ""
     """Options without a value."""
@@ -47,15 +47,15 @@ class Options(NamedTuple):
     selectors: str = "--continue --resume"
     """Options and subcommands that pick a conversation."""
     once: str = ""
-    """Other options that must not be repeated when it is resumed."""
+    """Other options that must not be repeated on resume."""
     modes: str = ""
-    """Options that set the permission mode. The first one takes a mode of `Table.modes`."""
+    """Options that set the permission mode. The first takes a mode from `AgentDefinition.modes`."""
     unchecked: str = ""
-    """Those of them that switch all permission checks off."""
+    """The mode options that disable all permission checks."""
     batch: str = ""
-    """Options and subcommands with which it is not an interactive agent."""
+    """Options and subcommands that make the agent non-interactive."""
     local: str = ""
-    """Options that do not work with a server of the row's own."""
+    """Options that do not work with a row's private server."""
     long_short_options: bool = False
     """Whether `-nt` is one option, and not `-n` with the value `t`."""
     takes_prompt: bool = True
@@ -63,132 +63,136 @@ class Options(NamedTuple):
 
 
 class Table(NamedTuple):
-    """One agent. In its words `{id}` is a conversation's id and `{path}` the row's PATH; patterns are regexes."""
+    """Describes how to start one kind of agent, read its state and install its hooks.
+
+    In arguments, `{id}` is replaced by a conversation id and `{path}` by the row's PATH. Patterns are regexes.
+    """
 
     key: str
-    """What `--agent` and a row's file call it."""
+    """The identifier used by `--agent` and in a row's file."""
     name: str
-    """What a person calls it."""
+    """The display name."""
     program: str = ""
-    """Empty: the person's shell."""
+    """Empty means the user's shell."""
     search: Words = ("~/.local/bin",)
-    """Where the program is looked for after PATH."""
+    """Folders to search for the program after PATH."""
     start: Words = ()
-    """Arguments of every start. One of the next three follows them, and then the first prompt."""
+    """Arguments for every start. They are followed by `new`, `resume` or `fork`, and then by the first prompt."""
     new: Words = ()
-    """Begin a conversation with an id of our choice."""
+    """Arguments that start a conversation with an id that we choose."""
     resume: Words = ()
     fork: Words = ()
     first_prompt: str = ""
     environment: Pairs = ()
     folder: str = ""
-    """Where it keeps its settings and conversations."""
+    """The config folder, which holds settings and conversations."""
     folder_variable: str = ""
-    """The variable that moves that folder."""
+    """The environment variable that overrides the config folder."""
     conversation: str = ""
-    """A glob below that folder: the file that exists once something was said. `{short}` is the id's first part."""
+    """A glob, relative to that folder, for the transcript of a non-empty conversation. `{short}` is the id's prefix."""
     titles: Pairs = ()
-    """States, each with a pattern of the window titles that mean it."""
+    """States, each with a pattern for the window titles that indicate it."""
     progress: Pairs = ()
-    """The same for the state of a progress report (OSC 9;4)."""
+    """Like `titles`, for the state in a progress report (OSC 9;4)."""
     screen: Pairs = ()
-    """The same for the last lines of its screen; the first that fits decides."""
+    """Like `titles`, for the last lines of the screen. The first match wins."""
 
-    # A person's file sets nothing from here on.
+    # The user's definition files cannot set the remaining fields.
     app: str = ""
-    """What it calls itself in its reports (OSC 7501)."""
+    """The `app` name in the agent's status reports (OSC 7501)."""
     format_1_prompt: str = ""
-    """The first prompt that rows of stored format 1 gave it, by which their conversations are found."""
+    """The first prompt sent by rows in stored format 1, which identifies their conversations."""
     turn_over: str = ""
-    """A pattern of the words with which it reports `working` although only background commands still run."""
+    """Matches the text of a `working` report when only background commands are still running."""
     command_part: str = ""
-    """A pattern of the ids of those parts that are background commands and no sub-agents."""
+    """Matches the ids of background tasks that are commands rather than sub-agents."""
     vague: str = ""
-    """What it says of a dialog for which it has no words."""
+    """The text that the agent reports for a dialog without a description."""
     generic: Words = ()
-    """Messages that it reports for any dialog. They are dropped, so that the words on its screen are shown."""
+    """Messages reported for any dialog. They are dropped so that the text on screen is shown instead."""
     headings: Pairs = ()
-    """Kinds of dialog, each with a pattern of its opening lines."""
+    """Dialog kinds, each with a pattern for its opening lines."""
     phrases: Pairs = ()
-    """The same, wherever in the dialog the words stand."""
+    """Like `headings`, but matched anywhere in the dialog."""
     package: str = ""
-    """Its npm package."""
+    """The npm package name."""
     older_packages: Words = ()
     """The names under which earlier versions were published."""
     options: Options = Options()
     modes: Pairs = ()
-    """If we have to restore its permission mode: the modes, strictest first, each with a pattern of its footer."""
+    """If we must restore the permission mode: the modes, strictest first, each with a pattern for its footer."""
     mode_key: str = ""
-    """The key under which its transcript records the mode."""
+    """The key under which the transcript records the permission mode."""
     allow_unchecked: str = ""
-    """The option that makes the last of those modes available without entering it."""
+    """The option that makes the least strict mode available without entering it."""
     farewell: str = ""
-    """If it never reports its conversation: a pattern whose group is the id that it prints when it exits."""
+    """For agents that never report their conversation: a pattern that captures the id printed on exit."""
     private_server: str = ""
-    """The option that keeps its work inside the row. It is passed to the versions whose `--help` lists it."""
+    """The option that keeps the agent's work inside the row. Passed only if `--help` lists it."""
     marks: Words = ()
-    """Variables that it sets for its children, which no row inherits."""
+    """Environment variables that the agent sets for its children. Rows must not inherit them."""
     telltales: Words = ()
-    """Variables that only its commands have, beside the next one: a process with one of them is not the person's."""
+    """Variables that, like `session_variable`, show that a process was started by the agent rather than the user."""
     session_variable: str = ""
-    """The one that holds the id of the conversation."""
+    """The environment variable that holds the conversation id."""
     joins_as: str = ""
-    """It is joined before it starts, by default as `<repo>-<this>-<host>`; empty where a hook joins it, or nothing."""
+    """If set, the agent is joined before it starts, by default as `<repo>-<this>-<host>`. Otherwise a hook may join it.
+    """
     accounts: str = ""
-    """The folder that holds a folder for each further login."""
+    """The folder with one subfolder per additional account."""
     status_line: str = ""
-    """The option that takes settings for one run, if it hands its figures to a status line."""
+    """The option for per-run settings, if the agent passes usage figures to a status line command."""
     hooks_file: str = ""
     hooks: tuple[Entry, ...] = ()
     push_hooks: tuple[Entry, ...] = ()
-    """Those that are added for a person who wants pushes."""
+    """Extra hooks, installed if the user enables push notifications."""
     optional_hooks: tuple[str, ...] = ()
-    """The words of hooks that an install adds, but without which an earlier install still counts as complete."""
+    """The arguments of hooks that are installed, but not required for an earlier install to count as complete."""
     newer_hooks: Pairs = ()
-    """The words of entries that stored format 1 did not have, each with what it had in their place, if anything."""
+    """The arguments of hooks added after stored format 1, each with the arguments of the hook it replaces, if any."""
     settings: Words = ()
-    """The files below its folder that can switch hooks off."""
+    """Files in the config folder that can disable hooks."""
     project_settings: Words = ()
-    """The same below a project."""
+    """Like `settings`, relative to a project."""
     managed_settings: Words = ()
-    """The same for an administrator, as globs."""
+    """Globs for administrator-managed settings files."""
     hooks_off: tuple[tuple[str, object], ...] = ()
     """Dotted keys, each with the value that switches hooks off."""
     managed_hooks_off: tuple[tuple[str, object], ...] = ()
-    """Those that count only in an administrator's file."""
+    """Like `hooks_off`, but only effective in managed settings."""
     after_install: str = ""
-    """What is left for the person to do when hooks were added."""
+    """Instructions shown to the user after hooks are installed."""
     timeouts_per_second: int = 1
     extension: str = ""
-    """A file that an install puts below its folder, from `files/`, to watch the bell."""
+    """The install path, in the config folder, of a script from `files/` that watches the mail signal file."""
     sandbox_rules: str = ""
-    """The same, with the person's consent, to let the mail's verbs out of its sandbox."""
+    """The install path of the rules that let mail commands leave the sandbox. Requires the user's consent."""
     hook_hides_dialog: bool = False
-    """It shows no dialog while a hook waits, so the hook may wait only when the person is away."""
+    """The agent shows no dialog while a hook waits, so the hook may only wait in away mode."""
     server: Words = ()
-    """Arguments that start a row's own server at `{socket}`."""
+    """Arguments that start a row's private server at `{socket}`."""
     client: Words = ()
-    """Those that make its terminal a client of that server, in the folder `{root}`."""
+    """Arguments that connect the terminal client to that server, in the folder `{root}`."""
     serverless: Words = ()
-    """Those that stand in their place where the server does not start; a person's `start` may have them too."""
+    """Arguments used instead of `client` if the server does not start. The user's `start` may also contain them."""
     doors: str = "answers by keys, in rows; it is not told of mail"
-    """What `doctor` says is open once its hooks stand."""
+    """How the agent can be answered and messaged once hooks are installed, as shown by `doctor`."""
     closed_doors: str = "answers by keys, in rows; it is not told of mail"
-    """The same without hooks."""
+    """Like `channels_summary`, without hooks."""
     trial: Words = ()
-    """Arguments with which `doctor --try` makes it ask for a permission."""
+    """Arguments that `doctor --try` uses to trigger a permission request."""
     prompts_by: str = "keys"
-    """How the user's prompts reach it: by our `plugin`, by its `server`, or as `keys` in a terminal of ours."""
+    """How prompts are delivered: by our `plugin`, by the agent's `server`, or as `keys` in one of our terminals."""
     woken: bool = False
-    """The contract lets the daemon type the wake line into it, and has the daemon stamp its dialogs."""
+    """The protocol lets the daemon type the wake line into this agent, and has it record the agent's dialogs."""
     reports_done: bool = False
-    """Its status reports tell a finished turn from an idle prompt."""
+    """The agent's status reports distinguish a finished turn from an idle prompt."""
 
     def folder_in(self, environ: Mapping[str, str]) -> str:
-        """Return its folder for a process with this environment."""
+        """Return the agent's config folder for a process with this environment."""
         return environ.get(self.folder_variable) or expanded(self.folder, environ)
 
 
 def expanded(path: str, environ: Mapping[str, str]) -> str:
-    """Return a path with the `~` at its beginning as the person's own folder."""
+    """Expand a leading `~` to the home folder given by `environ`."""
     return home_folder(environ) + path[1:] if path == "~" or path.startswith("~/") else path

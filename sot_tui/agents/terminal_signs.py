@@ -1,6 +1,7 @@
-"""What a program has told its terminal, and what that means by its agent's table. Pure.
+"""Collects a program's title, progress and status escape sequences, and interprets them for its agent. No I/O.
 
-A row's capsule collects the signs and knows no meanings, for it outlives upgrades and reads no file of the person's.
+A row's capsule only collects the raw values, because it keeps running across upgrades and does not read the user's
+agent definitions.
 """
 
 from __future__ import annotations
@@ -18,83 +19,90 @@ if TYPE_CHECKING:
     from sot_tui.agents.table import Pairs, Table
 
 LAST_LINES = 8
-"""Lines with text at the end of a screen in which an agent's hints are looked for."""
+"""The number of non-empty lines at the bottom of the screen that are searched for status hints."""
 
-ANY_AGENT = catalog.SHELL._replace(titles=tuple(pair for one in catalog.SHIPPED.values() for pair in one.titles))
-"""For a program that no table names: it may be ssh or a wrapper, with an agent behind it."""
+ANY_AGENT = catalog.SHELL._replace(titles=tuple(pair for agent in catalog.SHIPPED.values() for pair in agent.titles))
+"""The definition for an unknown program, which may be ssh or a wrapper around any agent."""
 
 
 class Signs(NamedTuple):
-    """What the program in the foreground of a terminal has told it."""
+    """The window title, progress and status that a terminal's foreground program has reported."""
 
     report: Report = NOTHING
     title: str = ""
-    """Empty while a report stands: titles hold spinners, and each change of the signs is sent."""
+    """Empty while there is a status report, because titles contain spinners and every change is sent to the engine."""
     progress: str = ""
     since: float = 0.0
     """When the title, the progress or the program changed."""
     program: str = ""
-    """Its name; empty when that is not known."""
+    """The program's name; empty if unknown."""
     at_prompt: bool = False
-    """It is a shell that waits for a command."""
+    """The program is a shell waiting for a command."""
     viewed: bool = False
-    """A person has looked since the last report of the main turn."""
+    """The user has viewed the terminal since the main turn's last report."""
 
 
 NO_SIGNS = Signs()
 
 
-def after(was: Signs, way: str, text: str, now: float) -> Signs:
-    """Return the signs after the terminal was told a title, a progress or a status report."""
-    if way == report.REPORT:
-        said = report.after(was.report, text, now)
-        viewed = was.viewed and (said.state, said.says) == (was.report.state, was.report.says)
-        return was._replace(report=said, title="", progress="", viewed=viewed) if said != was.report else was
-    if was.report.state:
-        return was
+def after(previous: Signs, source: str, text: str, now: float) -> Signs:
+    """Return the terminal's status updated with a new title, progress value or status report."""
+    if source == report.REPORT:
+        status = report.after(previous.report, text, now)
+        viewed = previous.viewed and (status.state, status.says) == (previous.report.state, previous.report.says)
+        return (
+            previous._replace(report=status, title="", progress="", viewed=viewed)
+            if status != previous.report
+            else previous
+        )
+    if previous.report.state:
+        return previous
     text = text[: report.NAME_LIMIT]
-    signs = was._replace(title=text) if way == TITLE else was._replace(progress=text)
-    return was if signs == was else signs._replace(since=now, viewed=False)
+    signs = previous._replace(title=text) if source == TITLE else previous._replace(progress=text)
+    return previous if signs == previous else signs._replace(since=now, viewed=False)
 
 
-def from_json(said: Any) -> Signs:
-    """Return the signs that a capsule sent as a list; raises TypeError or LookupError for what is none."""
-    return Signs(report.from_json(said[0]), *said[1 : len(Signs._fields)])
+def from_json(data: Any) -> Signs:
+    """Decode a terminal status that a capsule sent as a JSON list. Raises TypeError or LookupError if malformed."""
+    return Signs(report.from_json(data[0]), *data[1 : len(Signs._fields)])
 
 
 def meaning(signs: Signs, table: Table = ANY_AGENT) -> Report:
-    """Return what the signs say of the state; a status report comes before a title, and that before a progress."""
-    said = _understood(signs.report) if signs.report.source else NOTHING
-    if not said.state and (state := _state(table.titles, [signs.title])):
-        said = said._replace(state=state, source=TITLE, since=signs.since)
-    if not said.state and (state := _state(table.progress, [signs.progress])):
-        said = said._replace(state=state, source=PROGRESS, since=signs.since)
-    return said._replace(state=report.IDLE) if said.state == DONE and signs.viewed else said
+    """Derive the agent's state from its status report, or else its window title, or else its progress value."""
+    status = _understood(signs.report) if signs.report.source else NOTHING
+    if not status.state and (state := _state(table.titles, [signs.title])):
+        status = status._replace(state=state, source=TITLE, since=signs.since)
+    if not status.state and (state := _state(table.progress, [signs.progress])):
+        status = status._replace(state=state, source=PROGRESS, since=signs.since)
+    return status._replace(state=report.IDLE) if status.state == DONE and signs.viewed else status
 
 
 def of_status(status: str, title: str = "") -> Signs:
-    """Return the signs as far as a screen alone has them: without parts, moments, or a way to be viewed."""
+    """Build a terminal status from a screen's status string and title.
+
+    The result has no background tasks or times, and counts as viewed.
+    """
     return Signs(report.after(NOTHING, status, 0.0), title, viewed=True)
 
 
 def on_screen(lines: Sequence[str], table: Table, now: float) -> Report:
-    """Return what the hints on a screen say, for an agent that reports nothing."""
+    """Derive a state from hints on the screen, for an agent that sends no status reports."""
     state = _state(table.screen, [line for line in lines if line][-LAST_LINES:])
     return Report(state, "", SCREEN, now) if state else NOTHING
 
 
-def _understood(said: Report) -> Report:
-    """Return a report with its commands marked, and its main turn over where they alone still run."""
-    table = catalog.reporting(said.app) or catalog.SHELL
-    parts = tuple(part._replace(command=_fits(table.command_part, part.id)) for part in said.parts)
+def _understood(status: Report) -> Report:
+    """Apply agent-specific rules to a report: flag background commands, and end the turn if only they still run."""
+    table = catalog.reporting(status.app) or catalog.SHELL
+    parts = tuple(part._replace(command=_fits(table.command_part, part.id)) for part in status.parts)
     parts = tuple(part._replace(says="") if part.says in table.generic else part for part in parts)
-    said = said._replace(says="") if said.says in table.generic else said
-    over = said.state == WORKING and bool(parts) and _fits(table.turn_over, said.says)
-    return said._replace(state=DONE if over else said.state, parts=parts, vague=said.says == table.vague)
+    status = status._replace(says="") if status.says in table.generic else status
+    is_turn_over = status.state == WORKING and bool(parts) and _fits(table.turn_over, status.says)
+    return status._replace(state=DONE if is_turn_over else status.state, parts=parts, vague=status.says == table.vague)
 
 
-def _state(meanings: Pairs, texts: Sequence[str]) -> str:
-    return next((state for state, pattern in meanings if any(_fits(pattern, text) for text in texts)), "")
+def _state(patterns: Pairs, texts: Sequence[str]) -> str:
+    return next((state for state, pattern in patterns if any(_fits(pattern, text) for text in texts)), "")
 
 
 def _fits(pattern: str, text: str) -> bool:

@@ -1,7 +1,7 @@
-"""Finds the conversation that Gemini CLI, pi or opencode was last in. They do not tell us when they start a new one.
+"""Finds the last conversation of a Gemini CLI, pi or opencode run. These agents do not report when they start one.
 
-Each names it on screen when it exits. After a crash or a reboot, it is the conversation in the row's folder that was
-last written while the agent ran. The agents' files are only read.
+Each prints the id when it exits. After a crash or reboot, the conversation is taken to be the one in the row's
+directory that was written last while the agent ran. The agents' files are never modified.
 """
 
 from __future__ import annotations
@@ -38,17 +38,17 @@ class _Stored(NamedTuple):
 def last_of_run(
     table: Table, environ: Mapping[str, str], folder: str, span: tuple[float, float], screen: Sequence[str]
 ) -> str | None:
-    """Return the last conversation of a run: empty if nothing was said in it, None if there is no sign of one.
+    """Return the id of a run's last conversation, "" if that conversation is empty, or None if none is found.
 
-    `span` is when the run began and ended, and `screen` is what it showed last.
+    `span` is the run's start and end time, and `screen` is its final screen.
     """
     began, ended = span[0] - _SLACK_SECS, span[1] + _SLACK_SECS
     stored = list(_READERS[table.key](table, environ, os.path.realpath(folder)))
-    named = re.findall(table.farewell, "\n".join(screen))[-1:]
-    found = [one for one in stored if one.id in named] or [
-        one for one in stored if began <= one.written <= ended or began <= one.created <= ended
+    printed_ids = re.findall(table.farewell, "\n".join(screen))[-1:]
+    candidates = [candidate for candidate in stored if candidate.id in printed_ids] or [
+        candidate for candidate in stored if began <= candidate.written <= ended or began <= candidate.created <= ended
     ]
-    newest = max(found, key=lambda one: (min(one.written, ended), one.created), default=None)
+    newest = max(candidates, key=lambda candidate: (min(candidate.written, ended), candidate.created), default=None)
     if newest is None or not conversations.is_id(newest.id):
         return None
     return "" if newest.is_empty else newest.id
@@ -74,11 +74,11 @@ def _gemini(table: Table, environ: Mapping[str, str], folder: str) -> Iterator[_
 
 
 def _is_said_to_gemini(record: dict[str, Any]) -> bool:
-    """Tell whether a record is a prompt or an answer. Every log begins with context that looks like a prompt."""
+    """Return whether a Gemini CLI record is a real prompt or answer, unlike the context that starts every log."""
     content = record.get("content")
-    words = text(content[0], "text") if isinstance(content, list) and content else text(content)
+    message = text(content[0], "text") if isinstance(content, list) and content else text(content)
     kind = text(record, "type")
-    return kind == "gemini" or (kind == "user" and not words.startswith(("<session_context>", "/")))
+    return kind == "gemini" or (kind == "user" and not message.startswith(("<session_context>", "/")))
 
 
 def _pi(table: Table, environ: Mapping[str, str], folder: str) -> Iterator[_Stored]:
@@ -95,7 +95,7 @@ def _opencode(_table: Table, environ: Mapping[str, str], folder: str) -> Iterato
 
     data = environ.get("XDG_DATA_HOME") or f"{paths.home_folder(environ)}/.local/share"
     path = os.path.join(data, "opencode", environ.get("OPENCODE_DB", "opencode.db"))
-    for table in ("session_v2", "session"):  # of opencode 2, and of 1
+    for table in ("session_v2", "session"):  # opencode 2, then opencode 1
         query = f"SELECT id, time_created, time_updated FROM {table} WHERE directory = ? AND parent_id IS NULL"  # noqa: S608
         with suppress(sqlite3.Error), closing(sqlite3.connect(f"file:{quote(path)}?mode=ro", uri=True)) as database:
             for name, created, written in database.execute(query, (folder,)).fetchall():

@@ -1,1 +1,1 @@
-"""The ways that agents offer for an answer or a notice without a key."""
+"""Answer channels: the hooks, servers and files through which agents are answered or notified without keystrokes."""

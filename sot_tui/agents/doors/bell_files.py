@@ -1,7 +1,7 @@
-"""A session's bell: an empty file that its agent watches, and the marks that its hooks leave beside it.
+"""A session's mail signal file, an empty file that its agent watches, and the flag files that hooks put next to it.
 
-A bell carries nothing. Whoever rings it only makes the session's own hook look for mail. A session has one from the
-moment its hook asks for the watch, so the file also proves that this door is open.
+The file carries no data: touching it makes the session's hook check for mail. It is created when the hook requests the
+watch, so its existence also proves that the session can be notified this way.
 """
 
 from __future__ import annotations
@@ -19,52 +19,49 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 TURN = "turn"
-"""The mark of a turn that has not come to its end. No hook runs at an Esc, so it then stays until the next turn's."""
+"""Flags an unfinished turn. No hook runs on Esc, so the flag then stays until the next turn ends."""
 KEPT_SECS = 30 * 86400.0
 
 
 def folder(environ: Mapping[str, str]) -> str:
-    """Return the folder of all bells."""
     return f"{paths.own_state(environ)}/bells"
 
 
 class Bell(NamedTuple):
-    """The bell of one session, whether it hangs or not."""
+    """The file that is touched to notify one session of new mail. It may not exist yet."""
 
     home: Home
     path: str
 
     @property
     def hangs(self) -> bool:
-        """Tell whether the session watches it."""
+        """Whether the file exists, which means that the session watches it."""
         return os.path.exists(self.path)
 
-    def hang(self, agent: int) -> str:
-        """Make it, and return the session that the agent's process had before, if any. Raises OSError."""
-        (place, session), disk, before = os.path.split(self.path), self.home.disk, b""
-        paths.make_folder(disk, place)
+    def hang(self, agent_pid: int) -> str:
+        """Create the signal file, and return the previous session id of the agent's process, if any. Raises OSError."""
+        (directory, session), disk, previous = os.path.split(self.path), self.home.disk, b""
+        paths.make_folder(disk, directory)
         self._touch(self.path)
         with suppress(FileNotFoundError):
-            before = disk.read_up_to(f"{place}/.of-{agent}", 1024)
-        disk.replace(f"{place}/.new-{self.home.procs.pid()}", f"{place}/.of-{agent}", session.encode())
-        return before.decode("ascii", "replace")
+            previous = disk.read_up_to(f"{directory}/.of-{agent_pid}", 1024)
+        disk.replace(f"{directory}/.new-{self.home.procs.pid()}", f"{directory}/.of-{agent_pid}", session.encode())
+        return previous.decode("ascii", "replace")
 
     def ring(self) -> None:
-        """Change its time, which is all that a watcher needs; raises OSError."""
+        """Notify the session by updating the file's modification time. Raises OSError."""
         os.utime(self.path)
 
     def has(self, mark: str) -> bool:
-        """Tell whether a mark stands."""
         return os.path.exists(f"{self.path}.{mark}")
 
     def mark(self, mark: str) -> None:
-        """Set a mark, if the bell hangs."""
+        """Create a flag file, but only if the signal file exists."""
         if self.hangs:
             with suppress(OSError):
                 self._touch(f"{self.path}.{mark}")
 
     def unmark(self, mark: str) -> None:
-        """Take a mark away."""
         if self.path:
             with suppress(OSError):
                 self.home.disk.unlink(f"{self.path}.{mark}")
@@ -74,16 +71,16 @@ class Bell(NamedTuple):
 
 
 def of(home: Home, environ: Mapping[str, str], session: str) -> Bell:
-    """Return a session's bell; it has no path where the id is none."""
+    """Return a session's mail signal file. Its path is empty if the session id is invalid."""
     return Bell(home, f"{folder(environ)}/{session}" if is_id(session) else "")
 
 
-def sweep(home: Home, environ: Mapping[str, str], open_sessions: Collection[str], place: str = "") -> None:
-    """Remove the bells and marks of sessions that ended long ago, or their files in another place."""
-    place = place or folder(environ)
+def sweep(home: Home, environ: Mapping[str, str], open_sessions: Collection[str], directory: str = "") -> None:
+    """Delete old files of ended sessions from the given folder, by default the folder of mail signal files."""
+    directory = directory or folder(environ)
     with suppress(OSError):
-        for name in home.disk.listdir(place):
-            path = f"{place}/{name}"
+        for name in home.disk.listdir(directory):
+            path = f"{directory}/{name}"
             is_old = home.clock.now() - home.disk.stat(path).st_mtime > KEPT_SECS
             if is_old and name.partition(".")[0] not in open_sessions:
                 home.disk.unlink(path)

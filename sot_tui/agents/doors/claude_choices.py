@@ -1,7 +1,7 @@
-"""The answers of Claude Code's permission dialogs, in the dialog's order, each as a hook decision. Pure.
+"""Maps the options of Claude Code's permission dialogs to hook decisions, in the dialog's order. No I/O.
 
-A hook is not told which answers the dialog has. They are taken from its labels where the screen can be read, and
-predicted otherwise. A prediction has a Yes only where every variant of that dialog has one (decision 0062).
+A hook's input does not include the dialog's options. They are read from the screen if possible, and predicted
+otherwise. A prediction has a Yes at a position only if every variant of that dialog has one there (decision 0062).
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ EDIT_TOOLS = frozenset({"Edit", "MultiEdit", "Write", "NotebookEdit"})
 REFUSED = "The user refused this."
 
 _PREDICTABLE_TOOLS = EDIT_TOOLS | {"Bash", "Read", "WebFetch", "WebSearch"}
-"""Their second answer applies the request's suggestions, as does that of an MCP tool."""
+"""For these tools and MCP tools, the second option applies the request's permission suggestions."""
 _SCOPES = {
     "session": "in this session",
     "localSettings": "in this project (.claude/settings.local.json)",
@@ -45,7 +45,7 @@ _PREFIX_LABEL = re.compile(r"Yes, and don.t ask again for: (.+) \*")
 
 
 class Choice(NamedTuple):
-    """One answer of a dialog."""
+    """One option of a permission dialog, with the hook decision that selects it."""
 
     label: str
     effect: str
@@ -53,32 +53,32 @@ class Choice(NamedTuple):
 
 
 class Dialog(NamedTuple):
-    """What is known of a dialog besides the hook's input."""
+    """Information about a permission dialog that is not in the hook's input."""
 
     labels: tuple[str, ...] = ()
-    """Its numbered answers; empty if its screen could not be read."""
+    """The dialog's numbered options; empty if the screen could not be read."""
     config_folder: str = ""
-    """Claude Code's own folder, usually `~/.claude`."""
+    """Claude Code's config folder, usually `~/.claude`."""
     rules_are_managed: bool = False
-    """An administrator allows only their own rules, so the dialog may lack "don't ask again"."""
+    """Only administrator-managed rules are allowed, so the dialog may lack "don't ask again"."""
 
 
 def refusal(event: Mapping[str, Any]) -> dict[str, object]:
-    """Return the dialog's No: it ends the turn of the main agent, and lets a sub-agent go on."""
+    """Build the hook decision for "No", which ends the main agent's turn but lets a sub-agent continue."""
     return {"behavior": "deny", "message": REFUSED, **({} if event.get("agent_id") else {"interrupt": True})}
 
 
 def ends_with_refusal(labels: Sequence[str]) -> bool:
-    """Tell whether these labels can be all of a dialog's answers; it may be half drawn."""
+    """Return whether the last label is a refusal. If it is not, the dialog may be only partly drawn."""
     return bool(labels and _REFUSING_LABEL.match(labels[-1]))
 
 
 def choices(event: Mapping[str, Any], dialog: Dialog) -> list[Choice]:
-    """Return the answers to a request; none if the dialog has one that a hook cannot give."""
+    """Return the options for a permission request, or [] if any of them cannot be expressed as a hook decision."""
     labels = dialog.labels or _predicted_labels(event, dialog)
-    found = [choice for label in labels if (choice := _choice(label, event, dialog))]
-    is_exact = len({choice.label for choice in found}) == len(labels)
-    return found if is_exact else []
+    options = [choice for label in labels if (choice := _choice(label, event, dialog))]
+    is_exact = len({choice.label for choice in options}) == len(labels)
+    return options if is_exact else []
 
 
 def _predicted_labels(event: Mapping[str, Any], dialog: Dialog) -> tuple[str, ...]:
@@ -95,7 +95,7 @@ def _predicted_labels(event: Mapping[str, Any], dialog: Dialog) -> tuple[str, ..
 
 def _choice(label: str, event: Mapping[str, Any], dialog: Dialog) -> Choice | None:
     is_plan = event.get("tool_name") == PLAN_TOOL
-    allow = {"behavior": "allow", **({"updatedInput": event["tool_input"]} if is_plan else {})}  # a plan needs it
+    allow = {"behavior": "allow", **({"updatedInput": event["tool_input"]} if is_plan else {})}  # required for plans
     if _REFUSING_LABEL.match(label):
         return Choice("No, keep planning" if is_plan else NO, DENY, refusal(event))
     for pattern, mode, our_label in _MODE_LABELS:
@@ -116,7 +116,7 @@ def _choice(label: str, event: Mapping[str, Any], dialog: Dialog) -> Choice | No
 
 
 def _prefix_rule(label: str, event: Mapping[str, Any]) -> list[Any]:
-    """Return the rule that a command's dialog names. It can be wider than the suggestion: `python3 *`."""
+    """Return the command prefix rule in an option's label (`python3 *`), which may be broader than suggested."""
     match = _PREFIX_LABEL.fullmatch(label)
     if not match or not f"{as_text(at(event, 'tool_input', 'command'))} ".startswith(f"{match[1]} "):
         return []
@@ -124,7 +124,7 @@ def _prefix_rule(label: str, event: Mapping[str, Any]) -> list[Any]:
 
 
 def _lasting_changes(event: Mapping[str, Any], dialog: Dialog) -> list[Any]:
-    """Return what the dialog's "don't ask again" applies, which is not always what the request suggests."""
+    """Return the permission changes that "don't ask again" applies. They can differ from the request's suggestions."""
     tool, suggestions = as_text(event.get("tool_name")), listed(event.get("permission_suggestions"))
     if tool not in EDIT_TOOLS:
         return [change for change in suggestions if at(change, "type") != "setMode"]
@@ -144,7 +144,7 @@ def _allow_rule(tool: str, content: str, destination: str) -> dict[str, object]:
 
 
 def _describe(change: object) -> str:
-    """Say in full what a change of the permissions does, and for how long."""
+    """Describe a permission change and its scope, for use in an option's label."""
     scope = _SCOPES.get(as_text(at(change, "destination")))
     match change:
         case {"type": "addRules", "behavior": "allow", "rules": list(rules)} if scope:

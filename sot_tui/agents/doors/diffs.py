@@ -1,4 +1,4 @@
-"""Unified diffs for requests. Pure, and bounded in time however the texts differ."""
+"""Builds unified diffs for edit requests, in bounded time for any input. No I/O."""
 
 from __future__ import annotations
 
@@ -13,22 +13,22 @@ if TYPE_CHECKING:
 NO_FILE = "/dev/null"
 _CONTEXT = 3
 _MOST_COMPARED_LINES = 5000
-"""Matching is quadratic at worst, so a longer changed stretch is shown as removed and added whole."""
+"""Matching is quadratic at worst, so a longer changed region is shown as entirely removed and added."""
 
 
 def header(old_path: str, new_path: str) -> tuple[str, str]:
-    """Return the two lines that name the files. A path cannot add a line."""
+    """Return a diff's `---` and `+++` lines. Unprintable paths are quoted, so that they cannot inject lines."""
     old, new = (path if path.isprintable() else json.dumps(path) for path in (old_path, new_path))
     return f"--- {old}", f"+++ {new}"
 
 
 def unified(old_path: str, old: str, new_path: str, new: str) -> list[str]:
-    """Return the lines of a diff, without line ends."""
+    """Return a unified diff as a list of lines without line endings."""
     return [*header(old_path, new_path), *_hunks(_split(old), _split(new))]
 
 
 def _split(text: str) -> list[str]:
-    """Split at line feeds only, and keep them, so that a change of the last one shows."""
+    """Split on line feeds only and keep them, so that a changed final newline shows in the diff."""
     *lines, rest = text.split("\n")
     return [f"{line}\n" for line in lines] + ([rest] if rest else [])
 
@@ -63,8 +63,8 @@ def _range(start: int, stop: int) -> str:
     return str(stop) if stop - start == 1 else f"{start + (stop > start)},{stop - start}"
 
 
-def _marked(mark: str, lines: Sequence[str]) -> Iterator[str]:
+def _marked(prefix: str, lines: Sequence[str]) -> Iterator[str]:
     for line in lines:
-        yield mark + line.removesuffix("\n")
+        yield prefix + line.removesuffix("\n")
         if not line.endswith("\n"):
             yield "\\ No newline at end of file"

@@ -6,10 +6,10 @@ import re
 
 ALLOW_ONCE, ALLOW_LASTING, CHANGE_MODE = "allow", "lasting", "mode"
 DENY, CHOICE = "deny", "choice"
-"""`CHOICE` is an option of a question: it grants and refuses nothing."""
+"""`CHOICE` is an answer to a question, which neither grants nor denies a permission."""
 
 NO_NUMBER = 0
-"""The number that refuses every request."""
+"""The answer number that refuses any request."""
 
 _DENY = re.compile(
     r"(no|deny|reject|decline|cancel|quit|exit|back to|continue without|(don.t|do not) (allow|trust|use))\b",
@@ -25,7 +25,7 @@ _ONCE = re.compile(
 
 
 def effect_of_label(label: str) -> str:
-    """Return the effect of an option by its label alone. A Yes with unknown conditions counts as lasting."""
+    """Classify an option by its label alone. A Yes with unrecognised conditions counts as a lasting permission."""
     if _DENY.match(label):
         return DENY
     if _MODE.search(label):
@@ -38,7 +38,7 @@ def effect_of_label(label: str) -> str:
 
 
 def effect_in_dialog(kind: str, label: str) -> str:
-    """Return the effect of an option in a dialog of a known kind, in which even a plain Yes may last."""
+    """Classify an option by its label and the kind of dialog. In some dialogs even a plain Yes has a lasting effect."""
     effect = effect_of_label(label)
     if kind == "question":
         return CHOICE
@@ -48,5 +48,5 @@ def effect_in_dialog(kind: str, label: str) -> str:
 
 
 def needs_confirmation(effect: str) -> bool:
-    """Tell whether the answer outlasts the request, so that the dashboard asks once more."""
+    """Return whether an answer has a lasting effect, so that the dashboard must ask for confirmation."""
     return effect in {ALLOW_LASTING, CHANGE_MODE}

@@ -1,4 +1,4 @@
-"""Previews what one of Claude Code's editing tools would do to the file as it is now."""
+"""Previews the change that a Claude Code editing tool would make to a file's current contents."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ DIFFED_FIELDS = frozenset({"content", "old_string", "new_string", "edits", "new_
 
 
 class CurrentFile(NamedTuple):
-    """A file as it was read. Two reads are equal only if nothing has changed that a preview depends on."""
+    """A snapshot of a file to be edited. Two snapshots are equal only if the preview would be the same."""
 
     path: str
     real_path: str
@@ -36,16 +36,16 @@ class CurrentFile(NamedTuple):
 
 
 class NoDiffError(Exception):
-    """The change cannot be shown as a diff; the message says why."""
+    """Raised when an edit cannot be shown as a diff. The message gives the reason."""
 
 
 def path_in(tool_input: Mapping[str, Any]) -> str:
-    """Return the file that a tool's input names."""
+    """Return the file or notebook path in a tool's input."""
     return as_text(tool_input.get("file_path") or tool_input.get("notebook_path"))
 
 
 def read(disk: Disk, path: str, folder: str) -> CurrentFile:
-    """Read at most `MOST_BYTES` of a file. It never waits for a pipe, but does block on the disk."""
+    """Read a file of up to `MAX_BYTES` for a preview. Blocks on disk I/O, but never waits on a pipe."""
     file = CurrentFile(path, path)
     if path.startswith("~") or "\0" in path or not os.path.isabs(full_path := os.path.join(folder, path)):
         return file._replace(problem="its path cannot be resolved")
@@ -90,7 +90,7 @@ def diff(tool: str, tool_input: Mapping[str, Any], file: CurrentFile) -> list[st
     elif tool == "NotebookEdit":
         old, new = _cell_sources(tool_input, old)
     else:
-        new = old = old.replace("\r\n", "\n")  # Claude Code matches without them, and restores them
+        new = old = old.replace("\r\n", "\n")  # Claude Code ignores carriage returns when matching
         for edit in listed(tool_input.get("edits")) if tool == "MultiEdit" else [tool_input]:
             new = _apply(edit, new)
     if old == new and file.text is not None:
@@ -120,8 +120,8 @@ def _apply(edit: object, text: str) -> str:
 
 
 def _cell_sources(tool_input: Mapping[str, Any], notebook: str) -> tuple[str, str]:
-    """Return the source of a notebook's cell before and after."""
-    mode, wanted = tool_input.get("edit_mode") or "replace", as_text(tool_input.get("cell_id"))
+    """Return the source of a notebook cell before and after the edit."""
+    mode, cell_id = tool_input.get("edit_mode") or "replace", as_text(tool_input.get("cell_id"))
     try:
         cells = listed(at(json.loads(notebook), "cells"))
     except (ValueError, RecursionError):
@@ -129,8 +129,8 @@ def _cell_sources(tool_input: Mapping[str, Any], notebook: str) -> tuple[str, st
     new = "" if mode == "delete" else _as_lines(_string(tool_input, "new_source"))
     if mode == "insert":
         return "", new
-    matches = [cell for cell in cells if at(cell, "id") == wanted]
-    matches += [cell for index, cell in enumerate(cells) if wanted == f"cell-{index}"]
+    matches = [cell for cell in cells if at(cell, "id") == cell_id]
+    matches += [cell for index, cell in enumerate(cells) if cell_id == f"cell-{index}"]
     if not matches:
         raise NoDiffError("it has no such cell")
     source = at(matches[0], "source")

@@ -1,4 +1,4 @@
-"""Turns a hook's input into a form, with what the hook prints for each answer. Pure."""
+"""Converts a hook's input to a request form, including the hook's output for each answer. No I/O."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ _UNSEEN = Dialog()
 def form_of(
     agent: str, event: Mapping[str, Any], dialog: Dialog = _UNSEEN, file: CurrentFile | None = None
 ) -> Form | None:
-    """Return the form of a request, or None for an input of unknown shape. `file` is the one of `edited_path`."""
+    """Build the form for a hook's request, or return None if the input is not recognised.
+
+    For an edit, `file` is a snapshot of the file named by `edited_path`.
+    """
     if event.get("hook_event_name") == MCP_FORM_EVENT:
         return _mcp_form(event)
     tool, tool_input = event.get("tool_name", event.get("toolName")), event.get("tool_input", event.get("toolInput"))
@@ -37,7 +40,7 @@ def form_of(
         return _plan_form(event, tool_input, dialog)
     if file:
         return _edit_form(event, tool, tool_input, dialog, file)
-    form = _permission(agent, event, tool, {"command": None, **tool_input}, dialog)  # what would run comes first
+    form = _permission(agent, event, tool, {"command": None, **tool_input}, dialog)  # show the command first
     action = _ACTIONS.get(tool, "")
     return form._replace(
         action=action,
@@ -48,13 +51,13 @@ def form_of(
 
 
 def edited_path(agent: str, event: Mapping[str, Any]) -> str:
-    """Return the file that a request would change; empty if it is no edit that can be previewed."""
+    """Return the file that a request would change, or "" if it is not an edit that can be previewed."""
     is_edit = agent == claude.TABLE.key and as_text(event.get("tool_name")) in EDIT_TOOLS
     return file_edits.path_in(event["tool_input"]) if is_edit and isinstance(event.get("tool_input"), dict) else ""
 
 
 def allows(reply: Reply) -> bool:
-    """Tell whether a reply lets the tool run."""
+    """Return whether a hook reply allows the tool call."""
     return "allow" in (reply.data.get("behavior"), at(reply.data, "hookSpecificOutput", "decision", "behavior"))
 
 
@@ -65,7 +68,10 @@ def _output(agent: str, decision: Mapping[str, object]) -> Mapping[str, object]:
 
 
 def _choices(agent: str, event: Mapping[str, Any], dialog: Dialog) -> list[Choice]:
-    """Codex and Copilot show no dialog while their hook waits. In theirs only the first answer is always a Yes."""
+    """Return the options for an agent's permission request.
+
+    Codex and Copilot show no dialog while a hook waits. In their own dialogs, only the first option is always a Yes.
+    """
     if agent == claude.TABLE.key:
         return claude_choices.choices(event, dialog)
     deny = {"behavior": "deny", "message": REFUSED}
@@ -73,16 +79,16 @@ def _choices(agent: str, event: Mapping[str, Any], dialog: Dialog) -> list[Choic
     return [*choices, Choice(STOP, DENY, {**deny, "interrupt": True})] if agent == copilot.TABLE.key else choices
 
 
-def _permission(agent: str, event: Mapping[str, Any], what: str, fields: Mapping[str, Any], dialog: Dialog) -> Form:
-    def refuse(words: str) -> Reply:
-        if not words and agent == claude.TABLE.key:
+def _permission(agent: str, event: Mapping[str, Any], subject: str, fields: Mapping[str, Any], dialog: Dialog) -> Form:
+    def refuse(reason: str) -> Reply:
+        if not reason and agent == claude.TABLE.key:
             return Reply(_output(agent, claude_choices.refusal(event)))
-        message = f"{REFUSED} They say: {words}" if words else REFUSED
+        message = f"{REFUSED} They say: {reason}" if reason else REFUSED
         return Reply(_output(agent, {"behavior": "deny", "message": message}))
 
     choices = _choices(agent, event, dialog)
     options = {choice.label: _output(agent, choice.decision) for choice in choices}
-    form = request_form.permission(what, fields, options, refuse)
+    form = request_form.permission(subject, fields, options, refuse)
     form = form._replace(effects=tuple(choice.effect for choice in choices), folder=as_text(event.get("cwd")))
     return form if choices else form.without_answers()
 
@@ -90,7 +96,10 @@ def _permission(agent: str, event: Mapping[str, Any], what: str, fields: Mapping
 def _edit_form(
     event: Mapping[str, Any], tool: str, tool_input: Mapping[str, Any], dialog: Dialog, file: CurrentFile
 ) -> Form:
-    """Without a diff the form shows the tool's input, and names no action, so that nothing takes it for harmless."""
+    """Build the form for a file edit, with a diff if possible.
+
+    Without a diff, the form shows the tool's input and has no `action`, so that it is never treated as harmless.
+    """
     try:
         diff, notes = file_edits.diff(tool, tool_input, file), []
     except file_edits.NoDiffError as error:
@@ -129,7 +138,7 @@ def _question_form(agent: str, event: Mapping[str, Any], tool_input: Mapping[str
 
 
 def _mcp_form(event: Mapping[str, Any]) -> Form:
-    """Return the words of an MCP server's form. It is filled in at the terminal."""
+    """Build a read-only form for an MCP server's input request, which must be filled in at the terminal."""
     message, inputs = as_text(event.get("message")), at(event, "requested_schema", "properties")
     fields = {"MCP server": event.get("mcp_server_name"), "url": event.get("url")}
     fields["fields"] = ", ".join(inputs) if isinstance(inputs, dict) and inputs else None

@@ -1,11 +1,11 @@
-"""Starts an agent's server for one row, and then becomes the agent's terminal program.
+"""Starts a private agent server for one row, then execs the agent's terminal client.
 
-`python -m sot_tui.agents.doors.own_server AGENT SOCKET PROGRAM ARGUMENTS...`.
+Usage: `python -m sot_tui.agents.doors.own_server AGENT SOCKET PROGRAM ARGUMENTS...`.
 
-Told to end, Codex' server would finish its turns first, and a row can be killed. So a shell beside it waits on a pipe
-that stays open as long as the terminal program runs, and ends the server when that closes.
-A server that crashes takes the terminal program along, which would otherwise try to reconnect for ever.
-Where no server comes up, the agent runs without one.
+Codex's server finishes its turns before exiting on a signal, and a row can be killed. So a watchdog shell waits on a
+pipe that stays open while the client runs, and kills the server when it closes. If the server crashes, the client is
+killed too, because it would otherwise try to reconnect forever. If the server does not start, the agent runs without
+one.
 """
 
 from __future__ import annotations
@@ -29,51 +29,51 @@ trap '' TERM USR1; kill 0; sleep 0.2; kill 0; sleep 1; kill -KILL 0
 
 
 def launcher(agent: str, path: str) -> tuple[str, ...]:
-    """Return what stands before an agent's command line, so that it gets a server at `path`."""
+    """Return the command prefix that runs an agent with a private server on the socket `path`."""
     return (sys.executable, "-P", "-m", __name__, agent, path)
 
 
 def main(agent: str, path: str, program: str, *arguments: str) -> None:
-    """Never return."""
-    import subprocess  # noqa: PLC0415  (whoever only names this program needs none)
+    """Start the server, then replace this process with the agent's client. Never returns."""
+    import subprocess  # noqa: PLC0415  (callers of `launcher_prefix` do not need it)
 
     table = catalog.SHIPPED[agent]
     deadline = time.monotonic() + LEAVE_SECS
-    while _listens(path) and time.monotonic() < deadline:  # that of the row's last run
+    while _listens(path) and time.monotonic() < deadline:  # the server of the row's previous run
         time.sleep(0.05)
-    theirs, ours = os.pipe()
-    server = [program, *(word.format(socket=path) for word in table.server), *_settings(arguments)]
-    words = ["/bin/sh", "-c", _KEEPER, "sh", *server]
-    keeper = subprocess.Popen(
-        words, stdin=theirs, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True
+    read_end, write_end = os.pipe()
+    server = [program, *(arg.format(socket=path) for arg in table.server), *_settings(arguments)]
+    argv = ["/bin/sh", "-c", _KEEPER, "sh", *server]
+    watchdog = subprocess.Popen(
+        argv, stdin=read_end, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True
     )
     deadline = time.monotonic() + START_SECS
-    while not (is_up := _listens(path)) and keeper.poll() is None and time.monotonic() < deadline:
+    while not (is_up := _listens(path)) and watchdog.poll() is None and time.monotonic() < deadline:
         time.sleep(0.05)
     if is_up:
-        os.write(ours, b"%d\n" % os.getpid())
-        os.set_inheritable(ours, True)
-        server_companion.start(path, ours)
-    first = [word.format(socket=path, root=os.getcwd()) for word in (table.client if is_up else table.serverless)]
-    if is_up and any(word.startswith(("-C", "--cd")) for word in arguments):  # Codex refuses a second one
-        del first[first.index("-C") :]
+        os.write(write_end, b"%d\n" % os.getpid())
+        os.set_inheritable(write_end, True)
+        server_companion.start(path, write_end)
+    client_args = [arg.format(socket=path, root=os.getcwd()) for arg in (table.client if is_up else table.serverless)]
+    if is_up and any(arg.startswith(("-C", "--cd")) for arg in arguments):  # Codex rejects a second -C
+        del client_args[client_args.index("-C") :]
     for ignored_by_python in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(ignored_by_python, signal.SIG_DFL)
-    os.execvp(program, [program, *first, *arguments])  # noqa: S606  (the row's own program)
+    os.execvp(program, [program, *client_args, *arguments])  # noqa: S606  (the row's own program)
 
 
 def _settings(arguments: tuple[str, ...]) -> list[str]:
-    """Return the options that override settings. The server needs them too: it loads hooks and providers itself."""
-    found: list[str] = []
-    words = iter(arguments)
-    for word in words:
-        if word == "--":
+    """Extract the options that override settings. The server needs them too, since it loads hooks and providers."""
+    overrides: list[str] = []
+    remaining = iter(arguments)
+    for arg in remaining:
+        if arg == "--":
             break
-        if word in codex.SETTINGS:
-            found += (word, next(words, ""))
-        elif word.partition("=")[0] in codex.SETTINGS:
-            found.append(word)
-    return found
+        if arg in codex.SETTINGS:
+            overrides += (arg, next(remaining, ""))
+        elif arg.partition("=")[0] in codex.SETTINGS:
+            overrides.append(arg)
+    return overrides
 
 
 def _listens(path: str) -> bool:

@@ -1,4 +1,4 @@
-"""Whether the plugin's module runs in the Claude Code sessions of this machine, for `doctor`."""
+"""Checks, for `doctor`, that our plugin is running in this machine's Claude Code sessions."""
 
 from __future__ import annotations
 
@@ -14,10 +14,14 @@ if TYPE_CHECKING:
 
 
 def problems(home: Home, environ: Mapping[str, str]) -> list[str]:
-    """Return a sentence for each session in which the module did not load, or has given up."""
+    """Return a message for each session in which the plugin failed to load or has stopped."""
     machine = Machine(home, environ)
     try:
-        sessions = [one for one in machine.look() if one.pid and catalog.table_of(one.agent).prompts_by == "plugin"]
+        sessions = [
+            session
+            for session in machine.look()
+            if session.pid and catalog.table_of(session.agent).prompts_by == "plugin"
+        ]
     finally:
         machine.close()
     relays = (pid for pid in processes.all_pids() if sessions and processes.words_of(pid)[-1:] == ["prompt-channel"])

@@ -1,6 +1,6 @@
-"""What an agent asks through a door, and what each answer sends back. Pure; all words in it are foreign.
+"""Forms: an agent's permission request or question, with the reply for each answer. No I/O; all text is untrusted.
 
-A form leaves nothing out: a field that is not known here is shown like any other.
+A form omits nothing. Unknown fields are shown like any other.
 """
 
 from __future__ import annotations
@@ -21,30 +21,30 @@ WHY_NOT, OWN_WORDS = "No, and say what to do instead", "Answer in your own words
 DECLINED = "The user declined to answer."
 
 MOST_OPTIONS = 8
-"""One number key is left for words."""
+"""One number key is reserved for a free-text answer."""
 MOST_CHARS = 100_000
-"""A longer request is shown cut, and answered in its terminal: a part of one is never approved."""
+"""A longer request is truncated and must be answered in its terminal, so nothing is approved unseen."""
 
 
 class Reply(NamedTuple):
-    """What the agent is sent."""
+    """The response that is sent to an agent when the user answers its request."""
 
     data: Mapping[str, object]
     words: str = ""
-    """The person's words, where the data has no place for them."""
+    """The user's free text, if `data` has no field for it."""
 
 
 class Form(NamedTuple):
-    """One thing that is asked."""
+    """A permission request or question to show to the user, with its possible answers."""
 
     kind: str
     title: str
     lines: tuple[str, ...]
     options: tuple[str, ...]
     words: str
-    """What an answer in words means."""
+    """The label of the free-text answer."""
     after: Callable[[Sequence[int], str], Form | Reply]
-    """Takes the chosen options, from 0, or else words; returns the reply, or the next question."""
+    """Takes the chosen options (0-based) or free text, and returns the reply or the next question."""
     several: bool = False
     effects: tuple[str, ...] = ()
     """This field and those below it are copied to `fleet.values.Request`, which describes them."""
@@ -56,20 +56,20 @@ class Form(NamedTuple):
     folder: str = ""
     escalates: bool = False
     refusal: Reply | None = None
-    """What the answer 0 sends. Only a form that cannot be answered from here has none."""
+    """The reply for answer 0. None only if the form cannot be answered from the dashboard."""
 
     @property
     def is_whole(self) -> bool:
-        """Tell whether all of it can be offered."""
+        """Whether the form is small enough to be shown in full, with all of its options."""
         return len(self.options) <= MOST_OPTIONS and sum(map(len, ("\n".join(self.lines), *self.options))) <= MOST_CHARS
 
     @property
     def has_answers(self) -> bool:
-        """Tell whether it takes a number or words."""
+        """Whether the form accepts a numbered option or free text."""
         return bool(self.options or self.words)
 
     def without_answers(self) -> Form:
-        """Return it for reading only, with its options as text and cut to `MOST_CHARS`."""
+        """Return a read-only copy of the form, with its options as text, truncated to `MAX_CHARS`."""
         options = (f"- {option}" for option in self.options if self.kind == QUESTION)
         lines = (*self.lines, *options)
         form = self._replace(lines=lines, options=(), effects=(), words="", several=False)
@@ -81,76 +81,87 @@ class Form(NamedTuple):
 
 
 def permission(
-    what: str, fields: Mapping[str, Any], options: Mapping[str, Mapping[str, object]], refusal: Callable[[str], Reply]
+    subject: str,
+    fields: Mapping[str, Any],
+    options: Mapping[str, Mapping[str, object]],
+    refusal: Callable[[str], Reply],
 ) -> Form:
-    """Return the form of a permission; `options` has the data for each label, and the answer 0 is `refusal("")`."""
+    """Build a permission form. `options` maps each label to its reply data, and answer 0 sends `refusal("")`."""
     replies = list(options.values())
     first = next((value for value in fields.values() if isinstance(value, str) and value), "")
     return Form(
         PERMISSION,
-        f"approve {what}: {first}".removesuffix(": "),
-        (f"Allow {what}?", *spelled(fields)),
+        f"approve {subject}: {first}".removesuffix(": "),
+        (f"Allow {subject}?", *spelled(fields)),
         tuple(options),
         WHY_NOT,
-        lambda chosen, words: Reply(replies[chosen[0]]) if chosen else refusal(words),
+        lambda chosen, free_text: Reply(replies[chosen[0]]) if chosen else refusal(free_text),
         effects=tuple(map(effect_of_label, options)),
         refusal=refusal(""),
     )
 
 
 def questions(
-    asked: Sequence[Any],
+    all_questions: Sequence[Any],
     finish: Callable[[Sequence[list[str]]], Reply],
-    given: Sequence[list[str]] = (),
+    answers: Sequence[list[str]] = (),
     refusal: Reply | None = None,
 ) -> Form:
-    """Return the form of the first question without an answer; the agent hears nothing before the last one.
+    """Build the form for the next unanswered question. The agent gets one reply, after the last question.
 
-    Without a `refusal`, the answer 0 tells the agent that the remaining questions were declined.
+    Without a `refusal`, answer 0 tells the agent that the remaining questions were declined.
     """
-    one = asked[len(given)]
-    offered, question = listed(at(one, "options")), as_text(at(one, "question"))
+    current = all_questions[len(answers)]
+    offered, question = listed(at(current, "options")), as_text(at(current, "question"))
     labels = [as_text(at(option, "label")) for option in offered]
-    place = f" ({len(given) + 1} of {len(asked)})" if len(asked) > 1 else ""
+    position = f" ({len(answers) + 1} of {len(all_questions)})" if len(all_questions) > 1 else ""
 
-    def after(chosen: Sequence[int], words: str) -> Form | Reply:
-        so_far = [*given, [labels[number] for number in chosen] or [words]]
-        return finish(so_far) if len(so_far) == len(asked) else questions(asked, finish, so_far, refusal)
+    def after(chosen: Sequence[int], free_text: str) -> Form | Reply:
+        so_far = [*answers, [labels[number] for number in chosen] or [free_text]]
+        return (
+            finish(so_far) if len(so_far) == len(all_questions) else questions(all_questions, finish, so_far, refusal)
+        )
 
     previews = spelled({as_text(at(option, "label")): at(option, "preview") for option in offered})
-    options = (": ".join(filter(None, (as_text(at(it, "label")), as_text(at(it, "description"))))) for it in offered)
-    lines = (*f"{question}{place}".split("\n"), *previews)
+    options = (
+        ": ".join(filter(None, (as_text(at(option, "label")), as_text(at(option, "description")))))
+        for option in offered
+    )
+    lines = (*f"{question}{position}".split("\n"), *previews)
     return Form(
         QUESTION,
-        question + place,
+        question + position,
         lines,
         tuple(options),
         OWN_WORDS,
         after,
-        several=at(one, "multiSelect") is True,
+        several=at(current, "multiSelect") is True,
         effects=(CHOICE,) * len(offered),
-        refusal=refusal or finish([*given, *([DECLINED] for _ in asked[len(given) :])]),
+        refusal=refusal or finish([*answers, *([DECLINED] for _ in all_questions[len(answers) :])]),
     )
 
 
 def spelled(fields: Mapping[str, Any]) -> list[str]:
-    """Return each field with all of its value. Further lines stand behind a bar, so none passes for a field."""
-    found = []
+    """Format fields as `name: value` lines.
+
+    The lines of a multi-line value are prefixed with a bar, so that they cannot imitate a field.
+    """
+    output = []
     for name, value in fields.items():
         lines = as_text(value).split("\n")
         if len(lines) > 1:
-            found += [f"{name}:", *(f"  | {line}" for line in lines)]
+            output += [f"{name}:", *(f"  | {line}" for line in lines)]
         elif value is not None:
-            found.append(f"{name}: {lines[0]}")
-    return found
+            output.append(f"{name}: {lines[0]}")
+    return output
 
 
 def as_text(value: object) -> str:
-    """Return any value of JSON as a text, uncut."""
-    said = value if isinstance(value, str) else "" if value is None else json.dumps(value, ensure_ascii=False)
-    return said.encode("utf-8", "replace").decode()
+    """Convert any JSON value to a string, without truncating it. None becomes ""."""
+    string = value if isinstance(value, str) else "" if value is None else json.dumps(value, ensure_ascii=False)
+    return string.encode("utf-8", "replace").decode()
 
 
 def listed(value: object) -> list[Any]:
-    """Return a list, and an empty one for anything else."""
+    """Return `value` if it is a list, otherwise an empty list."""
     return value if isinstance(value, list) else []

@@ -1,10 +1,10 @@
-"""Runs beside a row's own Codex server: adds our skills, and approves the agent's reading of its own mail.
+"""A helper process for a row's private Codex server. It adds our skills and approves the agent's mail polls.
 
-`python -m sot_tui.agents.doors.server_companion SOCKET PARENT`. It ends when its parent, the terminal program, does.
-Until then it holds open the pipe that keeps the server alive, because npm's launcher closes the terminal program's end.
+Usage: `python -m sot_tui.agents.doors.server_companion SOCKET PARENT`. It exits with its parent, the terminal client.
+Until then it holds open the pipe that keeps the server alive, because npm's launcher closes the client's end.
 
-Codex takes neither rules nor skills on its command line, and its sandbox stops `sot-tui poll`. This process stands in
-for the one rule. It never answers any other request, and leaves even that one to a user who has a rule about it.
+Codex accepts neither rules nor skills on its command line, and its sandbox blocks `sot-tui poll`. This process replaces
+that one rule. It answers no other request, and not even that one if the user has a rule for it.
 """
 
 from __future__ import annotations
@@ -35,14 +35,14 @@ _YEAR_SECS = 365 * 86400.0
 
 def start(socket: str, pipe: int) -> None:
     """Run this module in the background for the server at `socket`, holding `pipe` open while this process lives."""
-    import subprocess  # noqa: PLC0415  (the process itself needs none)
+    import subprocess  # noqa: PLC0415  (the helper process does not need it)
 
-    words, quiet = (sys.executable, "-P", "-m", __name__, socket, str(os.getpid())), subprocess.DEVNULL
-    subprocess.Popen(words, stdin=quiet, stdout=quiet, stderr=quiet, start_new_session=True, pass_fds=[pipe])
+    argv, devnull = (sys.executable, "-P", "-m", __name__, socket, str(os.getpid())), subprocess.DEVNULL
+    subprocess.Popen(argv, stdin=devnull, stdout=devnull, stderr=devnull, start_new_session=True, pass_fds=[pipe])
 
 
 def is_own_poll(params: Mapping[str, Any], environ: Mapping[str, str], workspace: str) -> bool:
-    """Tell whether a request for approval is for this program's poll, in the user's shell, with no further rights."""
+    """Return whether an approval request is for exactly our poll command, in the user's shell, with no extra rights."""
     try:
         shell, option, line = shlex.split(text(params, "command"))
     except ValueError:
@@ -61,7 +61,7 @@ def is_own_poll(params: Mapping[str, Any], environ: Mapping[str, str], workspace
 
 
 class _Companion:
-    """One connection to the server. Each step raises OSError when the server is gone."""
+    """The helper's connection to the Codex server. Methods raise OSError if the server is gone."""
 
     def __init__(self, socket: str) -> None:
         self._server, self._last_id = WebSocket(SystemClock()), 0
@@ -86,7 +86,7 @@ class _Companion:
                 self._server.send(id=message.get("id"), result={"decision": "accept"})
 
     def _follow(self, thread: str, flags: list[Any]) -> None:
-        """Subscribe to a thread only while it waits, because a thread with a subscriber is never closed."""
+        """Subscribe to a thread only while it awaits approval, because a thread with a subscriber is never closed."""
         waits = "waitingOnApproval" in flags
         if waits and thread not in self._followed:
             self._followed.add(thread)

@@ -1,7 +1,7 @@
-"""Turns the requests of Codex's server into forms. Pure.
+"""Converts the requests of a Codex server to request forms. No I/O.
 
-Options are in the order of Codex's own dialog, so that a digit does the same here and there. An option that its dialog
-lacks is always a refusal, and comes last.
+Options are in the same order as in Codex's own dialog, so a digit means the same in both. Any option that its dialog
+lacks is a refusal, and comes last.
 """
 
 from __future__ import annotations
@@ -44,10 +44,10 @@ _CANCEL = _Option(STOP, DENY, {"decision": "cancel"})
 
 
 def form_of(method: str, params: Mapping[str, Any], changes: Sequence[Any] = (), folder: str = "") -> Form | None:
-    """Return the form of a request, or None if the request is not meant for the user.
+    """Build the form for a server request, or return None if the request is not meant for the user.
 
-    An edit needs the `changes` of its item and its thread's `folder`. A change may have the text that it would
-    overwrite under `replaces`.
+    An edit needs its item's `changes` and its thread's `folder`. A change may hold the text that it would overwrite
+    under `replaces`.
     """
     fields = {
         name: value
@@ -65,15 +65,15 @@ def form_of(method: str, params: Mapping[str, Any], changes: Sequence[Any] = (),
     return _question_form(listed(params.get("questions"))) if method == QUESTION else None
 
 
-def _permission(what: str, fields: Mapping[str, Any], options: Sequence[_Option], refusal: _Option) -> Form:
+def _permission(subject: str, fields: Mapping[str, Any], options: Sequence[_Option], refusal: _Option) -> Form:
     unique = {option.label: option for option in (*options, refusal)}
     results = {label: option.result for label, option in unique.items()}
-    form = request_form.permission(what, fields, results, lambda words: Reply(refusal.result, words))
+    form = request_form.permission(subject, fields, results, lambda reason: Reply(refusal.result, reason))
     return form._replace(effects=tuple(option.effect for option in unique.values()))
 
 
 def _terminal_only(kind: str, title: str, details: Sequence[str], refusal: Reply) -> Form:
-    """Return a form without answers: it can only be refused from here."""
+    """Build a form that can only be refused from the dashboard. Any other answer must be given in the terminal."""
     return Form(kind, title, (*title.split("\n"), *details), (), "", lambda *_: refusal, refusal=refusal)
 
 
@@ -96,9 +96,9 @@ def _command_form(fields: Mapping[str, Any], decisions: Sequence[object]) -> For
 
 
 def _is_hidden(decision: object) -> bool:
-    """Tell whether Codex's dialog omits a decision that its server offers: a rule with a line break."""
-    words = listed(at(decision, "acceptWithExecpolicyAmendment", "execpolicy_amendment"))
-    return any(sign in as_text(word) for word in words for sign in "\r\n")
+    """Return whether Codex's dialog hides a decision that the server offers, namely a rule with a line break."""
+    argv = listed(at(decision, "acceptWithExecpolicyAmendment", "execpolicy_amendment"))
+    return any(char in as_text(arg) for arg in argv for char in "\r\n")
 
 
 def _command_option(decision: object) -> _Option | None:
@@ -106,8 +106,8 @@ def _command_option(decision: object) -> _Option | None:
     match decision:
         case "acceptForSession":
             return _Option("Yes, and don't ask again for the same in this session", ALLOW_LASTING, result)
-        case {"acceptWithExecpolicyAmendment": {"execpolicy_amendment": list(words)}}:
-            start = shlex.join(map(as_text, words))
+        case {"acceptWithExecpolicyAmendment": {"execpolicy_amendment": list(argv)}}:
+            start = shlex.join(map(as_text, argv))
             label = f"Yes, and don't ask again, in any project, for commands that start with {start}"
             return _Option(label, ALLOW_LASTING, result)
         case {"applyNetworkPolicyAmendment": {"network_policy_amendment": {"action": "allow", "host": str(host)}}}:
@@ -139,12 +139,12 @@ def _edit_form(fields: Mapping[str, Any], changes: Sequence[Any], folder: str) -
 
 
 def written_path(change: object) -> str:
-    """Return the file that a change creates, or overwrites if it exists; empty for a change in place."""
+    """Return the file that a change creates or overwrites, or "" for an in-place edit."""
     return as_text(at(change, "path") if at(change, "kind", "type") == "add" else at(change, "kind", "move_path"))
 
 
 def _unified_diff(change: object) -> Iterator[str]:
-    """Yield one change. Codex sends hunks for an update, and the whole text of an added or deleted file."""
+    """Yield one change as diff lines. Codex sends hunks for an update, but full text for an add or delete."""
     path, text, replaces = as_text(at(change, "path")), as_text(at(change, "diff")), at(change, "replaces")
     kind, target = at(change, "kind", "type"), written_path(change)
     if kind == "add":
@@ -171,7 +171,7 @@ def _rights_form(fields: Mapping[str, Any]) -> Form:
 
 
 def _mcp_form(fields: Mapping[str, Any]) -> Form:
-    """Return the form of an MCP server's request, or of Codex's question whether a tool of one may run."""
+    """Build the form for an MCP server's input request, or for approving one of its tools."""
     decline, cancel = _Option(NO, DENY, {"action": "decline"}), _Option("Cancel", DENY, {"action": "cancel"})
     meta, shown = fields.get("_meta"), {"message": None, **fields, "requestedSchema": None}
     approval_kind, inputs = at(meta, "codex_approval_kind"), at(fields, "requestedSchema", "properties")

@@ -1,1 +1,1 @@
-"""The sessions of this machine, in whatever terminal, as their agents write them down. Nothing of theirs is changed."""
+"""Discovers this machine's agent sessions, in any terminal, from the agents' own files, which it never modifies."""

@@ -1,4 +1,4 @@
-"""The commands that Claude Code has left running, and the ports that they listen on. Empty without /proc."""
+"""Finds Claude Code's background commands and the ports they listen on. Finds none without /proc."""
 
 from __future__ import annotations
 
@@ -24,19 +24,19 @@ _EVALUATED = r"(?s).*&& eval ('(?:[^']|'\"'\"')*'|\S+)"
 
 
 class BackgroundCommands:
-    """Inspects a session's processes, but not at every look."""
+    """Finds the background commands of Claude Code sessions, caching the result between inspections."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._current: dict[int, tuple[float, float, tuple[Part, ...]]] = {}
-        """By process: the end of its turn, when it is next inspected, and what was found."""
+        """By pid: when the turn ended, when the next inspection is due, and the commands found."""
 
     def keep_only(self, pids: set[int]) -> None:
-        """Forget the sessions that are gone."""
-        self._current = {pid: known for pid, known in self._current.items() if pid in pids}
+        """Drop the cached results of all sessions except those in `pids`."""
+        self._current = {pid: cached for pid, cached in self._current.items() if pid in pids}
 
     def of(self, pid: int, turn_ended: float) -> tuple[Part, ...]:
-        """Return the commands below a session. Each dates from the first turn's end at which it was running."""
+        """Return a session's background commands. Each is dated from the first turn end at which it was running."""
         ended, due, parts = self._current.get(pid, (0.0, 0.0, ()))
         if ended != turn_ended or self._clock.monotonic() >= due:
             first_seen = {part.id: part.since for part in parts}

@@ -1,9 +1,10 @@
-"""Claude Code's sessions: `sessions/<pid>.json`, which goes at a session's end and stays after a kill.
+"""Reads Claude Code's sessions from `sessions/<pid>.json`, which is removed on exit but left behind by a kill.
 
-There is none before the question of trust is answered. The keys and the socket that it names are the agent's own
-business: they are never read or used.
+The file does not exist until the trust prompt is answered. The keys and the socket that it names are private to the
+agent, and are never read or used.
 
-The file reads `idle` however a turn has ended; the transcript says how. Its figures are what our status line has kept.
+The file reports `idle` however a turn ended, so the outcome comes from the transcript. Usage figures come from the data
+that our status line command stores.
 """
 
 from __future__ import annotations
@@ -47,12 +48,12 @@ FOLDER = "sessions"
 
 _STATES = {"idle": IDLE, "shell": IDLE, "busy": WORKING, "waiting": BLOCKED}
 DIALOGS = {"permission prompt": "permission", "input needed": "question"}
-"""What its file calls each kind of dialog."""
+"""Maps the session file's dialog descriptions to dialog kinds."""
 _COMMAND_DIALOG = re.compile(
     r"^ Bash command(?: ·(?P<asker> from .*?))? *\n[^╌]*^╌+\n(?P<command>[^╌]*)\n╌+\n[^╌]*\Z", re.MULTILINE
 )
 _MENU_SECS = 5.0
-"""A dialog that opens within this time of a slash command, the start or a turn's end is taken to come from that."""
+"""A dialog that opens this soon after a slash command, the start or the end of a turn is attributed to that event."""
 _LONGEST_PROJECT = 200
 """Claude Code shortens a longer folder name and adds a hash."""
 
@@ -65,43 +66,43 @@ class _SessionFile(NamedTuple):
 
 
 def usage_folder(environ: Mapping[str, str]) -> str:
-    """Return the folder in which the status line keeps its newest input, under each session's id."""
+    """Return the folder in which our status line command stores its latest input, one file per session id."""
     return f"{paths.own_state(environ)}/usage"
 
 
-def sessions(files: Files, logs: Follower, procs: Procs, folder: str, figures: str = "") -> Iterator[Session]:
-    """Yield the sessions in one folder of Claude Code that are not proved to be gone; see `usage_folder`."""
+def sessions(files: Files, logs: Follower, procs: Procs, folder: str, usage_dir: str = "") -> Iterator[Session]:
+    """Yield the sessions in a Claude Code config folder, except those whose process is known to have exited."""
     running = list(_running(files, procs, folder))
     copies = Counter(session.id for session, _ in running)
-    for written, began in running:
-        session = written
+    for stored, started_at in running:
+        session = stored
         if conversations.is_id(session.id):
-            session = _with_usage(files, session, figures, began) if figures and session.pid else session
+            session = _with_usage(files, session, usage_dir, started_at) if usage_dir and session.pid else session
             path = _transcript(files, folder, session)
             summary = logs.summary(path, claude_log.FORMAT)
-            if summary and copies[session.id] > 1:  # a call in a shared transcript may be the other terminal's
+            if summary and copies[session.id] > 1:  # a tool call in a shared transcript may be the other terminal's
                 summary = summary._replace(calls=())
-            session = _with_summary(session._replace(transcript=path), summary, began) if summary else session
-            if session.report.says == claude.TABLE.vague and _is_own_menu(files, folder, session, summary, began):
-                is_working = summary is not None and summary.turn == WORKING and summary.since >= int(began)
+            session = _with_summary(session._replace(transcript=path), summary, started_at) if summary else session
+            if session.report.says == claude.TABLE.vague and _is_own_menu(files, folder, session, summary, started_at):
+                is_working = summary is not None and summary.turn == WORKING and summary.since >= int(started_at)
                 menu = session.report._replace(state=WORKING if is_working else IDLE, says="", kind=MENU)
                 session = session._replace(report=menu)
         yield session
 
 
 def _running(files: Files, procs: Procs, folder: str) -> Iterator[tuple[Session, float]]:
-    """Yield each session as its file describes it, with the time at which its process began."""
+    """Yield each running session as its file describes it, with its process's start time."""
     is_ours = cache(partial(_is_ours, procs=procs))
     for name in files.names(f"{folder}/{FOLDER}"):
         pid = pid_in(name.removesuffix(".json"))
         written = files.read(f"{folder}/{FOLDER}/{name}", _written) if pid else None
         if written is None:
             continue
-        session, domain, start, began = written
+        session, domain, start, started_at = written
         if not is_ours(domain):
-            yield session._replace(elsewhere=True, attach="", place=""), began
+            yield session._replace(elsewhere=True, attach="", place=""), started_at
         elif _lives(procs.start_of(pid), start):
-            yield session._replace(pid=pid), began
+            yield session._replace(pid=pid), started_at
 
 
 def _transcript(files: Files, folder: str, session: Session) -> str:
@@ -113,42 +114,44 @@ def _transcript(files: Files, folder: str, session: Session) -> str:
     return f"{folder}/projects/{project}/{session.id}.jsonl"
 
 
-def _with_usage(files: Files, session: Session, figures: str, began: float) -> Session:
-    """Return a session with its figures, unless those are of a process before this one."""
-    whose, usage = files.read(f"{figures}/{session.id}", _figures) or ("", NO_USAGE)
-    written = files.written_at(f"{figures}/{session.id}")
-    if whose != session.id or written < int(began):
+def _with_usage(files: Files, session: Session, usage_dir: str, started_at: float) -> Session:
+    """Add the stored usage figures to a session, unless they predate its process."""
+    session_id, usage = files.read(f"{usage_dir}/{session.id}", _figures) or ("", NO_USAGE)
+    written = files.written_at(f"{usage_dir}/{session.id}")
+    if session_id != session.id or written < int(started_at):
         return session
     windows = tuple(window._replace(at=written) for window in usage.windows)
     return session._replace(usage=usage._replace(at=written, windows=windows))
 
 
-def _with_summary(session: Session, summary: Summary, began: float) -> Session:
-    session, report = summary.describe(session, began), session.report
-    if summary.since < int(began):
+def _with_summary(session: Session, summary: Summary, started_at: float) -> Session:
+    session, report = summary.describe(session, started_at), session.report
+    if summary.since < int(started_at):
         return session
     is_limit = limit_words.is_limit(summary.error)
     if summary.turn == ERROR and (report.state == IDLE or (is_limit and report.says == claude.TABLE.vague)):
         usage = session.usage._replace(refused_until=summary.limit_resets * is_limit)  # a limit may open a dialog
         return session._replace(report=Report(ERROR, summary.error, FILE, summary.since), usage=usage)
-    if report.state == BLOCKED and report.kind and len(summary.calls) == 1:  # of several, any may be the one that asks
+    if (
+        report.state == BLOCKED and report.kind and len(summary.calls) == 1
+    ):  # with several calls, any one could be the blocked one
         call = summary.calls[0]
         if bool(call.question) == (report.kind == "question"):
             return session._replace(report=report._replace(says=call.question or f"approve: {call.subject}"))
     return session
 
 
-def _is_own_menu(files: Files, folder: str, session: Session, summary: Summary | None, began: float) -> bool:
-    """Tell whether the user has opened the dialog: by a slash command, or by a key while nothing was going on."""
+def _is_own_menu(files: Files, folder: str, session: Session, summary: Summary | None, started_at: float) -> bool:
+    """Return whether the user opened the current dialog, by a slash command or by a key while idle."""
     opened = session.report.since
     typed = files.read(f"{folder}/history.jsonl", _slash_commands, end=True).get(session.id, 0.0)
     if abs(opened - typed) < _MENU_SECS and typed and not (summary and summary.since > typed):
         return True
-    return bool(summary and summary.turn != WORKING and opened - max(began, summary.since) > _MENU_SECS)
+    return bool(summary and summary.turn != WORKING and opened - max(started_at, summary.since) > _MENU_SECS)
 
 
 def _slash_commands(data: bytes) -> dict[str, float]:
-    """Return when each session's latest input was typed, where that is a slash command; else 0."""
+    """Map each session id to the time of its latest input if that was a slash command, otherwise to 0."""
     entries = reversed(list(islice(newest_first(data), 200)))
     return {
         text(entry, "sessionId"): moment(entry.get("timestamp"), 1000) * text(entry, "display").startswith("/")
@@ -159,22 +162,22 @@ def _slash_commands(data: bytes) -> dict[str, float]:
 def _figures(data: bytes) -> tuple[str, Usage] | None:
     if not data:
         return None
-    try:  # the end of a longer, older input may stand behind it
-        said = json.JSONDecoder().raw_decode(data.decode("utf-8", "replace").lstrip())[0]
+    try:  # the tail of a longer, older input may follow the JSON
+        fields = json.JSONDecoder().raw_decode(data.decode("utf-8", "replace").lstrip())[0]
     except (ValueError, RecursionError):
         return None
     windows = tuple(
-        Window(minutes, used, moment(at(said, "rate_limits", key, "resets_at")), 0.0)
+        Window(minutes, used, moment(at(fields, "rate_limits", key, "resets_at")), 0.0)
         for key, minutes in (("five_hour", FIVE_HOURS), ("seven_day", WEEK))
-        if (used := percent(at(said, "rate_limits", key, "used_percentage"))) is not None
+        if (used := percent(at(fields, "rate_limits", key, "used_percentage"))) is not None
     )
-    model = text(said, "model", "display_name") or text(said, "model", "id")
-    context = percent(at(said, "context_window", "used_percentage"))
-    return (text(said, "session_id"), Usage(model, context, 0.0, windows)) if said else None
+    model = text(fields, "model", "display_name") or text(fields, "model", "id")
+    context = percent(at(fields, "context_window", "used_percentage"))
+    return (text(fields, "session_id"), Usage(model, context, 0.0, windows)) if fields else None
 
 
 def with_command_on_screen(report: Report, screen: str) -> Report:
-    """Return a report with the command of the dialog that a screen shows, if it shows one."""
+    """If the screen shows a command approval dialog, put that command into the report's text."""
     match = _COMMAND_DIALOG.search(screen)
     if match is None:
         return report
@@ -183,30 +186,34 @@ def with_command_on_screen(report: Report, screen: str) -> Report:
 
 
 def report_of(files: Files, folder: str, pid: int) -> Report:
-    """Return what the session of one process says now."""
+    """Read the current status of the Claude Code session with this pid."""
     files.next_look()
     written = files.read(f"{folder}/{FOLDER}/{pid}.json", _written)
     return written.session.report if written else Report()
 
 
 def _written(data: bytes) -> _SessionFile | None:
-    said = object_in(data)
-    name, job = text(said, "name"), text(said, "jobId")
-    session = Session(claude.TABLE.key, text(said, "sessionId"), text(said, "cwd"), name, _report(said))
-    if text(said, "nameSource") in {"user", "auto"}:  # a `derived` name is the folder's, with a random suffix
+    fields = object_in(data)
+    name, job = text(fields, "name"), text(fields, "jobId")
+    session = Session(claude.TABLE.key, text(fields, "sessionId"), text(fields, "cwd"), name, _report(fields))
+    if text(fields, "nameSource") in {"user", "auto"}:  # a `derived` name is the folder's, with a random suffix
         session = session._replace(title=wording.one_line(name, wording.TITLE_CHARS))
-    if text(said, "kind") == "bg":
+    if text(fields, "kind") == "bg":
         command = f"attach {job}" if conversations.is_id(job) else "agents"
         session = session._replace(place="the background", attach=f"{claude.TABLE.program} {command}")
-    began = moment(said.get("startedAt"), 1000)
-    return _SessionFile(session, text(said, "pidDomain"), str(said.get("procStart", "")), began) if session.id else None
+    started_at = moment(fields.get("startedAt"), 1000)
+    return (
+        _SessionFile(session, text(fields, "pidDomain"), str(fields.get("procStart", "")), started_at)
+        if session.id
+        else None
+    )
 
 
-def _report(said: dict[str, Any]) -> Report:
-    status, since = text(said, "status"), moment(said.get("statusUpdatedAt"), 1000)
-    says = text(said, "waitingFor") if status == "waiting" else ""
+def _report(fields: dict[str, Any]) -> Report:
+    status, since = text(fields, "status"), moment(fields.get("statusUpdatedAt"), 1000)
+    message = text(fields, "waitingFor") if status == "waiting" else ""
     parts = (Part(status, WORKING, "a background command", since, command=True),) if status == "shell" else ()
-    return Report(_STATES.get(status, ""), says, FILE, since, DIALOGS.get(says, ""), parts=parts, vague=True)
+    return Report(_STATES.get(status, ""), message, FILE, since, DIALOGS.get(message, ""), parts=parts, vague=True)
 
 
 def _is_ours(domain: str, procs: Procs) -> bool:

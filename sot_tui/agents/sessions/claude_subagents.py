@@ -1,4 +1,4 @@
-"""Reads a Claude Code sub-agent's transcript. No hook runs when its request is refused, so only this shows it."""
+"""Detects from a Claude Code sub-agent's transcript that its request was resolved. No hook runs on a refusal."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Files
 
 
-def is_settled(files: Files, event: Mapping[str, Any], began: float) -> bool:
-    """Tell whether the tool call of a sub-agent's request has got its result since `began`; False if unknown."""
+def is_settled(files: Files, event: Mapping[str, Any], since: float) -> bool:
+    """Return whether the tool call that a sub-agent requested has finished since `since`. False if unknown."""
     transcript, agent = text(event, "transcript_path").removesuffix(".jsonl"), text(event, "agent_id")
     if not transcript or not agent or "/" in agent:
         return False
@@ -22,17 +22,17 @@ def is_settled(files: Files, event: Mapping[str, Any], began: float) -> bool:
     same_tool = [call for call in calls if call[0] == event.get("tool_name")]
     same_input = [call for call in same_tool if call[1] == event.get("tool_input")]
     ends = [ended for *_, ended in same_input or same_tool]  # a hook's input may have defaults filled in
-    return bool(ends) and all(ends) and max(ends) >= int(began)
+    return bool(ends) and all(ends) and max(ends) >= int(since)
 
 
 def _calls(data: bytes) -> list[tuple[object, object, float]]:
-    """Return each call's tool, its input, and the time of its result or 0."""
+    """Return each tool call's name, input and completion time (0 if it has no result yet)."""
     ended: dict[str, float] = {}
     calls: list[tuple[object, object, float]] = []
     for record in newest_with(data, b'"tool_use'):
-        for part in listed(at(record, "message", "content")):
-            if at(part, "type") == "tool_result":
-                ended[text(part, "tool_use_id")] = moment(record.get("timestamp"))
-            elif at(part, "type") == "tool_use":
-                calls.append((part.get("name"), part.get("input"), ended.get(text(part, "id"), 0.0)))
+        for block in listed(at(record, "message", "content")):
+            if at(block, "type") == "tool_result":
+                ended[text(block, "tool_use_id")] = moment(record.get("timestamp"))
+            elif at(block, "type") == "tool_use":
+                calls.append((block.get("name"), block.get("input"), ended.get(text(block, "id"), 0.0)))
     return calls

@@ -1,7 +1,7 @@
-"""Codex' sessions by its files: a lock that is held while a thread is open, and the end of the thread's log.
+"""Reads Codex sessions from files: the lock held while a thread is open, and the tail of the thread's log.
 
-The log does not say that a permission is asked for: a tool without a result runs, or waits for one. Sessions on the
-shared server are known better by `codex_server`.
+The log does not record permission requests, so a tool call without a result is either running or awaiting approval.
+`codex_server` has better information about sessions on the shared server.
 """
 
 from __future__ import annotations
@@ -28,32 +28,32 @@ FOLDER = codex.LOCKS
 
 
 class Threads:
-    """The open threads in one folder of Codex."""
+    """Reads the open threads in one Codex config folder."""
 
     def __init__(self, files: Files, follower: Follower, disk: Disk, folder: str) -> None:
         self._files, self._follower, self._disk, self._folder = files, follower, disk, folder
         self._headers: dict[str, tuple[str, bool]] = {}
         self.logs: dict[str, str] = {}
-        """The log of each that has one: it is searched for among all there are."""
+        """Log paths by thread id. Cached, because finding one means searching all logs."""
 
     def sessions(self) -> Iterator[Session]:
-        """Yield them, but for those of sub-agents."""
-        known, self.logs = self.logs, {}
+        """Yield a session for each open thread, except sub-agent threads."""
+        previous_logs, self.logs = self.logs, {}
         headers, self._headers = self._headers, {}
         held = list(self._held())
         names = self._files.read(f"{self._folder}/session_index.jsonl", names_in, end=True) if held else {}
         for thread, pid, opened in held:
-            log = known.get(thread) or next(iter(conversations.files_of(codex.TABLE, self._folder, thread)), "")
+            log = previous_logs.get(thread) or next(iter(conversations.files_of(codex.TABLE, self._folder, thread)), "")
             if log:
                 self.logs[thread] = log
-            folder, is_part = header = headers.get(log) or self._files.read(log, _about)
+            folder, is_subagent = header = headers.get(log) or self._files.read(log, _about)
             if folder:
                 self._headers[log] = header
-            if is_part:
+            if is_subagent:
                 continue
             summary = self._follower.summary(log, codex_log.FORMAT)
             report = summary.report(hides_approvals=True) if summary else NOTHING
-            if not log or 0 < report.since < int(opened) - 1:  # what stands there is of a process before this one
+            if not log or 0 < report.since < int(opened) - 1:  # the log's last state is from an earlier process
                 report = Report(IDLE, "", FILE, opened)
             name, summary = names.get(thread, ""), summary or EMPTY
             session = Session(
@@ -71,12 +71,14 @@ class Threads:
             yield summary.describe(session, opened - 1)
 
     def _held(self) -> Iterator[tuple[str, int, float]]:
-        """Yield each thread whose lock is held, with its holder and the moment the lock was made."""
+        """Yield the id, holder pid and lock creation time of each locked thread."""
         threads = [name.removesuffix(".lock") for name in self._files.names(f"{self._folder}/{FOLDER}")]
         threads = list(filter(conversations.is_id, threads))
         if not threads or not os.path.exists("/proc/locks"):
             return
-        holders = {one.inode: one.pid for one in lock_table.parse(self._disk.read("/proc/locks")) if not one.waits}
+        holders = {
+            entry.inode: entry.pid for entry in lock_table.parse(self._disk.read("/proc/locks")) if not entry.waits
+        }
         for thread in threads:
             with suppress(FileNotFoundError):
                 lock = self._disk.stat(f"{self._folder}/{FOLDER}/{thread}.lock")
@@ -85,11 +87,11 @@ class Threads:
 
 
 def names_in(data: bytes) -> dict[str, str]:
-    """Return each thread's newest name, by its id."""
-    return {text(one, "id"): text(one, "thread_name") for one in reversed(list(newest_first(data)))}
+    """Parse Codex's session index into each thread's latest name, by thread id."""
+    return {text(entry, "id"): text(entry, "thread_name") for entry in reversed(list(newest_first(data)))}
 
 
 def _about(data: bytes) -> tuple[str, bool]:
-    """Return a thread's folder, and whether it is a sub-agent's."""
-    said = object_in(data.partition(b"\n")[0]).get("payload")
-    return text(said, "cwd"), at(said, "source", "subagent") is not None
+    """Return a thread's working directory, and whether it belongs to a sub-agent, from its log's first line."""
+    payload = object_in(data.partition(b"\n")[0]).get("payload")
+    return text(payload, "cwd"), at(payload, "source", "subagent") is not None

@@ -1,6 +1,6 @@
 """Finds the plans after which Codex asks "Implement this plan?".
 
-That menu belongs to Codex's terminal: its server sends no request for it, and nothing records a No.
+That menu exists only in Codex's terminal: the server sends no request for it, and a No is not recorded anywhere.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 class Plan(NamedTuple):
-    """The plan with which a session's last turn ended."""
+    """A plan that Codex proposed at the end of a session's last turn."""
 
     session: str
     row: str
@@ -28,7 +28,7 @@ class Plan(NamedTuple):
 
 
 class PlanFinder:
-    """Reads the end of a log again only when it has changed."""
+    """Finds Codex plans that await approval. A log is only reread when it has changed."""
 
     def __init__(self, disk: Disk, environ: Mapping[str, str]) -> None:
         self._files, self._environ = Files(disk), environ
@@ -51,7 +51,10 @@ class PlanFinder:
 
 
 def last_plan(log: bytes) -> tuple[str]:
-    """Return the plan of the last turn in a log, in a tuple because `Files` takes an empty result for a torn read."""
+    """Return the plan in a log's last turn, or "".
+
+    It is wrapped in a tuple because `CachedFileReader` treats an empty result as a torn read.
+    """
     for record in newest_first(log):
         payload = record.get("payload")
         if at(payload, "type") == "task_started":

@@ -1,8 +1,8 @@
-"""A second client of a Codex server, the shared one or a row's: it tells which threads it has, and what they ask.
+"""An additional client of a Codex server (shared or per-row), which lists its threads and their pending requests.
 
-That socket can run any command. So this client says only what stands in this file and in `codex_turns`: it lists
-and reads, answers a request that is open, queues a notice, and starts a turn with the user's prompt. It follows a
-thread only while that waits, for a thread with a follower is never closed.
+The socket can run any command, so this client sends only the calls in this module and `codex_turns`: list, read, answer
+an open request, queue a notification, and start a turn with the user's prompt. It subscribes to a thread only while
+that is blocked, because a thread with a subscriber is never closed.
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
 
 LOOK_SECS, ATTEND_SECS = 1.0, 4.0
-"""Seconds that one look waits for the server in all: a verb's, and the engine's, which would lose its requests."""
+"""The total server timeout per scan, for a verb and for the engine, which loses its pending requests on a timeout."""
 
 _STATES = {"idle": IDLE, "active": WORKING, "systemError": ERROR}
 _WAITS = {"waitingOnApproval": "permission", "waitingOnUserInput": "question"}
 
 
 class Asked(NamedTuple):
-    """A request that a server waits for."""
+    """A request from a Codex server that awaits the user's answer."""
 
     number: int | str
     thread: str
@@ -46,7 +46,7 @@ class Asked(NamedTuple):
 
 
 class Server:
-    """A connection that stands between looks. Each step raises OSError when the server is gone or makes no sense."""
+    """A persistent connection to a Codex server. Methods raise OSError if it is gone or violates the protocol."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock, self._line = clock, WebSocket(clock)
@@ -54,14 +54,14 @@ class Server:
         self.asked: dict[int | str, Asked] = {}
         self._new: dict[int | str, dict[str, Any]] = {}
         self._heard: dict[int | str, str] = {}
-        """The thread of each request that has come: a resume sends the open ones again."""
+        """The thread of each request received so far, to skip the duplicates that a resume sends."""
         self._followed: dict[str, Any] = {}
         self._threads: dict[str, Session] = {}
         self._changed: set[str] = set()
         self._number = 0
 
     def connect(self, path: str, *, attends: bool = False) -> None:
-        """Become a client of the server at a path."""
+        """Connect to the server's socket, initialize, and list its loaded threads."""
         self._line.allow(ATTEND_SECS if attends else LOOK_SECS)
         self._line.connect(path)
         self._ask("initialize", clientInfo={"name": "sot-tui", "version": "1"}, capabilities={"experimentalApi": True})
@@ -69,44 +69,46 @@ class Server:
         self._changed.update(map(text, listed(at(self._ask("thread/loaded/list"), "data"))))
 
     def sessions(self, *, attends: bool = False) -> list[Session]:
-        """Return its sessions as they are now; who `attends` also learns what they ask."""
+        """Return the server's current sessions. With `track_requests`, also collect their pending requests."""
         self._catch_up(ATTEND_SECS if attends else LOOK_SECS)
         while self._changed or self._new:
             if not self._changed:
                 self._take_up(next(iter(self._new)))
                 continue
-            name = self._changed.pop()
-            thread = at(self._ask("thread/read", threadId=name), "thread")
-            was, now = self._threads.pop(name, None), _session(thread)
-            if now is not None and was is not None:
-                since = was.report.since if was.report.state == now.report.state else self._clock.now()
-                now = now._replace(report=now.report._replace(since=since))
-            if now is not None:
-                self._threads[name] = now
+            thread_id = self._changed.pop()
+            thread = at(self._ask("thread/read", threadId=thread_id), "thread")
+            previous, current = self._threads.pop(thread_id, None), _session(thread)
+            if current is not None and previous is not None:
+                since = previous.report.since if previous.report.state == current.report.state else self._clock.now()
+                current = current._replace(report=current.report._replace(since=since))
+            if current is not None:
+                self._threads[thread_id] = current
             if attends:
-                self._follow(name, thread)
+                self._follow(thread_id, thread)
         return list(self._threads.values())
 
-    def answer(self, asked: Asked, reply: Reply) -> bool:
-        """Answer a request; tell whether it was still open."""
+    def answer(self, request: Asked, reply: Reply) -> bool:
+        """Send the reply to a request, and return whether the request was still open."""
         self._catch_up(ATTEND_SECS)
-        if self.asked.get(asked.number) is not asked:
+        if self.asked.get(request.number) is not request:
             return False
-        # Words go first: they wait for the answer, and so the model reads both at once.
-        words = {"threadId": asked.thread, "expectedTurnId": asked.turn, "input": _input(reply.words)}
-        if reply.words and self._ask("turn/steer", **words) is None:
+        # Send free text first. It is held until the answer arrives, so the model reads both together.
+        params = {"threadId": request.thread, "expectedTurnId": request.turn, "input": _input(reply.words)}
+        if reply.words and self._ask("turn/steer", **params) is None:
             raise Refused("Codex takes no words for this request; choose a number")
-        self._line.send(id=asked.number, result=reply.data)
-        return self.asked.pop(asked.number, None) is not None
+        self._line.send(id=request.number, result=reply.data)
+        return self.asked.pop(request.number, None) is not None
 
     def queue(self, thread: str, notice: str) -> bool:
-        """Queue a notice: it cuts into no turn, and after an Esc it waits. Tell whether it was taken."""
+        """Queue a message for a thread, and return whether the server accepted it.
+
+        The message never interrupts a turn, and stays queued after the user presses Esc.
+        """
         self._line.allow(ATTEND_SECS)
         message = {"input": _input(notice), "clientUserMessageId": os.urandom(16).hex()}
         return self._ask("thread/queue/add", threadId=thread, **message) is not None
 
     def has(self, thread: str) -> bool:
-        """Tell whether a session is one of its own."""
         return thread in self._threads
 
     def _follow(self, name: str, thread: Any) -> None:
@@ -116,18 +118,23 @@ class Server:
         elif not _waits_for(thread) and name in self._followed:
             del self._followed[name]
             self._ask("thread/unsubscribe", threadId=name)
-            self._heard = {number: its for number, its in self._heard.items() if its != name}
-            self.asked = {number: one for number, one in self.asked.items() if one.thread != name}
+            self._heard = {number: thread_id for number, thread_id in self._heard.items() if thread_id != name}
+            self.asked = {number: request for number, request in self.asked.items() if request.thread != name}
 
     def _take_up(self, number: int | str) -> None:
-        """Make a form of a request. That for an edit names only its item; the changes stand in the running turn."""
+        """Build the form for a new request.
+
+        An edit request has only an item id, so its changes are fetched from the turn.
+        """
         method, params = text(self._new[number], "method"), self._new[number]["params"]
         name, item, changes = text(params, "threadId"), text(params, "itemId"), []
         if method == server_forms.EDIT and name in self._followed:
             page = {"limit": 1, "itemsView": "full"}
-            again = self._ask("thread/resume", threadId=name, excludeTurns=True, initialTurnsPage=page)
-            turns = listed(at(again, "initialTurnsPage", "data"))
-            items = (one for turn in turns for one in listed(at(turn, "items")) if at(one, "id") == item)
+            resumed = self._ask("thread/resume", threadId=name, excludeTurns=True, initialTurnsPage=page)
+            turns = listed(at(resumed, "initialTurnsPage", "data"))
+            items = (
+                candidate for turn in turns for candidate in listed(at(turn, "items")) if at(candidate, "id") == item
+            )
             changes = list(map(_with_replaced_text, listed(at(next(items, None), "changes"))))
         thread = self._followed.get(name)
         form = server_forms.form_of(method, params, changes, text(thread, "cwd"))
@@ -144,7 +151,7 @@ class Server:
             self._receive()
 
     def call(self, method: str, **params: object) -> Any:
-        """Return the result of a request; raises Refused with the server's words for an error."""
+        """Send a request and return its result. Raises Refused with the server's message on an error."""
         self._line.allow(ATTEND_SECS)
         reply = self._request(method, params)
         if "error" in reply:
@@ -158,27 +165,27 @@ class Server:
         self._number += 1
         self._line.send(id=self._number, method=method, params=params)
         while True:
-            said = self._receive()
-            if "method" not in said and said.get("id") == self._number:
-                return said
+            message = self._receive()
+            if "method" not in message and message.get("id") == self._number:
+                return message
 
     def _receive(self) -> dict[str, Any]:
-        """Return the next message, having noted what it says has changed."""
-        said = self._line.receive()
-        method, settled = text(said, "method"), at(said, "params", "requestId")
-        thread = text(said, "params", "threadId") or text(said, "params", "thread", "id")
-        if thread in self._followed and isinstance(said.get("id"), int | str) and said["id"] not in self._heard:
-            self._new[said["id"]], self._heard[said["id"]] = said, thread
-        elif method == "serverRequest/resolved" and isinstance(settled, int | str):
-            self._new.pop(settled, None)
-            self.asked.pop(settled, None)
+        """Receive the next message, and record any new request, resolved request or changed thread in it."""
+        message = self._line.receive()
+        method, resolved_id = text(message, "method"), at(message, "params", "requestId")
+        thread = text(message, "params", "threadId") or text(message, "params", "thread", "id")
+        if thread in self._followed and isinstance(message.get("id"), int | str) and message["id"] not in self._heard:
+            self._new[message["id"]], self._heard[message["id"]] = message, thread
+        elif method == "serverRequest/resolved" and isinstance(resolved_id, int | str):
+            self._new.pop(resolved_id, None)
+            self.asked.pop(resolved_id, None)
         elif thread and method.startswith("thread/"):
             self._changed.add(thread)
-        return said
+        return message
 
 
 def _with_replaced_text(change: Any) -> Any:
-    """Add the text of the file that a change would overwrite: Codex reports that as a new file."""
+    """Add the current text of the file that a change would overwrite, which Codex reports as a new file."""
     path = server_forms.written_path(change)
     if not path:
         return change
@@ -186,8 +193,8 @@ def _with_replaced_text(change: Any) -> Any:
     return {**change, "replaces": f"(not shown: {file.problem})\n" if file.problem else file.text}
 
 
-def _input(words: str) -> list[dict[str, str]]:
-    return [{"type": "text", "text": words}]
+def _input(message: str) -> list[dict[str, str]]:
+    return [{"type": "text", "text": message}]
 
 
 def _waits_for(thread: Any) -> str:
@@ -195,7 +202,7 @@ def _waits_for(thread: Any) -> str:
 
 
 def _session(thread: Any) -> Session | None:
-    """Return a thread as a session; None for one that is closed, a sub-agent's, or only there to find a name."""
+    """Convert a thread to a session. Returns None for closed, sub-agent and ephemeral (title-generating) threads."""
     status, kind = text(thread, "status", "type"), _waits_for(thread)
     if status in {"", "notLoaded"} or at(thread, "ephemeral") or at(thread, "parentThreadId"):
         return None

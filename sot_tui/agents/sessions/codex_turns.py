@@ -1,6 +1,6 @@
-"""Starts a turn in a thread of a Codex server, and reads how turns ended.
+"""Starts turns in the threads of a Codex server, and reads their outcomes.
 
-Each function raises OSError if the server is gone, and Refused with the server's words if it declines.
+Functions raise OSError if the server is gone, and Refused with the server's message if it rejects a call.
 """
 
 from __future__ import annotations
@@ -21,8 +21,6 @@ _SEARCHED_TURNS = 10
 
 
 class Turn(NamedTuple):
-    """A turn of a thread."""
-
     id: str
     status: str
     """`completed`, `interrupted`, `failed` or `inProgress`."""
@@ -32,26 +30,26 @@ class Turn(NamedTuple):
 
 
 def slash_command(text: str) -> tuple[str, str] | None:
-    """Return the name and the arguments of a slash command. A path such as `/etc/hosts` is none."""
+    """Split a slash command into its name and arguments. Returns None for other text, such as the path `/etc/hosts`."""
     match = re.fullmatch(r"/([\w:-]+)(?:\s+(.*))?", text.strip(), re.DOTALL)
     return (match[1], match[2] or "") if match else None
 
 
 def latest_turns(server: Server, thread: str) -> list[Turn] | None:
-    """Return a thread's latest turns, the newest first; None while one runs."""
+    """Return a thread's latest turns, newest first, or None while a turn is running."""
     state = at(server.call("thread/read", threadId=thread), "thread")
     turns = [] if _is_active(state) else _turns(server, state)
     return None if _is_active(state) or (turns and turns[0].status == "inProgress") else turns
 
 
 def start(server: Server, thread: str, text: str, message_id: str) -> bool:
-    """Start a turn. Return False if one runs, because the text would then cut into it."""
+    """Start a turn with a prompt or slash command. Returns False instead of interrupting a running turn."""
     if _is_active(at(server.call("thread/read", threadId=thread), "thread")):
         return False
     match slash_command(text):
         case None:
-            words = [{"type": "text", "text": text}]
-            server.call("turn/start", threadId=thread, input=words, clientUserMessageId=message_id)
+            content = [{"type": "text", "text": text}]
+            server.call("turn/start", threadId=thread, input=content, clientUserMessageId=message_id)
         case ("compact", ""):
             server.call("thread/compact/start", threadId=thread)
         case ("rename", name) if name:
@@ -67,7 +65,7 @@ def start(server: Server, thread: str, text: str, message_id: str) -> bool:
 
 
 def has_message(server: Server, thread: str, message_id: str) -> bool | None:
-    """Tell whether a message of ours began one of the latest turns; None while a turn may still get it."""
+    """Return whether the message with this id started a recent turn, or None if a running turn may still receive it."""
     state = at(server.call("thread/read", threadId=thread), "thread")
     if any(turn.message_id == message_id for turn in _turns(server, state)):
         return True
@@ -86,7 +84,7 @@ def _turns(server: Server, state: Any) -> list[Turn]:
     except Refused:
         if text_at(state, "preview"):
             raise
-        return []  # a thread in which nothing was said has no log to list
+        return []  # an empty thread has no log to list
     return list(map(_turn, listed(at(page, "data"))))
 
 

@@ -1,6 +1,6 @@
-"""Copilot CLI's sessions: `session-state/<id>/`, with `inuse.<pid>.lock` while it is open and a log of its events.
+"""Reads Copilot CLI's sessions from `session-state/<id>/`, which has an event log and, while open, `inuse.<pid>.lock`.
 
-The lock names no start of its process, so it counts only while that pid runs Copilot, as far as that can be seen.
+The lock does not record its process's start time, so it only counts while that pid appears to be running Copilot.
 """
 
 from __future__ import annotations
@@ -23,15 +23,21 @@ FOLDER = "session-state"
 
 
 def sessions(files: Files, logs: Follower, procs: Procs, folder: str) -> Iterator[Session]:
-    """Yield the open sessions in one folder of Copilot CLI."""
+    """Yield the open sessions in a Copilot CLI config folder."""
     for name in files.names(f"{folder}/{FOLDER}"):
-        place = f"{folder}/{FOLDER}/{name}"
-        locks = (pid_in(one[6:-5]) for one in files.names(place) if one.startswith("inuse.") and one.endswith(".lock"))
+        session_dir = f"{folder}/{FOLDER}/{name}"
+        locks = (
+            pid_in(file[6:-5])
+            for file in files.names(session_dir)
+            if file.startswith("inuse.") and file.endswith(".lock")
+        )
         pid = next((pid for pid in locks if pid and _runs(procs, pid)), 0)
         if pid and name.isprintable():
-            about = files.read(f"{place}/workspace.yaml", _about)
-            title, log = wording.one_line(text(about, "name"), wording.TITLE_CHARS), f"{place}/events.jsonl"
-            session = Session(copilot.TABLE.key, name, text(about, "cwd"), text(about, "name"), pid=pid, title=title)
+            workspace = files.read(f"{session_dir}/workspace.yaml", _about)
+            title, log = wording.one_line(text(workspace, "name"), wording.TITLE_CHARS), f"{session_dir}/events.jsonl"
+            session = Session(
+                copilot.TABLE.key, name, text(workspace, "cwd"), text(workspace, "name"), pid=pid, title=title
+            )
             summary = logs.summary(log, copilot_log.FORMAT)
             if summary is None:  # there is no log before the first prompt
                 yield session._replace(report=Report(IDLE, "", FILE))
@@ -41,8 +47,8 @@ def sessions(files: Files, logs: Follower, procs: Procs, folder: str) -> Iterato
 
 
 def _runs(procs: Procs, pid: int) -> bool:
-    words = processes.words_of(pid)
-    return procs.start_of(pid) is not None and (not words or any(copilot.TABLE.program in word for word in words))
+    argv = processes.words_of(pid)
+    return procs.start_of(pid) is not None and (not argv or any(copilot.TABLE.program in arg for arg in argv))
 
 
 def _about(data: bytes) -> dict[str, str]:

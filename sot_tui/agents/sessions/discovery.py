@@ -1,7 +1,7 @@
-"""Every session of this account on this machine: where the agents' folders are, what stands there, where each runs.
+"""Discovers all of this user's agent sessions on this machine, and the terminal in which each runs.
 
-Looked at are each agent's default folder, the one that our own environment names, those of further logins, those that
-running agents of the same home were started with, and those of the setting `agent_folders`.
+These config folders are scanned: each agent's default, the one named by our environment, those of additional accounts,
+those used by running agents with the same HOME, and those in the `agent_folders` setting.
 """
 
 from __future__ import annotations
@@ -29,13 +29,13 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 SCAN_SECS, RESCAN_SECS = 3.5, 120.0
-"""Seconds between two looks at the new processes, and at all of them: an old one may have become an agent."""
+"""Seconds between scans of new processes, and of all processes, since an old one may have exec'd an agent."""
 
 RETRY_SECS = 10.0
-"""Seconds for which a server that does not answer is left alone."""
+"""The delay before reconnecting to a server that timed out."""
 
 LEFT_SECS = 70.0
-"""Seconds after which Codex has closed a thread that no terminal shows; until then nothing tells it from the others."""
+"""Codex closes a thread this long after its terminal leaves it. Until then it looks like any other thread."""
 
 _SOCKET = "app-server-control/app-server-control.sock"
 _TABLES = {table.key: table for table in (claude.TABLE, codex.TABLE, copilot.TABLE)}
@@ -43,7 +43,7 @@ _TABLES = {table.key: table for table in (claude.TABLE, codex.TABLE, copilot.TAB
 
 class _Place(NamedTuple):
     above: tuple[int, ...]
-    """The processes that may have started it for work of their own."""
+    """Ancestor processes that may have started this one for their own use."""
     terminal: str
     pane: str
     tmux_socket: str
@@ -51,7 +51,7 @@ class _Place(NamedTuple):
 
 
 class Machine:
-    """Looks for sessions, once or again and again; `close` lets go of the servers."""
+    """Finds the agent sessions on this machine, once or repeatedly. Call `close` to disconnect from Codex servers."""
 
     def __init__(self, home: Home, environ: Mapping[str, str], more_folders: str = "") -> None:
         self._home, self._environ = home, environ
@@ -59,7 +59,7 @@ class Machine:
         self._files, self._logs = Files(home.disk), Follower(home.disk)
         self._commands = BackgroundCommands(home.clock)
         self._running: dict[int, tuple[str, str] | None] = {}
-        """For each process that was looked at: the agent that it is, and that agent's folder."""
+        """The agent key and config folder of each inspected process; None for other programs."""
         self._unannounced: dict[int, unannounced.Process] = {}
         self._reader = unannounced.Reader(home, self._files, self._logs)
         self._young: set[int] = set()
@@ -68,142 +68,153 @@ class Machine:
         self._defaults: set[str] = set()
         self._threads: dict[str, codex_files.Threads] = {}
         self.servers: dict[str, Server] = {}
-        """The servers of Codex, by their sockets."""
+        """Connections to Codex servers, by socket path."""
         self.attends = False
-        """Whether what they ask is wanted too."""
+        """Whether to also collect the servers' pending requests."""
         self._doubts: dict[tuple[str, str | int], tuple[object, float]] = {}
         self._reached: set[str] = set()
         self._retry_at: dict[str, float] = {}
         self._places: dict[tuple[str, int], _Place] = {}
         self._panes: dict[str, dict[str, tmux_panes.Pane]] = {}
         self.watched: set[str] = set()
-        """The folders in which a change may be one of a session, by the last look."""
+        """The folders to watch for session changes, as of the last scan."""
         self.fault = ""
-        """What the last look could not read."""
+        """The last scan's read error, if any."""
 
     @property
     def descriptors(self) -> list[int]:
-        """Return what becomes readable when a server has news."""
+        """The file descriptors that become readable when a Codex server sends a message."""
         return [server.socket.fileno() for server in self.servers.values()]
 
     def close(self) -> None:
-        """Let go of the servers."""
+        """Close the connections to all Codex servers."""
         while self.servers:
             self.servers.popitem()[1].socket.close()
 
     def scan_next_time(self) -> None:
-        """Have the next look find the agents that have just started."""
+        """Make the next scan check the process table, so that it finds agents that have just started."""
         self._scan_at = 0.0
 
     def look(self) -> list[Session]:
-        """Return the sessions there are; one that another session has started is that one's business."""
+        """Return all current sessions, except those that another session started for its own use."""
         if self._home.clock.monotonic() >= self._scan_at:
             self._scan()
         self._files.next_look()
         self._logs.next_look()
         self.watched, self._reached, self.fault = set(), set(), ""
-        found: list[Session] = []
+        sessions: list[Session] = []
         readers = {claude.TABLE.key: self._claude, codex.TABLE.key: self._codex, copilot.TABLE.key: self._copilot}
         for agent, folder in self._folders:
             try:
                 account = "" if folder in self._defaults else folder
-                found += (one._replace(account=account) if account else one for one in readers[agent](folder))
+                sessions += (
+                    session._replace(account=account) if account else session for session in readers[agent](folder)
+                )
             except OSError as error:
                 self.fault = f"the sessions in {folder} could not be read: {error.strerror}"
         logged = list(self._reader.sessions(self._unannounced.values()))
-        self.watched |= {os.path.dirname(one.transcript) for one in logged}
-        found += logged
+        self.watched |= {os.path.dirname(session.transcript) for session in logged}
+        sessions += logged
         for gone in self.servers.keys() - self._reached:
             self.servers.pop(gone).socket.close()
         self.watched = set(filter(os.path.isdir, self.watched))
-        keys = [(one.id, one.pid) for one in found]
+        keys = [(session.id, session.pid) for session in sessions]
         for key in set(keys) - self._places.keys():
             self._places[key] = _place(key[1])
             self._panes.pop(self._places[key].tmux_socket, None)
         self._places = {key: self._places[key] for key in keys}
-        pids = {one.pid for one in found}
+        pids = {session.pid for session in sessions}
         self._commands.keep_only(pids)
-        own = [self._located(one) for one in found if pids.isdisjoint(self._places[one.id, one.pid].above)]
-        if not any(one.finished for one in own):
-            return own
+        top_level = [
+            self._located(session)
+            for session in sessions
+            if pids.isdisjoint(self._places[session.id, session.pid].above)
+        ]
+        if not any(session.finished for session in top_level):
+            return top_level
         seen = seen_turns.read(self._home, self._environ)
-        return [one._replace(unseen=True) if seen.is_news(one) else one for one in own]
+        return [session._replace(unseen=True) if seen.is_news(session) else session for session in top_level]
 
     def _located(self, session: Session) -> Session:
-        """Return a session with where it runs, and how it can be reached."""
+        """Add a session's terminal, tmux pane, row and notification channel."""
         _, terminal, pane, socket, row = self._places[session.id, session.pid]
-        has_bell = not session.door and session.pid and bell_files.of(self._home, self._environ, session.id).hangs
-        door = BY_BELL if has_bell else session.door
-        if session.attach:  # its terminal is hidden, and its variables are those of whoever started it
-            return session._replace(row=row, door=door)
-        place, shown_in = "" if row else terminal, self._pane(socket, pane) if socket and pane and not row else None
-        if shown_in is None:
+        has_signal_file = (
+            not session.door and session.pid and bell_files.of(self._home, self._environ, session.id).hangs
+        )
+        channel = BY_BELL if has_signal_file else session.door
+        if session.attach:  # its terminal is hidden, and its environment is its parent's
+            return session._replace(row=row, door=channel)
+        location, tmux_pane = "" if row else terminal, self._pane(socket, pane) if socket and pane and not row else None
+        if tmux_pane is None:
             socket = ""
-        elif shown_in.terminal == terminal:
-            place = f"tmux {shown_in.window}"
+        elif tmux_pane.terminal == terminal:
+            location = f"tmux {tmux_pane.window}"
             if claude_files.DIALOGS.get(session.report.says) == "permission":  # as for a teammate in another pane
                 screen = tmux_panes.screen(socket, pane, self._environ)
                 session = session._replace(report=claude_files.with_command_on_screen(session.report, screen))
-        else:  # another terminal program was started from that pane
+        else:  # it runs in another terminal that was launched from that pane
             pane = socket = ""
-        return session._replace(row=row, door=door, terminal=terminal, pane=pane, place=place, tmux_socket=socket)
+        return session._replace(row=row, door=channel, terminal=terminal, pane=pane, place=location, tmux_socket=socket)
 
     def _pane(self, socket: str, pane: str) -> tmux_panes.Pane | None:
         if socket not in self._panes:
             self._panes[socket] = tmux_panes.panes(socket, self._environ)
         return self._panes[socket].get(pane)
 
-    # -- each agent --------------------------------------------------------------------------------------------------
+    # Readers for each agent.
 
     def _claude(self, folder: str) -> Iterable[Session]:
         self.watched.add(f"{folder}/{claude_files.FOLDER}")
         figures = claude_files.usage_folder(self._environ)
         for session in claude_files.sessions(self._files, self._logs, self._home.procs, folder, figures):
             report = session.report
-            may_have_some = report.parts or report.kind == MENU  # its file names only one of the two
+            may_have_some = report.parts or report.kind == MENU  # the session file cannot report both at once
             commands = self._commands.of(session.pid, report.since) if may_have_some and session.pid else ()
             yield session._replace(report=report._replace(parts=commands)) if commands else session
 
     def _copilot(self, folder: str) -> Iterable[Session]:
-        found = list(copilot_files.sessions(self._files, self._logs, self._home.procs, folder))
-        above = f"{folder}/{copilot_files.FOLDER}"
-        self.watched |= {above, *(f"{above}/{one.id}" for one in found)}
-        return found
+        sessions = list(copilot_files.sessions(self._files, self._logs, self._home.procs, folder))
+        state_dir = f"{folder}/{copilot_files.FOLDER}"
+        self.watched |= {state_dir, *(f"{state_dir}/{session.id}" for session in sessions)}
+        return sessions
 
     def _codex(self, folder: str) -> Iterable[Session]:
         threads = self._threads.setdefault(
             folder, codex_files.Threads(self._files, self._logs, self._home.disk, folder)
         )
-        by_file = {one.id: one for one in threads.sessions()}
+        by_file = {session.id: session for session in threads.sessions()}
         self.watched |= {f"{folder}/{codex_files.FOLDER}", *map(os.path.dirname, threads.logs.values())}
-        served = [_with_words(one, by_file.pop(one.id, None)) for one in self._served(f"{folder}/{_SOCKET}")]
-        holders = {one.pid: processes.words_of(one.pid) for one in by_file.values()}
-        for pid, words in holders.items():
-            if socket := codex.own_socket(words):
+        served = [
+            _with_words(session, by_file.pop(session.id, None)) for session in self._served(f"{folder}/{_SOCKET}")
+        ]
+        holders = {session.pid: processes.words_of(session.pid) for session in by_file.values()}
+        for pid, argv in holders.items():
+            if socket := codex.own_socket(argv):
                 by_file |= {
-                    one.id: _with_words(one, by_file.get(one.id))._replace(pid=pid) for one in self._served(socket)
+                    session.id: _with_words(session, by_file.get(session.id))._replace(pid=pid)
+                    for session in self._served(socket)
                 }
-        own: dict[int, Session] = {}
-        # A terminal keeps the locks of the threads that it has left: the one that counts is the one that changed last.
-        for one in sorted(by_file.values(), key=lambda one: (one.report.asks, one.report.since)):
-            if codex.SERVER in holders[one.pid] and not codex.own_socket(holders[one.pid]):
-                served.append(one)
+        by_pid: dict[int, Session] = {}
+        # A client keeps the locks of threads it has left, so use the thread that changed last.
+        for session in sorted(by_file.values(), key=lambda session: (session.report.asks, session.report.since)):
+            if codex.SERVER in holders[session.pid] and not codex.own_socket(holders[session.pid]):
+                served.append(session)
             else:
-                own[one.pid] = one
-        for pid, one in own.items():
-            its = [other.id for other in by_file.values() if other.pid == pid]
-            own[pid] = one._replace(maybe_left=self._is_in_doubt((folder, pid), its, 1))
-        found = [*own.values(), *(self._with_client(folder, one, served, own) for one in served)]
-        places = {*own, *(one.folder for one in served)}
+                by_pid[session.pid] = session
+        for pid, session in by_pid.items():
+            thread_ids = [other.id for other in by_file.values() if other.pid == pid]
+            by_pid[pid] = session._replace(maybe_left=self._is_in_doubt((folder, pid), thread_ids, 1))
+        sessions = [*by_pid.values(), *(self._with_client(folder, session, served, by_pid) for session in served)]
+        places = {*by_pid, *(session.folder for session in served)}
         self._doubts = {key: doubt for key, doubt in self._doubts.items() if key[0] != folder or key[1] in places}
-        return found
+        return sessions
 
-    def _is_in_doubt(self, place: tuple[str, str | int], threads: list[str], terminals: int) -> bool:
-        """Tell whether a place has lately come to have more threads than terminals."""
-        now, stands = self._home.clock.monotonic(), (frozenset(threads), terminals)
-        if self._doubts.get(place, (None,))[0] != stands:
-            self._doubts[place] = (stands, now)
-        return len(threads) > terminals and now - self._doubts[place][1] < LEFT_SECS
+    def _is_in_doubt(self, key: tuple[str, str | int], threads: list[str], terminals: int) -> bool:
+        """Return whether a folder or process recently came to have more threads than terminals."""
+        now, signature = self._home.clock.monotonic(), (frozenset(threads), terminals)
+        if self._doubts.get(key, (None,))[0] != signature:
+            self._doubts[key] = (signature, now)
+        return len(threads) > terminals and now - self._doubts[key][1] < LEFT_SECS
 
     def _served(self, path: str) -> list[Session]:
         clock = self._home.clock
@@ -212,48 +223,55 @@ class Machine:
             if path not in self.servers:
                 if clock.monotonic() < self._retry_at.get(path, 0.0) or not os.path.exists(path):
                     return []
-                from sot_tui.agents.sessions.codex_server import Server  # noqa: PLC0415  (only where one listens)
+                from sot_tui.agents.sessions.codex_server import Server  # noqa: PLC0415  (only needed if a server is running)
 
                 self.servers[path] = Server(clock)
                 self.servers[path].connect(path, attends=self.attends)
             return self.servers[path].sessions(attends=self.attends)
-        except OSError as error:  # its threads are still known by their files
+        except OSError as error:  # its threads can still be read from files
             if path in self.servers:
                 self.servers.pop(path).socket.close()
             if isinstance(error, TimeoutError):
                 self._retry_at[path] = clock.monotonic() + RETRY_SECS
             return []
 
-    def _with_client(self, folder: str, one: Session, served: list[Session], own: Iterable[int]) -> Session:
-        """Return a thread with the process that shows it, which the server does not say: the only one in its folder."""
-        taken = {"", *map(processes.terminal_of, own)}
-        there = (pid for pid, what in self._running.items() if what == (one.agent, folder))
-        clients = {processes.terminal_of(pid): pid for pid in there if processes.folder_of(pid) == one.folder}
+    def _with_client(self, folder: str, session: Session, served: list[Session], known_pids: Iterable[int]) -> Session:
+        """Add the pid of the client that shows a server thread.
+
+        The server does not report it, so it is inferred if there is only one candidate in the thread's folder.
+        """
+        taken = {"", *map(processes.terminal_of, known_pids)}
+        candidates = (pid for pid, identity in self._running.items() if identity == (session.agent, folder))
+        clients = {processes.terminal_of(pid): pid for pid in candidates if processes.folder_of(pid) == session.folder}
         free = [pid for terminal, pid in clients.items() if terminal not in taken]
         free = [pid for pid in free if not codex.own_socket(processes.words_of(pid))]
-        threads = [other.id for other in served if other.folder == one.folder]
-        newest = max((other for other in served if other.folder == one.folder), key=lambda other: other.report.since)
-        doubt = self._is_in_doubt((folder, one.folder), threads, len(free))
-        is_known = (len(free) == 1 and one is newest) or (free and len(threads) == 1 and _resumes(free, one.id))
-        return one._replace(pid=min(free) if is_known else 0, maybe_left=doubt)
+        threads = [other.id for other in served if other.folder == session.folder]
+        newest = max(
+            (other for other in served if other.folder == session.folder), key=lambda other: other.report.since
+        )
+        doubt = self._is_in_doubt((folder, session.folder), threads, len(free))
+        is_known = (len(free) == 1 and session is newest) or (free and len(threads) == 1 and _resumes(free, session.id))
+        return session._replace(pid=min(free) if is_known else 0, maybe_left=doubt)
 
-    # -- the folders -------------------------------------------------------------------------------------------------
+    # Finding config folders.
 
     def folders(self) -> list[tuple[str, str]]:
-        """Return each agent's folders."""
+        """Scan the process table, and return every known config folder as (agent key, path)."""
         self._scan()
         return self._folders
 
     def _scan(self) -> None:
         now = self._home.clock.monotonic()
         known, pids = self._running, processes.all_pids()
-        again = self._young  # they may have been between their fork and their program
+        to_inspect = self._young  # they may have been between fork and exec
         if now >= self._rescan_at:
-            again, self._rescan_at = set(pids), now + RESCAN_SECS
+            to_inspect, self._rescan_at = set(pids), now + RESCAN_SECS
             self._panes.clear()  # windows get renamed and moved
         self._scan_at, self._young = now + SCAN_SECS, set(pids) - known.keys()
-        self._running = {pid: known[pid] if pid in known and pid not in again else self._agent(pid) for pid in pids}
-        self._unannounced = {pid: one for pid, one in self._unannounced.items() if pid in self._running}
+        self._running = {
+            pid: known[pid] if pid in known and pid not in to_inspect else self._agent(pid) for pid in pids
+        }
+        self._unannounced = {pid: process for pid, process in self._unannounced.items() if pid in self._running}
         folders = {(key, folder) for key, table in _TABLES.items() for folder in self._named(table)}
         self._defaults = {os.path.realpath(table.folder_in(self._environ)) for table in _TABLES.values()}
         self._folders = sorted(folders | set(filter(None, self._running.values())))
@@ -261,34 +279,40 @@ class Machine:
             del self._threads[gone]
 
     def _named(self, table: Table) -> set[str]:
-        found = [expanded(table.folder, self._environ), table.folder_in(self._environ), *self._more]
+        folders = [expanded(table.folder, self._environ), table.folder_in(self._environ), *self._more]
         if table.accounts:
             logins = expanded(table.accounts, self._environ)
             with suppress(OSError):
-                found += [f"{logins}/{name}" for name in self._files.names(logins)]
-        return {os.path.realpath(folder) for folder in set(found) if folder.startswith("/") and folder.isprintable()}
+                folders += [f"{logins}/{name}" for name in self._files.names(logins)]
+        return {os.path.realpath(folder) for folder in set(folders) if folder.startswith("/") and folder.isprintable()}
 
     def _agent(self, pid: int) -> tuple[str, str] | None:
-        """Return the agent that a process is, and its folder; one that announces no sessions is noted instead."""
+        """Return a process's agent key and config folder, or None.
+
+        Agents without session files (Gemini CLI, pi, opencode) are recorded separately, and also return None.
+        """
         program = catalog.program_in(processes.words_of(pid))
         self._unannounced.pop(pid, None)
         table = catalog.running(program, unannounced.TABLES)
         if table and (process := unannounced.process(self._home, self._environ, table, pid)):
             self._unannounced[pid] = process
         table = catalog.running(program, _TABLES)
-        said = processes.variables_of(pid, ("HOME", table.folder_variable)) if table else {}
-        if table is None or said.get("HOME") != paths.home_folder(self._environ):
+        variables = processes.variables_of(pid, ("HOME", table.folder_variable)) if table else {}
+        if table is None or variables.get("HOME") != paths.home_folder(self._environ):
             return None
-        return table.key, os.path.realpath(os.path.join(processes.folder_of(pid), table.folder_in(said)))
+        return table.key, os.path.realpath(os.path.join(processes.folder_of(pid), table.folder_in(variables)))
 
 
 def _resumes(clients: list[int], thread: str) -> bool:
-    """Tell whether all clients, or all but the one that began it, were started to show this thread."""
+    """Return whether all clients, except at most the thread's creator, have this thread's id on their command line."""
     return sum(thread not in processes.words_of(pid) for pid in clients) <= 1
 
 
 def _with_words(served: Session, logged: Session | None) -> Session:
-    """Return a session of the server, which says no words, with those of its log where they are of the same thing."""
+    """Add usage, title and text from a thread's log to its session from the server, which reports no text.
+
+    The log's status text is only used if it describes the same state.
+    """
     report = served.report
     if logged is None:
         return served
@@ -309,14 +333,16 @@ def _with_words(served: Session, logged: Session | None) -> Session:
 
 
 def _place(pid: int) -> _Place:
-    terminal, above, row = processes.terminal_of(pid), [], ""
+    terminal, ancestors, row = processes.terminal_of(pid), [], ""
     for other in processes.above(pid):
-        words = processes.words_of(other)
-        if catalog.program_in(words) == "sot-capsule":
-            row = next((os.path.basename(word) for word in words[1:] if "/workspaces/" in word), "")
+        argv = processes.words_of(other)
+        if catalog.program_in(argv) == "sot-capsule":
+            row = next((os.path.basename(arg) for arg in argv[1:] if "/workspaces/" in arg), "")
             break
         if terminal and processes.terminal_of(other) not in {"", terminal}:
             break  # it has a terminal of its own
-        above.append(other)
+        ancestors.append(other)
     tmux = processes.variables_of(pid, ("TMUX", "TMUX_PANE"))
-    return _Place(tuple(above), terminal, tmux.get("TMUX_PANE", ""), tmux_panes.socket_in(tmux.get("TMUX", "")), row)
+    return _Place(
+        tuple(ancestors), terminal, tmux.get("TMUX_PANE", ""), tmux_panes.socket_in(tmux.get("TMUX", "")), row
+    )

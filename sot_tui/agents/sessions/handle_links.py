@@ -1,8 +1,8 @@
-"""Which session of which process is behind a handle: one small file for each, below the state root.
+"""Links each handle to the session and process that use it, in one small file per handle under the state root.
 
-The registry holds the contract's facts and nothing else, so a join and the hooks leave this beside it. With it a joined
-session is one line, a handle whose process is gone is known to have ended, and a question that stood in a dialog is
-told from one that a turn ended with. It says whose door a handle's notices go to. A write that fails is passed over.
+The registry may only hold the protocol's facts, so joins and hooks store the link separately. It is used to list a
+joined session once, to detect that a handle's process has exited, to distinguish a question in a dialog from one that
+ended a turn, and to route mail notifications. Write errors are ignored.
 """
 
 from __future__ import annotations
@@ -24,23 +24,22 @@ if TYPE_CHECKING:
 
 _LIMIT = 1 << 16
 QUESTION_CHARS = 200
-"""Characters by which a question is known again."""
+"""The length of the prefix by which a question is recognised."""
 
 
 class Link(NamedTuple):
-    """What is known of the session behind a handle."""
+    """The session and process that use a handle."""
 
     session: str = ""
     asked: str = ""
-    """The beginning of the question that its last dialog put into the registry."""
+    """The start of the question that the session's last dialog wrote to the registry."""
     gone: bool = False
-    """Its agent's process is proved to have ended."""
+    """The agent's process is known to have exited."""
     pid: int = 0
-    """That process; 0 if unknown."""
+    """The agent's pid; 0 if unknown."""
 
 
 def folder(environ: Mapping[str, str]) -> str:
-    """Return the folder of the links."""
     return f"{paths.own_state(environ)}/sessions"
 
 
@@ -53,49 +52,56 @@ def note(
     *,
     joins: bool = False,
 ) -> None:
-    """Note that the agent above this process acts as a handle; without `asked`, what it asked before stays.
+    """Link a handle to the agent that is this process's ancestor. If `asked` is None, the stored question is kept.
 
-    Plain terminals share one self file, so only a join takes a handle from an agent that still runs.
+    Terminals outside rows share one self file, so only a join may take a handle from an agent that is still running.
     """
     if not joins and is_anothers(home, environ, handle):
         return
     pid, variable = agent_above(home.procs.pid())
     path = f"{folder(environ)}/{handle}.json"
-    was = _read(home, path)
-    session = session or environ.get(variable, "") or str(was.get("session", "") if was.get("pid") == pid else "")
-    now = {
+    previous = _read(home, path)
+    session = (
+        session or environ.get(variable, "") or str(previous.get("session", "") if previous.get("pid") == pid else "")
+    )
+    link = {
         "home": home.path,
         "session": session[:QUESTION_CHARS],
-        "asked": was.get("asked", "") if asked is None else asked[:QUESTION_CHARS],
+        "asked": previous.get("asked", "") if asked is None else asked[:QUESTION_CHARS],
         "pid": pid,
         "start": home.procs.start_of(pid) if pid else None,
         "domain": _domain(home),
     }
-    if now != was and (was or pid or now["session"] or asked):
+    if link != previous and (previous or pid or link["session"] or asked):
         with suppress(OSError, UnicodeError):
-            JsonFile(home.disk, path).write(now)
+            JsonFile(home.disk, path).write(link)
 
 
 def is_anothers(home: Home, environ: Mapping[str, str], handle: str) -> bool:
-    """Tell whether a handle outside the rows is that of a running agent which is not above this process."""
-    said = {} if environ.get("SOT_WORKSPACE_ID") else _read(home, f"{folder(environ)}/{handle}.json")
-    pid = said.get("pid")
-    if not isinstance(pid, int) or not pid or pid in processes.above(home.procs.pid()) or said.get("home") != home.path:
+    """Return whether a handle is used by a running agent that is not this process's ancestor. Always False in a row."""
+    stored = {} if environ.get("SOT_WORKSPACE_ID") else _read(home, f"{folder(environ)}/{handle}.json")
+    pid = stored.get("pid")
+    if (
+        not isinstance(pid, int)
+        or not pid
+        or pid in processes.above(home.procs.pid())
+        or stored.get("home") != home.path
+    ):
         return False
-    if said.get("domain") != _domain(home) or _is_gone(home, said):
+    if stored.get("domain") != _domain(home) or _is_gone(home, stored):
         return False
-    return codex.SHARED not in processes.words_of(pid) or _is_thread_open(pid, said.get("session"))
+    return codex.SHARED not in processes.words_of(pid) or _is_thread_open(pid, stored.get("session"))
 
 
 def is_own(home: Home, environ: Mapping[str, str], handle: str) -> bool:
-    """Tell whether the session above this process already acts as a handle."""
+    """Return whether a handle is already linked to the session in which this process runs."""
     pid = agent_above(home.procs.pid())[0]
     link = _read(home, f"{folder(environ)}/{handle}.json")
     return bool(pid) and link.get("pid") == pid and not is_other_threads(home, environ, handle)
 
 
 def is_other_threads(home: Home, environ: Mapping[str, str], handle: str) -> bool:
-    """Tell whether a handle is that of another open thread on the Codex server that runs this process."""
+    """Return whether a handle belongs to another open thread of the shared Codex server that runs this process."""
     pid, variable = agent_above(home.procs.pid())
     link = _read(home, f"{folder(environ)}/{handle}.json")
     if not pid or link.get("pid") != pid or codex.SHARED not in processes.words_of(pid):
@@ -104,35 +110,35 @@ def is_other_threads(home: Home, environ: Mapping[str, str], handle: str) -> boo
 
 
 def _is_thread_open(server: int, thread: object) -> bool:
-    """The server outlives its sessions, but the lock of a thread goes with the thread."""
-    its_folder = codex.TABLE.folder_in(processes.variables_of(server, ("HOME", codex.TABLE.folder_variable)))
-    return os.path.exists(f"{its_folder}/{codex.LOCKS}/{thread}.lock")
+    """Read the links of the given handles. In a container no hook runs, so the row's conversation id is used."""
+    config_folder = codex.TABLE.folder_in(processes.variables_of(server, ("HOME", codex.TABLE.folder_variable)))
+    return os.path.exists(f"{config_folder}/{codex.LOCKS}/{thread}.lock")
 
 
 def read(home: Home, environ: Mapping[str, str], handles: Mapping[str, object]) -> dict[str, Link]:
-    """Return the links of those handles that have one. No hook runs in a container, so there the row's id counts."""
-    found, below, domain = {}, folder(environ), ""
+    """Read the links of the given handles. No hook runs in a container, so there the row's conversation id is used."""
+    links, directory, domain = {}, folder(environ), ""
     with suppress(OSError):
-        for name in home.disk.listdir(below):
+        for name in home.disk.listdir(directory):
             handle, ending = os.path.splitext(name)
-            said = _read(home, f"{below}/{name}") if ending == ".json" and handle in handles else {}
-            if said.get("home") == home.path:
+            stored = _read(home, f"{directory}/{name}") if ending == ".json" and handle in handles else {}
+            if stored.get("home") == home.path:
                 domain = domain or _domain(home)
-                gone = said.get("domain") == domain and _is_gone(home, said)
-                pid = said.get("pid")
-                pid = pid if isinstance(pid, int) and said.get("domain") == domain else 0
-                found[handle] = Link(str(said.get("session", "")), str(said.get("asked", "")), gone, pid)
+                gone = stored.get("domain") == domain and _is_gone(home, stored)
+                pid = stored.get("pid")
+                pid = pid if isinstance(pid, int) and stored.get("domain") == domain else 0
+                links[handle] = Link(str(stored.get("session", "")), str(stored.get("asked", "")), gone, pid)
     for handle, entry in handles.items():
-        link = found.get(handle, Link())
+        link = links.get(handle, Link())
         if (link.gone or not link.session) and (
             session := _row_conversation(home, environ, getattr(entry, "workspace_id", ""))
         ):
-            found[handle] = link._replace(session=session)
-    return found
+            links[handle] = link._replace(session=session)
+    return links
 
 
 def _row_conversation(home: Home, environ: Mapping[str, str], row: object) -> str:
-    """Return the id of the conversation that a row was started in, or has gone on to; empty if there is none."""
+    """Return the id of a row's current conversation, or "" if it has none."""
     if isinstance(row, str) and names.is_file_safe(row):
         with suppress(OSError):
             row_folder = paths.row_folder(environ, row)
@@ -148,7 +154,7 @@ def _read(home: Home, path: str) -> dict[str, object]:
 
 
 def agent_above(pid: int) -> tuple[int, str]:
-    """Return the nearest agent's process, and the variable that names its session; 0 where none is above."""
+    """Return the pid of the nearest ancestor that is an agent (0 if none), and its session id variable's name."""
     for other in processes.above(pid):
         program = catalog.program_in(processes.words_of(other))
         if program == "sot-capsule":
@@ -158,12 +164,12 @@ def agent_above(pid: int) -> tuple[int, str]:
     return 0, catalog.DEFAULT.session_variable
 
 
-def _is_gone(home: Home, said: Mapping[str, object]) -> bool:
-    pid, start = said.get("pid"), said.get("start")
+def _is_gone(home: Home, stored: Mapping[str, object]) -> bool:
+    pid, start = stored.get("pid"), stored.get("start")
     if not isinstance(pid, int) or not 0 < pid < 1 << 31:
         return False
-    now = home.procs.start_of(pid)
-    return now is None or (UNREAD not in (now, start) and now != start)
+    current_start = home.procs.start_of(pid)
+    return current_start is None or (UNREAD not in (current_start, start) and current_start != start)
 
 
 def _domain(home: Home) -> str:

@@ -13,27 +13,27 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 FIRST_START_SECS = 600.0
-"""On the very first start, a turn that ended longer ago than this is not news."""
+"""On the very first start, turns that ended longer ago than this count as seen."""
 
 _MOST_MARKS = 1000
 
 
 class Seen(NamedTuple):
-    """What the file holds."""
+    """The times up to which the user has seen finished turns, overall and per session."""
 
     before: float
     """Every turn that ended before this counts as seen."""
     sessions: Mapping[str, float]
-    """The same for single sessions."""
+    """The same cutoff for individual sessions."""
     is_stored: bool = True
 
     def is_news(self, session: Session) -> bool:
-        """Tell whether a session has finished a turn that the user has not seen."""
+        """Return whether a session has finished a turn that the user has not seen."""
         return session.finished > max(self.before, self.sessions.get(_key(session), 0.0))
 
 
 def read(home: Home, environ: Mapping[str, str]) -> Seen:
-    """Return the marks. A missing or damaged file is like a first start."""
+    """Read which turns the user has seen. A missing or damaged file is treated as a first start."""
     return _file(home, environ).read_or(
         lambda fields: Seen(float(fields["before"]), {key: float(time) for key, time in fields["sessions"].items()}),
         Seen(home.clock.now() - FIRST_START_SECS, {}, is_stored=False),

@@ -1,4 +1,4 @@
-"""One session of an agent as a value, and how the files that tell of it are read. All texts in it are foreign."""
+"""The `Session` record, and helpers for reading agents' JSON files. All text from those files is untrusted."""
 
 from __future__ import annotations
 
@@ -19,20 +19,20 @@ if TYPE_CHECKING:
     T = TypeVar("T")
 
 READ_BYTES = 1 << 20
-"""Bytes of one file that are read, from its beginning or its end."""
+"""The maximum number of bytes read from the start or end of a file."""
 
 BY_BELL, BY_SERVER, BY_QUEUE = "bell", "server", "queue"
 INTERRUPTED = "interrupted"
-"""The kind of an `idle` report after a turn that the person stopped."""
+"""The `kind` of an `idle` report after the user interrupted a turn."""
 MENU = "menu"
-"""The kind of a report while a menu is open that the user has opened."""
+"""The `kind` of a report while the user has a menu open."""
 
 _LAST_MOMENT = 1 << 35
 _LAST_PID = 1 << 22
 
 
 class Session(NamedTuple):
-    """One open conversation."""
+    """An agent's open conversation, with its status and the terminal in which it runs."""
 
     agent: str
     id: str
@@ -40,43 +40,44 @@ class Session(NamedTuple):
     name: str = ""
     report: Report = NOTHING
     pid: int = 0
-    """Its process; 0 when that is not known, or not of this machine."""
+    """0 if unknown or not on this machine."""
     elsewhere: bool = False
-    """It runs in a container or on another machine, so nothing proves that it still does."""
+    """The session is in a container or on another machine, so it cannot be proved to be alive."""
     terminal: str = ""
     pane: str = ""
-    """Its pane, where it runs in tmux."""
+    """The tmux pane id, if it runs in tmux."""
     row: str = ""
-    """The row that it runs in."""
+    """The id of the row in which it runs."""
     door: str = ""
-    """How it can be told something while it is idle; empty when it cannot."""
+    """The channel for notifying the session while it is idle; empty if there is none."""
     maybe_left: bool = False
-    """Its terminal may have gone on to another thread, or have closed."""
+    """The session's terminal may have switched to another thread, or closed."""
     usage: Usage = NO_USAGE
     account: str = ""
-    """Its agent's folder, which holds the login; empty for the default one."""
+    """The agent's config folder, which holds the login; empty for the default folder."""
     transcript: str = ""
-    """The path of its conversation's log; empty if there is none yet, or it is not readable from here."""
+    """The transcript's path; empty if there is none yet or it is not readable from here."""
     title: str = ""
     """The conversation's title, else the start of its first prompt."""
     activity: str = ""
-    """What its running turn does, such as "Running pytest -q"; empty outside a turn."""
+    """The current activity, such as "Running pytest -q"; empty between turns."""
     answer: str = ""
-    """The start of its last answer, as plain text on one line."""
+    """The start of the last answer, as one line of plain text."""
     place: str = ""
-    """Where it runs, for the user: "tmux 2:api", "pts/3", "the background"; empty in a terminal of ours."""
+    """The location to display: "tmux 2:api", "pts/3", "the background"; empty in one of our terminals."""
     attach: str = ""
-    """A command that brings it into a terminal, such as `claude attach ID`; empty if there is none."""
+    """A command that opens the session in a terminal, such as `claude attach ID`; may be empty."""
     tmux_socket: str = ""
-    """The server of `pane`."""
+    """The socket of the tmux server that owns `pane`."""
     finished: float = 0.0
-    """When its last turn ended normally; 0 during a turn, after any other end, and if an earlier process ran it."""
+    """When the last turn finished normally; 0 during a turn, after any other outcome, or if an earlier process ran it.
+    """
     unseen: bool = False
-    """The user has not seen that answer."""
+    """The user has not seen the last answer."""
 
 
 class Files:
-    """Reads the agents' files; what a file says is worked out again only when the file has changed."""
+    """Reads and parses agents' files, caching each result until the file changes."""
 
     def __init__(self, disk: Disk) -> None:
         self._disk = disk
@@ -84,38 +85,38 @@ class Files:
         self._before: dict[tuple[str, bool], tuple[tuple[int, int, int], Any]] = {}
 
     def next_look(self) -> None:
-        """Forget the files that the last look did not ask for."""
+        """Start a new scan, evicting the cached files that the previous scan did not read."""
         self._before, self._known = self._known, {}
 
     def names(self, folder: str) -> list[str]:
-        """Return the names in a folder, none where there is no folder; raises OSError for one that cannot be read."""
+        """Return a folder's sorted entries, or [] if it does not exist. Raises OSError if it is unreadable."""
         try:
             return sorted(self._disk.listdir(folder))
         except (FileNotFoundError, NotADirectoryError):
             return []
 
     def read(self, path: str, parse: Callable[[bytes], T], *, end: bool = False) -> T:
-        """Return what `parse` makes of a file's beginning or end; of no bytes where it cannot be read.
+        """Parse the start of a file, or its tail if `end` is set. An unreadable file is parsed as empty.
 
-        Where it makes nothing of a file that is being rewritten, what the file said before stands.
+        If the result is empty, as when the file is being rewritten, the previous result is returned.
         """
-        known = self._before.get((path, end))
+        cached = self._before.get((path, end))
         try:
-            found = self._disk.target_stat(path)
-            stamp = (found.st_ino, found.st_size, found.st_mtime_ns)
-            if known is None or known[0] != stamp:
-                said = parse(self._bytes(path, max(0, found.st_size - READ_BYTES) if end else 0))
-                known = (stamp, said if said or known is None else known[1])
+            status = self._disk.target_stat(path)
+            version = (status.st_ino, status.st_size, status.st_mtime_ns)
+            if cached is None or cached[0] != version:
+                parsed = parse(self._bytes(path, max(0, status.st_size - READ_BYTES) if end else 0))
+                cached = (version, parsed if parsed or cached is None else cached[1])
         except (OSError, ValueError):
             return parse(b"")
-        self._known[path, end] = known
-        value: T = known[1]
+        self._known[path, end] = cached
+        value: T = cached[1]
         return value
 
     def written_at(self, path: str) -> float:
-        """Return when a file was written whose beginning this look has read; 0 for any other."""
-        known = self._known.get((path, False))
-        return moment(known[0][2], 10**9) if known else 0.0
+        """Return the modification time of a file whose start was read in this scan, or 0 for any other file."""
+        cached = self._known.get((path, False))
+        return moment(cached[0][2], 10**9) if cached else 0.0
 
     def _bytes(self, path: str, offset: int) -> bytes:
         descriptor = self._disk.open(path, os.O_RDONLY)
@@ -126,47 +127,47 @@ class Files:
 
 
 def object_in(data: bytes) -> dict[str, Any]:
-    """Return the JSON object in some bytes, an empty one where there is none."""
+    """Parse a JSON object. Returns {} if the data is invalid or not an object."""
     try:
-        said = json.loads(data)
+        value = json.loads(data)
     except (ValueError, RecursionError):
         return {}
-    return said if isinstance(said, dict) else {}
+    return value if isinstance(value, dict) else {}
 
 
 def newest_first(data: bytes) -> Iterator[dict[str, Any]]:
-    """Yield the objects in the lines of a log, from its end."""
+    """Yield the records of a JSON Lines log, last line first."""
     return filter(None, map(object_in, reversed(data.split(b"\n"))))
 
 
-def newest_with(data: bytes, word: bytes) -> Iterator[dict[str, Any]]:
-    """Yield the objects in those lines of a log that have a word, from its end; no other line is parsed."""
+def newest_with(data: bytes, marker: bytes) -> Iterator[dict[str, Any]]:
+    """Yield the records of a JSON Lines log whose line contains a marker, last first. Other lines are not parsed."""
     start = len(data)
-    while (found := data.rfind(word, 0, start)) >= 0:
-        start, end = data.rfind(b"\n", 0, found) + 1, data.find(b"\n", found)
+    while (index := data.rfind(marker, 0, start)) >= 0:
+        start, end = data.rfind(b"\n", 0, index) + 1, data.find(b"\n", index)
         yield object_in(data[start : end if end >= 0 else None])
 
 
-def at(said: object, *keys: str) -> Any:
-    """Return what stands below some keys, None where nothing does."""
+def at(data: object, *keys: str) -> Any:
+    """Return the value at a path of keys in nested dicts, or None if it is missing."""
     for key in keys:
-        said = said.get(key) if isinstance(said, dict) else None
-    return said
+        data = data.get(key) if isinstance(data, dict) else None
+    return data
 
 
-def text(said: object, *keys: str) -> str:
-    """Return the text below some keys within a bound, empty where there is none."""
-    found = at(said, *keys)
-    return found[:WORDS_LIMIT].encode("utf-8", "replace").decode() if isinstance(found, str) else ""
+def text(data: object, *keys: str) -> str:
+    """Return the string at a path of keys, truncated to `TEXT_LIMIT`, or "" if it is missing or not a string."""
+    value = at(data, *keys)
+    return value[:WORDS_LIMIT].encode("utf-8", "replace").decode() if isinstance(value, str) else ""
 
 
-def moment(said: object, per_second: int = 1) -> float:
-    """Return a number or a time of ISO 8601 in UTC as seconds since the epoch; 0 for what is neither."""
-    if isinstance(said, str):
-        return seconds_of(f"{said[:19]}Z") or 0.0
-    return said / per_second if isinstance(said, int | float) and 0 < said < _LAST_MOMENT * per_second else 0.0
+def moment(value: object, per_second: int = 1) -> float:
+    """Convert a number or an ISO 8601 UTC string to seconds since the epoch. Returns 0 if it is neither."""
+    if isinstance(value, str):
+        return seconds_of(f"{value[:19]}Z") or 0.0
+    return value / per_second if isinstance(value, int | float) and 0 < value < _LAST_MOMENT * per_second else 0.0
 
 
-def pid_in(word: str) -> int:
-    """Return the process that a part of a file's name stands for; 0 for none."""
-    return int(word) if word.isascii() and word.isdecimal() and int(word) <= _LAST_PID else 0
+def pid_in(digits: str) -> int:
+    """Parse a pid from part of a file name. Returns 0 if it is not a valid pid."""
+    return int(digits) if digits.isascii() and digits.isdecimal() and int(digits) <= _LAST_PID else 0

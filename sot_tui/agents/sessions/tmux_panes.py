@@ -1,4 +1,4 @@
-"""Asks a tmux server where a pane is, what it shows and whether the user is looking at it. It changes nothing there."""
+"""Read-only queries to a tmux server for a pane's location, contents and focus."""
 
 from __future__ import annotations
 
@@ -14,12 +14,10 @@ _PANE = "#{pane_id} #{pane_tty} #{?automatic-rename,#{session_name}:#{window_ind
 
 
 class Pane(NamedTuple):
-    """A pane of tmux."""
-
     terminal: str
     """Such as `pts/3`."""
     window: str
-    """`2:api` for a window that the user has named, else its session and number, such as `work:2`."""
+    """`2:api` for a window that the user has named, otherwise the session and index, such as `work:2`."""
 
 
 def socket_in(variable: str) -> str:
@@ -29,13 +27,13 @@ def socket_in(variable: str) -> str:
 
 
 def panes(socket: str, environ: Mapping[str, str]) -> dict[str, Pane]:
-    """Return a server's panes by id; none if it does not answer."""
+    """Return a tmux server's panes by id, or {} if it does not respond."""
     rows = (line.split(" ", 2) for line in _ask(socket, environ, "list-panes", "-a", "-F", _PANE))
     return {row[0]: Pane(row[1].removeprefix("/dev/"), row[2]) for row in rows if row[2:]}
 
 
 def focused(socket: str, environ: Mapping[str, str]) -> set[str]:
-    """Return the ids of the panes that are current in a client whose terminal has focus."""
+    """Return the ids of the active panes of tmux clients whose terminal has focus."""
     rows = (line.partition(" ") for line in _ask(socket, environ, "list-clients", "-F", "#{pane_id} #{client_flags}"))
     return {pane for pane, _, flags in rows if "focused" in flags.split(",") and "control-mode" not in flags}
 

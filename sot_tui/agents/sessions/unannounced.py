@@ -1,7 +1,8 @@
-"""Sessions of Gemini CLI, pi and opencode, which keep no file that ties a conversation to a process.
+"""Infers the sessions of Gemini CLI, pi and opencode, which write no file that links a conversation to a process.
 
-A conversation belongs to the process that runs in its folder. Where several do, it belongs to the one that names it on
-its command line, or to the only one that ran when it was written or created. In doubt, it has no session.
+A conversation belongs to the process that runs in its folder. If there are several, it belongs to the one with its id
+on the command line, or to the only one running when it was written or created. If that is ambiguous, no session is
+reported.
 """
 
 from __future__ import annotations
@@ -32,50 +33,50 @@ TABLES = {table.key: table for table in (gemini.TABLE, pi.TABLE, opencode.TABLE)
 
 _VARIABLES = ("HOME", "XDG_DATA_HOME", "OPENCODE_DB", "PI_CODING_AGENT_DIR", "PI_CODING_AGENT_SESSION_DIR")
 _START_SECS = 60.0
-"""A conversation that is created this soon after a process started is that process's first."""
+"""A conversation created this soon after a process started is taken to be that process's first."""
 _GEMINI_CALLS_SECS = 1.0
-"""Gemini CLI adds a message's tool calls a moment after the message, which looks like an answer until then."""
+"""Gemini CLI logs a message's tool calls shortly after the message, which looks like a final answer until then."""
 _SESSIONS = """SELECT id, time_created, max(time_updated, ifnull(time_busy, 0), ifnull(time_idle, 0)) AS written, title
 FROM session_v2 WHERE directory = ? AND parent_id IS NULL ORDER BY written DESC LIMIT 16"""
 
 
 class Process(NamedTuple):
-    """An interactive agent."""
+    """A running interactive Gemini CLI, pi or opencode process."""
 
     pid: int
     agent: str
     folder: str
     store: str
-    """The folder of its logs, the folder that leads to it, or its database."""
+    """The agent's log folder, the config folder that leads to it, or its database."""
     began: float
     words: tuple[str, ...]
 
 
 class Conversation(NamedTuple):
-    """A conversation of some process."""
+    """A conversation found on disk, not yet matched to a process."""
 
     id: str
     created: float
     written: float
     log: str = ""
-    """Its file, or the database that holds it."""
+    """The path of the log file or database."""
     summary: Summary | None = None
 
 
 def process(home: Home, environ: Mapping[str, str], table: Table, pid: int) -> Process | None:
-    """Return a process of an agent; None if it is another home's, headless, or the agent's own child."""
-    words, variables = processes.words_of(pid), processes.variables_of(pid, _VARIABLES)
+    """Inspect an agent's process. Returns None if it has another HOME, is headless, or is a child of the same agent."""
+    argv, variables = processes.words_of(pid), processes.variables_of(pid, _VARIABLES)
     ticks, parent = home.procs.start_of(pid) or "", next(processes.above(pid), 0)
     if variables.get("HOME") != paths.home_folder(environ) or not processes.terminal_of(pid) or not ticks.isdecimal():
         return None
-    programs = [place for place, word in enumerate(words) if os.path.basename(word).split(".")[0] == table.program]
-    if not programs or arguments.has_any(table, words[programs[0] + 1 :], table.options.batch):
+    programs = [index for index, arg in enumerate(argv) if os.path.basename(arg).split(".")[0] == table.program]
+    if not programs or arguments.has_any(table, argv[programs[0] + 1 :], table.options.batch):
         return None
-    if words[programs[0]] in processes.words_of(parent)[:3]:  # it has started itself again, with more memory
+    if argv[programs[0]] in processes.words_of(parent)[:3]:  # the agent relaunched itself with more memory
         return None
     folder = processes.folder_of(pid)
     age = time.clock_gettime(time.CLOCK_BOOTTIME) - int(ticks) / os.sysconf("SC_CLK_TCK")
-    return Process(pid, table.key, folder, _store(table, variables, folder), home.clock.now() - age, tuple(words))
+    return Process(pid, table.key, folder, _store(table, variables, folder), home.clock.now() - age, tuple(argv))
 
 
 def _store(table: Table, variables: Mapping[str, str], folder: str) -> str:
@@ -89,22 +90,32 @@ def _store(table: Table, variables: Mapping[str, str], folder: str) -> str:
 
 
 def owners(running: Sequence[Process], stored: Iterable[Conversation]) -> dict[Process, Conversation]:
-    """Return the current conversation of each process of one folder, as far as that is certain."""
+    """Match the processes in one folder to their current conversations, omitting ambiguous cases."""
     owned: dict[Process, Conversation] = {}
     for conversation in sorted(stored, key=lambda conversation: conversation.written):
-        alive = [one for one in running if one.began <= conversation.written]
-        named = [one for one in alive if conversation.id in one.words]
-        just_started = [one for one in alive if 0 <= conversation.created - one.began < _START_SECS]
-        candidates = named or (alive if len(alive) == 1 else [one for one in just_started if one not in owned])
+        alive = [agent_process for agent_process in running if agent_process.began <= conversation.written]
+        named = [agent_process for agent_process in alive if conversation.id in agent_process.words]
+        just_started = [
+            agent_process for agent_process in alive if 0 <= conversation.created - agent_process.began < _START_SECS
+        ]
+        candidates = named or (
+            alive
+            if len(alive) == 1
+            else [agent_process for agent_process in just_started if agent_process not in owned]
+        )
         if len(candidates) == 1:
             owned[candidates[0]] = conversation
-        else:  # any of them may have moved on to it
-            owned = {one: its for one, its in owned.items() if one not in alive}
+        else:  # any of these processes may have switched to it
+            owned = {
+                agent_process: owned_conversation
+                for agent_process, owned_conversation in owned.items()
+                if agent_process not in alive
+            }
     return owned
 
 
 class Reader:
-    """Finds and summarises their conversations."""
+    """Builds sessions for Gemini CLI, pi and opencode processes from their logs and databases."""
 
     def __init__(self, home: Home, files: Files, logs: Follower) -> None:
         self._home, self._files, self._logs = home, files, logs
@@ -112,15 +123,17 @@ class Reader:
         self._databases: dict[tuple[str, str], tuple[object, list[Conversation]]] = {}
 
     def sessions(self, running: Iterable[Process]) -> Iterator[Session]:
-        """Yield the sessions in which something has been said."""
+        """Yield a session for each process that can be matched to a non-empty conversation."""
         groups: dict[tuple[str, str, str], list[Process]] = {}
-        for one in running:
-            if os.path.exists(f"/proc/{one.pid}"):
-                groups.setdefault((one.agent, one.store, one.folder), []).append(one)
+        for agent_process in running:
+            if os.path.exists(f"/proc/{agent_process.pid}"):
+                groups.setdefault((agent_process.agent, agent_process.store, agent_process.folder), []).append(
+                    agent_process
+                )
         if not groups:
             self._headers, self._databases = {}, {}
         for (agent, store, folder), group in groups.items():
-            began = min(one.began for one in group)
+            began = min(agent_process.began for agent_process in group)
             if agent == opencode.TABLE.key:
                 stored = self._in_database(store, folder)
             else:
@@ -129,31 +142,41 @@ class Reader:
                     stored = list(self._in_logs(self._log_folder(agent, store, folder), folder, began))
             if agent == gemini.TABLE.key:
                 stored = [conversation for conversation in stored if not self._is_only_tidied(conversation, group)]
-            for one, conversation in owners(group, stored).items():
-                if session := self._session(one, conversation):
+            for agent_process, conversation in owners(group, stored).items():
+                if session := self._session(agent_process, conversation):
                     yield session
 
     def _is_only_tidied(self, conversation: Conversation, running: Sequence[Process]) -> bool:
-        """Tell whether nobody has taken an old conversation up: at its start, Gemini CLI adds notes to earlier logs."""
-        began = min(one.began for one in running)
-        if conversation.created >= began or any({conversation.id, "--resume", "-r"} & {*one.words} for one in running):
+        """Return whether an old log was modified but not resumed. Gemini CLI adds notes to old logs at startup."""
+        began = min(agent_process.began for agent_process in running)
+        if conversation.created >= began or any(
+            {conversation.id, "--resume", "-r"} & {*agent_process.words} for agent_process in running
+        ):
             return False
         summary = self._logs.summary(conversation.log, gemini_log.FORMAT)
         return summary is None or summary.since < began
 
-    def _session(self, one: Process, conversation: Conversation) -> Session | None:
-        is_gemini = one.agent == gemini.TABLE.key
+    def _session(self, agent_process: Process, conversation: Conversation) -> Session | None:
+        is_gemini = agent_process.agent == gemini.TABLE.key
         log_format = gemini_log.FORMAT if is_gemini else pi_log.FORMAT
         summary = conversation.summary or self._logs.summary(conversation.log, log_format)
         if summary is None or not summary.turn or not conversations.is_id(conversation.id):
             return None
         if is_gemini and summary.turn == DONE and self._home.clock.now() - summary.since < _GEMINI_CALLS_SECS:
             summary = summary._replace(turn=WORKING)
-        if summary.turn != DONE and 0 < summary.since < one.began:  # an earlier process left it so
-            summary = summary.interrupted(one.began)
-        report = summary.report(hides_approvals=one.agent != pi.TABLE.key)  # pi asks for no permissions
-        session = Session(one.agent, conversation.id, one.folder, "", report, one.pid, transcript=conversation.log)
-        return summary.describe(session, one.began)
+        if summary.turn != DONE and 0 < summary.since < agent_process.began:  # the state was left by an earlier process
+            summary = summary.interrupted(agent_process.began)
+        report = summary.report(hides_approvals=agent_process.agent != pi.TABLE.key)  # pi asks for no permissions
+        session = Session(
+            agent_process.agent,
+            conversation.id,
+            agent_process.folder,
+            "",
+            report,
+            agent_process.pid,
+            transcript=conversation.log,
+        )
+        return summary.describe(session, agent_process.began)
 
     def _log_folder(self, agent: str, store: str, folder: str) -> str:
         if agent != gemini.TABLE.key:
@@ -169,21 +192,21 @@ class Reader:
                     continue
                 if not self._headers.get(path, ("",))[0]:
                     self._headers[path] = _header(read_head(self._home.disk, path, 1 << 14))
-                name, created, its_folder = self._headers[path]
-                if name and its_folder in {"", folder}:
+                name, created, log_cwd = self._headers[path]
+                if name and log_cwd in {"", folder}:
                     yield Conversation(name, created, written, path)
 
     def _in_database(self, path: str, folder: str) -> list[Conversation]:
-        stamp = [(stat.st_size, stat.st_mtime_ns) for stat in map(_stat, (path, f"{path}-wal")) if stat]
-        known_stamp, known = self._databases.get((path, folder), ([], []))
-        if stamp == known_stamp:
-            return known
+        version = [(stat.st_size, stat.st_mtime_ns) for stat in map(_stat, (path, f"{path}-wal")) if stat]
+        cached_version, cached = self._databases.get((path, folder), ([], []))
+        if version == cached_version:
+            return cached
         import sqlite3  # noqa: PLC0415  (only this agent needs it)
         from urllib.parse import quote  # noqa: PLC0415  (as above)
 
         try:
             with closing(sqlite3.connect(f"file:{quote(path)}?mode=ro", 0.2, uri=True)) as database:
-                known = [
+                cached = [
                     Conversation(
                         str(name),
                         moment(created, 1000),
@@ -194,16 +217,18 @@ class Reader:
                     for name, created, written, title in database.execute(_SESSIONS, (folder,)).fetchall()
                 ]
         except sqlite3.Error:  # busy, or the tables of opencode 1
-            return known
-        self._databases[path, folder] = (stamp, known)
-        return known
+            return cached
+        self._databases[path, folder] = (version, cached)
+        return cached
 
 
 def _header(data: bytes) -> tuple[str, float, str]:
-    """Return the id, the creation time and the folder in a log's first line; no id for a sub-agent's."""
+    """Return the id, creation time and folder from a log's first line. The id is empty for a sub-agent."""
     header = object_in(data.partition(b"\n")[0])
     name = text(header, "sessionId") or text(header, "id")
-    created = moment(header.get("startTime") or header.get("timestamp")) + 1  # it has lost its milliseconds
+    created = (
+        moment(header.get("startTime") or header.get("timestamp")) + 1
+    )  # round up, as the milliseconds were dropped
     return name if text(header, "kind") in {"main", ""} else "", created, text(header, "cwd")
 
 

@@ -1,4 +1,4 @@
-"""As much of a WebSocket client as JSON on a Unix socket needs; verbs load the standard library alone."""
+"""A minimal WebSocket client for JSON over a Unix socket, because verbs may only import the standard library."""
 
 from __future__ import annotations
 
@@ -22,19 +22,19 @@ _TEXT, _CLOSE, _PING, _PONG, _LAST = 1, 8, 9, 10, 0x80
 
 
 class WebSocket:
-    """One connection. Each step raises OSError when the server is gone, late, or makes no sense."""
+    """A WebSocket connection. Methods raise OSError if the server is gone, times out or violates the protocol."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock, self._deadline = clock, 0.0
         self.socket = socket.socket(socket.AF_UNIX)
 
     def allow(self, seconds: float) -> None:
-        """Give the next steps so much time in all."""
+        """Set one shared deadline, `seconds` from now, for the following operations."""
         self._deadline = self._clock.monotonic() + seconds
         self.socket.settimeout(seconds)
 
     def connect(self, path: str) -> None:
-        """Connect to the server at a path, if it is this account's."""
+        """Connect to a Unix socket and perform the handshake. The server must run as the current user."""
         self.socket.connect(os.path.realpath(path))
         peers.require_own(self.socket)
         self.socket.sendall(
@@ -48,17 +48,17 @@ class WebSocket:
             raise ConnectionError("it is no WebSocket")
 
     def has_news(self) -> bool:
-        """Tell whether something waits to be received."""
+        """Return whether data can be received without blocking."""
         poll = select.poll()
         poll.register(self.socket, select.POLLIN)
         return bool(poll.poll(0))
 
     def send(self, **message: object) -> None:
-        """Send one object."""
+        """Send the keyword arguments as one JSON message."""
         self._send(_TEXT, json.dumps(message).encode())
 
     def receive(self) -> dict[str, Any]:
-        """Return the next object; an empty one for any other message."""
+        """Receive the next message as a JSON object. Returns {} for any other message."""
         data = b""
         while True:
             first, length = self._take(2)
@@ -80,18 +80,18 @@ class WebSocket:
         size = len(data)
         longer = b"\xfe" + size.to_bytes(2) if size < 1 << 16 else b"\xff" + size.to_bytes(8)
         length = bytes([0x80 | size]) if size < 126 else longer
-        # A client has to mask what it sends; no proxy stands between, so a mask of zeros does.
+        # Clients must mask their frames. There is no proxy in between, so a zero mask is enough.
         self.socket.sendall(bytes([_LAST | kind]) + length + bytes(4) + data)
 
     def _take(self, count: int) -> bytes:
         data = bytearray()
         while len(data) < count:
-            left = self._deadline - self._clock.monotonic()
-            if left <= 0:
+            remaining = self._deadline - self._clock.monotonic()
+            if remaining <= 0:
                 raise TimeoutError
-            self.socket.settimeout(left)
-            part = self.socket.recv(count - len(data))
-            if not part:
+            self.socket.settimeout(remaining)
+            chunk = self.socket.recv(count - len(data))
+            if not chunk:
                 raise ConnectionError("it has closed the connection")
-            data += part
+            data += chunk
         return bytes(data)

@@ -1,1 +1,1 @@
-"""How each agent writes a conversation down. The formats are internal, so unknown records are passed over."""
+"""Parsers for the agents' transcripts. The formats are internal to each agent, so unknown records are skipped."""

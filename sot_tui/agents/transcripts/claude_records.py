@@ -1,4 +1,4 @@
-"""Claude Code's conversations: `projects/<folder>/<id>.jsonl`, with a record for each block of a message."""
+"""Parses Claude Code transcripts (`projects/<folder>/<id>.jsonl`), which have one record per message block."""
 
 from __future__ import annotations
 
@@ -27,8 +27,8 @@ def _events(record: dict[str, Any]) -> Iterator[events.Event]:
         yield events.BRANCH, text_at(record, "gitBranch")
     if kind == "user":
         yield from _of_user(record, content)
-    elif kind == "assistant" and at(record, "message", "model") != "<synthetic>" and (said := texts(content)):
-        yield events.ASSISTANT, "\n".join(said)
+    elif kind == "assistant" and at(record, "message", "model") != "<synthetic>" and (parts := texts(content)):
+        yield events.ASSISTANT, "\n".join(parts)
         if record.get("requestSessionId") not in (None, record.get("sessionId")):
             yield events.COPIED, ""
         if at(record, "message", "stop_reason") == "end_turn":
@@ -56,7 +56,7 @@ def _of_user(record: dict[str, Any], content: object) -> Iterator[events.Event]:
 
 
 def _as_typed(part: str) -> str:
-    """Return a slash command without its tags."""
+    """Convert a slash command's XML tags back to the text that the user typed."""
     if part.startswith("<command-") and (name := _COMMAND.search(part)):
         return f"{name[1]} {part.partition('<command-args>')[2].partition('</command-args>')[0]}".strip()
     return part

@@ -1,6 +1,6 @@
-"""Codex' conversations: `sessions/YYYY/MM/DD/rollout-<time>-<id>.jsonl`.
+"""Parses Codex transcripts (`sessions/YYYY/MM/DD/rollout-<time>-<id>.jsonl`).
 
-Each message stands there twice, for the model and for the screen. The first is read: its form changes least.
+Each message is logged twice, for the model and for the screen. The first copy is read, as its format is more stable.
 """
 
 from __future__ import annotations
@@ -20,22 +20,22 @@ ARCHIVE = "archived_sessions"
 
 
 def _events(record: dict[str, Any]) -> Iterator[events.Event]:
-    said = record.get("payload")
-    if not isinstance(said, dict):
+    payload = record.get("payload")
+    if not isinstance(payload, dict):
         return
-    kind, role = said.get("type"), said.get("role")
+    kind, role = payload.get("type"), payload.get("role")
     if record.get("type") == "session_meta":
-        yield events.FOLDER if at(said, "source", "subagent") is None else events.SUBAGENT, text_at(said, "cwd")
-        yield events.BRANCH, text(said, "git", "branch")
+        yield events.FOLDER if at(payload, "source", "subagent") is None else events.SUBAGENT, text_at(payload, "cwd")
+        yield events.BRANCH, text(payload, "git", "branch")
     elif role == "user":
-        yield events.prompt(texts(said.get("content")))
+        yield events.prompt(texts(payload.get("content")))
     elif role == "assistant":
-        yield events.ASSISTANT, "\n".join(texts(said.get("content")))
+        yield events.ASSISTANT, "\n".join(texts(payload.get("content")))
     elif kind == "function_call_output":
-        yield from events.mail(text_at(said, "output").partition("Output:\n")[2].strip())
-    elif kind == "task_complete" and not said.get("error"):
+        yield from events.mail(text_at(payload, "output").partition("Output:\n")[2].strip())
+    elif kind == "task_complete" and not payload.get("error"):
         yield events.ENDED, ""
-    elif isinstance(changes := at(item := said.get("item", said), "changes"), dict) and (
+    elif isinstance(changes := at(item := payload.get("item", payload), "changes"), dict) and (
         item.get("status") == "completed" or item.get("success")
     ):
         yield from ((events.CHANGED, path) for path in changes)

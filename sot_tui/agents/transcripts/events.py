@@ -1,4 +1,4 @@
-"""What a record of a conversation can tell, whichever agent wrote it. All texts are foreign."""
+"""Agent-independent events that are extracted from transcript records. All text is untrusted."""
 
 from __future__ import annotations
 
@@ -14,18 +14,18 @@ if TYPE_CHECKING:
     from sot_tui.agents.table import Table
 
 USER, ASSISTANT, MAIL, NAME = SAID = ("user", "assistant", "message", "name")
-"""The kinds that are searched. A task from another agent arrives as mail, so mail counts as said."""
+"""The searchable kinds. Mail is included because tasks from other agents arrive as mail."""
 WOKEN, CHANGED, ENDED = "woken", "changed", "ended"
-"""A turn begins without a person's words; a file was edited; a turn ends with an answer."""
+"""A turn started without a user prompt; a file was edited; a turn ended with an answer."""
 LOCAL, COPIED = "local", "copied"
-"""The prompt before this was a command like `/model`, and began no turn; this turn is a fork's copy."""
+"""The previous prompt was a command like `/model` and started no turn; this turn was copied by a fork."""
 FOLDER, BRANCH, SUBAGENT = "folder", "branch", "subagent"
 
 Event = tuple[str, str]
-"""A kind and its text."""
+"""The event's kind and text."""
 
 NO_MAIL = rb"(?![^\]]{0,600}+\] \[)"
-"""The part of a pattern by which a tool's result does not begin like the output of a poll."""
+"""A regex fragment that rejects tool results that start like the output of a mail poll."""
 _MAIL = re.compile(r"\[\d{4}-[\d:T-]{14}Z\] \[[^\]\n]{1,200}\] ")
 _NOT_TYPED = re.compile(
     r"\[sot-comm\] |\[Request interrupted|/sot-session-start$|# AGENTS\.md instructions"
@@ -35,38 +35,38 @@ _NOT_TYPED = re.compile(
 
 
 class Format(NamedTuple):
-    """One agent's files."""
+    """Describes where one agent stores its transcripts and how to parse them."""
 
     table: Table
     trees: tuple[tuple[str, int], ...]
-    """Folders below the agent's own, each with the depth at which the files lie."""
+    """Subfolders of the config folder, each with the depth at which transcripts are stored."""
     file_name: str
     """A pattern whose group is the conversation's id."""
     noise: bytes
-    """A pattern of the beginnings of lines that say nothing. It only saves time: `events` decides."""
+    """Matches the start of lines that can be skipped. This is only an optimisation; `events` decides."""
     work: tuple[bytes, ...]
-    """Words by which such a line may still tell of an edit or of a turn's end."""
+    """Substrings that show that a `noise` line may still record an edit or the end of a turn."""
     events: Callable[[dict[str, Any]], Iterator[Event]]
     origin: bytes
-    """A pattern of the field that says how the agent was started. Its group is set for a run without a terminal."""
+    """Matches the field that records how the agent was started. Its group matches for a headless run."""
     names: str = ""
-    """The file that holds the names of all its conversations."""
+    """The file that holds the names of all conversations."""
     header: bytes = b""
-    """A word near the beginning of a first line that is long, and in which nothing is said."""
+    """A substring near the start of a long first line that contains no messages."""
 
 
 def texts(content: object) -> list[str]:
-    """Return the texts in a message's content."""
-    found = [at(block, "text") for block in content] if isinstance(content, list) else [content]
-    return [text.strip() for text in found if isinstance(text, str) and text and not text.isspace()]
+    """Return the non-blank strings in a message's content, which may be a string or a list of blocks."""
+    values = [at(block, "text") for block in content] if isinstance(content, list) else [content]
+    return [text.strip() for text in values if isinstance(text, str) and text and not text.isspace()]
 
 
 def prompt(parts: list[str]) -> Event:
-    """Return what a person typed, without what the agent or the wake put there in their name."""
+    """Return a USER event with the text that the user typed, or a WOKEN event if all of it was injected."""
     typed = "\n".join([part for part in parts if not _NOT_TYPED.match(part)])
     return (USER if typed else WOKEN), typed
 
 
 def mail(output: str) -> list[Event]:
-    """Return the messages in a tool's result, if it is the output of a poll."""
+    """Return a MAIL event if a tool's output is that of a mail poll, otherwise no events."""
     return [(MAIL, _MAIL.sub("", output))] if _MAIL.match(output) else []

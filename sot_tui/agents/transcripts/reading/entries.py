@@ -1,4 +1,4 @@
-"""The parts of a conversation, whichever agent wrote it. All text is untrusted."""
+"""Agent-independent types for displaying a transcript. All text is untrusted."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ PENDING, TRIED = "Pending:", "Tried"
 INTERRUPTED, COMPACTED = "Interrupted", "The conversation was compacted"
 
 MESSAGE_CHARS, TOOL_CHARS = 200_000, 2000
-"""How much of a message, and of a tool's input or output, is kept. The middle of a longer one is left out."""
+"""The maximum length of a message, and of a tool's input or output. Longer text is cut in the middle."""
 
 _VERBS = {
     RAN: "bash shell exec_command shell_command run_shell_command powershell",
@@ -47,49 +47,47 @@ class Entry(NamedTuple):
 
 
 class Page(NamedTuple):
-    """Consecutive entries, oldest first, with the positions from which to read on in each direction."""
+    """Consecutive transcript entries, oldest first, with the positions of the adjacent pages."""
 
     entries: list[Entry]
     start: int
     end: int
     has_more: bool
-    """Whether the log goes on in the direction in which this page was read."""
+    """Whether there are more entries in the direction in which this page was read."""
 
 
 class Log:
-    """A conversation that can be read from any position. Its methods block, and raise OSError."""
+    """Base class for reading a transcript page by page from any position. Methods block, and raise OSError."""
 
     def before(self, position: int | None) -> Page:
-        """Return the page that ends at a position; None stands for the end of the log."""
+        """Return the page that ends at `position`, or the last page if it is None."""
         raise NotImplementedError
 
     def after(self, position: int) -> Page:
-        """Return the page that starts at a position."""
+        """Return the page that starts at `position`."""
         raise NotImplementedError
 
 
 class LogReplacedError(OSError):
-    """The log was truncated or replaced, so earlier positions mean nothing."""
+    """Raised when a transcript was truncated or replaced, which invalidates earlier positions."""
 
 
 class Excerpt(Log):
-    """Entries that are already in memory."""
+    """A transcript whose entries are already in memory."""
 
     def __init__(self, entries: Iterable[Entry]) -> None:
         self._entries = [entry._replace(key=(number, 0)) for number, entry in enumerate(entries)]
 
     def before(self, position: int | None) -> Page:
-        """Return all entries before a position."""
         entries = self._entries[:position]
         return Page(entries, 0, len(entries), has_more=False)
 
     def after(self, position: int) -> Page:
-        """Return all entries from a position on."""
         return Page(self._entries[position:], position, len(self._entries), has_more=False)
 
 
 def placed(entries: Iterable[Entry], position: int, at: float) -> list[Entry]:
-    """Return the entries of one record with their keys and time, cut to size. Empty messages are dropped."""
+    """Set the key and time on one record's entries, truncate long text, and drop empty messages."""
     return [
         entry._replace(
             text=_shorten(entry.text, TOOL_CHARS if entry.kind in {CALL, RESULT} else MESSAGE_CHARS),
@@ -108,7 +106,7 @@ def _shorten(text: str, limit: int) -> str:
 
 
 def tool_call(call_id: str, tool: str, arguments: object) -> Entry:
-    """Describe a call by a verb and a subject."""
+    """Build the entry for a tool call, with a verb such as "Ran" and a subject such as the command."""
     verb, subject = _VERB_OF_TOOL.get(tool.lower(), USED), _subject(arguments)
     if (tool == "apply_patch" or subject.startswith("apply_patch")) and (files := _PATCHED_FILE.findall(subject)):
         verb, subject = EDITED, "\n".join(files)
@@ -116,7 +114,7 @@ def tool_call(call_id: str, tool: str, arguments: object) -> Entry:
 
 
 def with_outcome(call: Entry, result: Entry | None) -> Entry:
-    """Return a call with a verb that claims no more than is known: it may await approval, or have been refused."""
+    """Change a tool call's verb to "Pending:" if it has no result yet, or to "Tried" if it failed or was refused."""
     if result is None:
         return call._replace(verb=PENDING) if call.id else call
     return call._replace(verb=TRIED) if result.failed else call

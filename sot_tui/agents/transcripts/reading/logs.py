@@ -33,12 +33,12 @@ _PARSERS: dict[str, Parser] = {
 
 
 def is_readable(agent: str) -> bool:
-    """Tell whether we know the format of an agent's log."""
+    """Return whether this agent's transcript format is supported."""
     return agent in _PARSERS or agent == opencode.TABLE.key
 
 
 def open_log(agent: str, path: str, conversation: str) -> Log:
-    """Return the log of an agent that `is_readable`. Nothing is read yet."""
+    """Return a reader for the transcript of a supported agent. No I/O happens until a page is requested."""
     return JsonLines(path, _PARSERS[agent]) if agent in _PARSERS else OpencodeDatabase(path, conversation)
 
 
@@ -69,14 +69,13 @@ def position_of_line(path: str, line: int) -> int:
 
 
 class JsonLines(Log):
-    """A file with one JSON record per line. Positions are byte offsets. A line counts once its newline is written."""
+    """Reads a JSON Lines transcript. Positions are byte offsets, and a line is ignored until its newline is written."""
 
     def __init__(self, path: str, parse: Parser) -> None:
         self._path, self._parse = path, parse
         self._inode = 0
 
     def before(self, position: int | None) -> Page:
-        """Return the page that ends at a position, or at the end of the file."""
         with _open_regular(self._path) as (descriptor, status):
             self._check(status, position)
             stop, size = status.st_size if position is None else position, PAGE_BYTES
@@ -92,7 +91,6 @@ class JsonLines(Log):
                 size *= 4
 
     def after(self, position: int) -> Page:
-        """Return the page that starts at a position."""
         with _open_regular(self._path) as (descriptor, status):
             self._check(status, position)
             size = PAGE_BYTES
@@ -106,8 +104,8 @@ class JsonLines(Log):
                 size *= 4
 
     def _check(self, status: os.stat_result, position: int | None) -> None:
-        known, self._inode = self._inode, status.st_ino
-        if position is not None and (position > status.st_size or known not in {0, status.st_ino}):
+        previous_inode, self._inode = self._inode, status.st_ino
+        if position is not None and (position > status.st_size or previous_inode not in {0, status.st_ino}):
             raise LogReplacedError
 
     def _entries(self, data: bytes, position: int) -> list[Entry]:
@@ -115,14 +113,14 @@ class JsonLines(Log):
         for line in data.split(b"\n"):
             if line.startswith(b"{"):
                 record = object_in(line if line.isascii() else line.decode("utf-8", "replace").encode())
-                if found := list(self._parse(record)):
-                    entries += placed(found, position, moment(record.get("timestamp")))
+                if parsed := list(self._parse(record)):
+                    entries += placed(parsed, position, moment(record.get("timestamp")))
             position += len(line) + 1
         return entries
 
 
 class OpencodeDatabase(Log):
-    """One conversation in opencode's SQLite database. Positions are the sequence numbers of its messages."""
+    """Reads one conversation from opencode's SQLite database. Positions are message sequence numbers."""
 
     _SELECT = (
         "SELECT seq, type, CASE WHEN length(data) <= ? THEN CAST(data AS BLOB) ELSE x'' END FROM session_message "
@@ -133,18 +131,19 @@ class OpencodeDatabase(Log):
         self._path, self._conversation = path, conversation
 
     def before(self, position: int | None) -> Page:
-        """Return the page that ends at a position, or at the newest message."""
         entries, numbers, end = self._read("seq < ? ORDER BY seq DESC", 1 << 62 if position is None else position)
         return Page(entries, min(numbers, default=0), end, len(numbers) == PAGE_ROWS)
 
     def after(self, position: int) -> Page:
-        """Return the page that starts at a position."""
         entries, numbers, end = self._read("seq >= ? ORDER BY seq", position)
         has_more = len(numbers) == PAGE_ROWS
         return Page(entries, position, max(numbers) + 1 if has_more else max(end, position), has_more)
 
     def _read(self, clause: str, position: int) -> tuple[list[Entry], list[int], int]:
-        """Return entries, their rows' numbers, and where to go on: at the last answer while that is still changing."""
+        """Return a page's entries, their sequence numbers, and the next position to read.
+
+        If the last answer is incomplete, the next position is that answer's, so that it is read again.
+        """
         import sqlite3  # noqa: PLC0415  (only this agent needs it)
         from urllib.parse import quote  # noqa: PLC0415  (as above)
 

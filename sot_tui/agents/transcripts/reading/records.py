@@ -47,7 +47,6 @@ def _result(call_id: str, output: str, *, failed: bool) -> Iterator[Entry]:
 
 
 def claude(record: Record) -> Iterator[Entry]:
-    """Read a record of Claude Code."""
     kind, content = text(record, "type"), at(record, "message", "content")
     if record.get("isSidechain"):
         return
@@ -57,9 +56,9 @@ def claude(record: Record) -> Iterator[Entry]:
         yield Entry(NOTE, COMPACTED)
     elif kind == "user" and _joined(content).startswith("[Request interrupted"):
         yield Entry(NOTE, INTERRUPTED)
-    for event, words in claude_records.FORMAT.events(record):
+    for event, message in claude_records.FORMAT.events(record):
         if event in {events.USER, events.ASSISTANT}:
-            yield Entry(PROMPT if event == events.USER else ANSWER, words)
+            yield Entry(PROMPT if event == events.USER else ANSWER, message)
     for block in _objects(content) if kind in {"user", "assistant"} else ():
         if block.get("type") == "tool_use":
             yield tool_call(text(block, "id"), text(block, "name"), block.get("input"))
@@ -69,7 +68,6 @@ def claude(record: Record) -> Iterator[Entry]:
 
 
 def codex(record: Record) -> Iterator[Entry]:
-    """Read a record of Codex."""
     kind, role, call_id = (text(record, "payload", key) for key in ("type", "role", "call_id"))
     payload = record.get("payload")
     if record.get("type") == "compacted":
@@ -94,7 +92,6 @@ def codex(record: Record) -> Iterator[Entry]:
 
 
 def copilot(record: Record) -> Iterator[Entry]:
-    """Read an event of Copilot CLI."""
     kind, data = record.get("type"), record.get("data")
     if record.get("agentId") or at(data, "parentToolCallId"):  # a sub-agent's
         return
@@ -115,7 +112,7 @@ def copilot(record: Record) -> Iterator[Entry]:
 
 
 def gemini(record: Record) -> Iterator[Entry]:
-    """Read a message of Gemini CLI, which is written again under the same id whenever it changes."""
+    """Parse a Gemini CLI message, which is logged again under the same id whenever it changes."""
     kind, message_id, content = text(record, "type"), text(record, "id"), record.get("content")
     if kind == "user" and not _joined(content).startswith("<session_context>"):
         yield _prompt(record.get("displayContent") or content, message_id)
@@ -131,7 +128,6 @@ def gemini(record: Record) -> Iterator[Entry]:
 
 
 def pi(record: Record) -> Iterator[Entry]:
-    """Read a record of pi."""
     message = record.get("message")
     role, content = at(message, "role"), at(message, "content")
     if record.get("type") == "compaction":
@@ -152,7 +148,7 @@ def pi(record: Record) -> Iterator[Entry]:
 
 
 def opencode(kind: str, data: Record) -> Iterator[Entry]:
-    """Read a row of opencode's `session_message` table."""
+    """Parse a row of opencode's `session_message` table."""
     if kind == "user":
         yield _prompt(data.get("text"))
     elif kind == "compaction":

@@ -1,1 +1,1 @@
-"""What a line says of a conversation, kept up to date from the records that are appended to its log."""
+"""Conversation summaries for the agent list, updated incrementally as records are appended to a transcript."""

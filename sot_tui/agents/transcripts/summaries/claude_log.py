@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from typing import Any
 
 _NO_TURN = ("<command-", "<local-command-", "<bash-", "/")
-"""How the records of slash commands and `!` commands begin. If one starts a turn, the agent's next record shows it."""
+"""Prefixes of slash command and `!` command records. If one starts a turn, the agent's next record shows that."""
 
 
 def _step(summary: Summary, record: dict[str, Any]) -> Summary:
@@ -48,21 +48,21 @@ def _after_user(summary: Summary, record: dict[str, Any]) -> Summary:
 
 def _after_assistant(summary: Summary, record: dict[str, Any]) -> Summary:
     content, now = at(record, "message", "content"), time_of(record)
-    words = "\n".join(events.texts(content))
+    message = "\n".join(events.texts(content))
     if record.get("isApiErrorMessage"):
-        return summary.failed(text(words), now)._replace(limit_resets=moment(at(record, "quotaLimits", "resetsAt")))
+        return summary.failed(text(message), now)._replace(limit_resets=moment(at(record, "quotaLimits", "resetsAt")))
     if at(record, "message", "model") == "<synthetic>":
         return summary
-    summary = summary.with_message(words, now)
+    summary = summary.with_message(message, now)
     for block in listed(content):
         if at(block, "type") == "tool_use":
             summary = summary.with_call(text(block, "id"), text(block, "name"), at(block, "input"), now)
-    return summary.finished(now) if words and at(record, "message", "stop_reason") == "end_turn" else summary
+    return summary.finished(now) if message and at(record, "message", "stop_reason") == "end_turn" else summary
 
 
 FORMAT = LogFormat(
     _step,
     rb'\{"type": ?"(?!user"|assistant"|system"|custom-title"|ai-title")'
     rb'|\{"parentUuid":[^,]*+, ?"isSidechain": ?(?:true|false, ?"attachment")',
-    lambda summary: summary.has_outcome,  # it repeats its title near the end
+    lambda summary: summary.has_outcome,  # Claude Code repeats the title near the end
 )

@@ -48,7 +48,7 @@ def _after_item(summary: Summary, kind: str, item: object, now: float) -> Summar
 
 
 def _usage(usage: Usage, record: dict[str, Any]) -> Usage:
-    """Return the figures after a record. A count may lack the context or the plan, or be of one model's allowance."""
+    """Update the usage figures from a record. A token count may lack context or plan data, or cover only one model."""
     now, payload = moment(record.get("timestamp")), record.get("payload")
     if record.get("type") == "turn_context":
         return usage._replace(model=text(payload, "model"), at=now if usage.context is None else usage.at)

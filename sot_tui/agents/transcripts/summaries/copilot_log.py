@@ -24,7 +24,7 @@ def _step(summary: Summary, record: dict[str, Any]) -> Summary:
             return summary.in_turn(now)
         case "assistant.message":
             summary = summary.with_message(text(data, "content"), now)
-            # Its "turn" is one call of the model: only a message without tool calls ends ours.
+            # Copilot's "turn" is one model call. Only a message without tool calls ends a turn in our sense.
             return summary if at(data, "toolRequests") else summary.finished(now)
         case "abort":
             return summary.interrupted(now)

@@ -1,4 +1,4 @@
-"""Follows agents' logs. Only appended bytes are read; at first sight, a bounded head and tail."""
+"""Summarises growing transcripts, reading a bounded head and tail at first and then only appended bytes."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class _Position(NamedTuple):
 
 
 class Follower:
-    """Keeps a summary and a position for each log that is asked for."""
+    """Keeps an up-to-date summary and read position for each requested transcript."""
 
     def __init__(self, disk: Disk) -> None:
         self._disk = disk
@@ -33,7 +33,7 @@ class Follower:
         self._previous: dict[str, _Position] = {}
 
     def next_look(self) -> None:
-        """Forget the logs that the last look did not ask for."""
+        """Start a new scan, evicting the transcripts that the previous scan did not request."""
         self._previous, self._current = self._current, {}
 
     def summary(self, path: str, log: LogFormat) -> Summary | None:
@@ -41,11 +41,11 @@ class Follower:
         position = self._current.get(path) or self._previous.get(path) or _Position()
         try:
             stat = self._disk.target_stat(path)
-            stamp = (stat.st_ino, stat.st_size, stat.st_mtime_ns)
-            if stamp != position.stamp:
+            version = (stat.st_ino, stat.st_size, stat.st_mtime_ns)
+            if version != position.stamp:
                 descriptor = self._disk.open(path, os.O_RDONLY)
                 try:
-                    position = self._advance(descriptor, position, stamp, log)
+                    position = self._advance(descriptor, position, version, log)
                 finally:
                     self._disk.close(descriptor)
         except (OSError, ValueError):
@@ -53,8 +53,8 @@ class Follower:
         self._current[path] = position
         return position.summary
 
-    def _advance(self, descriptor: int, old: _Position, stamp: tuple[int, int, int], log: LogFormat) -> _Position:
-        inode, size, _ = stamp
+    def _advance(self, descriptor: int, old: _Position, version: tuple[int, int, int], log: LogFormat) -> _Position:
+        inode, size, _ = version
         offset, summary = old.offset, old.summary
         has_grown = inode == old.stamp[0] and size > old.stamp[1]
         if not has_grown or self._anchor(descriptor, offset) != old.anchor:
@@ -63,18 +63,18 @@ class Follower:
             if size - offset > length and not summary.first_prompt:
                 head = summarise(self._disk.read_at(descriptor, length, offset), log, summary, until_prompt=True)
                 summary = summary._replace(first_prompt=head.first_prompt, name=head.name)
-        # At first sight a short tail will often do, which matters to a command that reads sixty logs.
+        # On the first read a short tail is often enough, which matters to a command that reads sixty logs.
         lengths = [READ_BYTES] if offset else [_SMALL_BYTES, 4 * _SMALL_BYTES, READ_BYTES]
         while True:
             start = max(offset, size - lengths.pop(0))
             data = self._whole_records(descriptor, start, size)
-            # A log grows only in turns, so after a gap the turn that was known is over or has moved on.
+            # A log only grows during turns, so after skipped bytes the known turn state is out of date.
             newer = summarise(data, log, summary if start == offset else summary.begin_turn(0.0))
             if start == offset or not lengths or log.is_complete(newer):
-                return _Position(stamp, start + len(data), self._anchor(descriptor, start + len(data)), newer)
+                return _Position(version, start + len(data), self._anchor(descriptor, start + len(data)), newer)
 
     def _whole_records(self, descriptor: int, start: int, end: int) -> bytes:
-        """Return the bytes in a range, without a last line that is still being written."""
+        """Read a byte range, dropping a last line that is still being written."""
         data = self._disk.read_at(descriptor, end - start, start)
         last_line = data.rpartition(b"\n")[2]
         return data if object_in(last_line) else data[: len(data) - len(last_line)]
@@ -84,7 +84,7 @@ class Follower:
 
 
 def summarise(data: bytes, log: LogFormat, summary: Summary = EMPTY, *, until_prompt: bool = False) -> Summary:
-    """Return a summary after the records in `data`; damaged lines are skipped."""
+    """Apply the JSON Lines records in `data` to a summary. Damaged lines are skipped."""
     is_noise = re.compile(log.noise).match
     for line in data.split(b"\n"):
         if line and not is_noise(line) and (record := object_in(line)):

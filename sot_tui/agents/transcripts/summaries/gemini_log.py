@@ -14,20 +14,20 @@ if TYPE_CHECKING:
 
 
 def _step(summary: Summary, record: dict[str, Any]) -> Summary:
-    kind, words, now = text(record, "type"), "\n".join(events.texts(record.get("content"))), time_of(record)
-    if kind == "user" and words and not words.startswith(("<session_context>", "/")):
-        return summary.begin_turn(now).with_prompt(words)
+    kind, message, now = text(record, "type"), "\n".join(events.texts(record.get("content"))), time_of(record)
+    if kind == "user" and message and not message.startswith(("<session_context>", "/")):
+        return summary.begin_turn(now).with_prompt(message)
     if kind == "gemini":
-        return _after_message(summary, words, listed(record.get("toolCalls")), now)
+        return _after_message(summary, message, listed(record.get("toolCalls")), now)
     if kind == "error" and summary.turn:
-        return summary.failed(wording.error_message(text(words)), now)
-    if kind == "info" and words.startswith("Request cancelled"):
+        return summary.failed(wording.error_message(text(message)), now)
+    if kind == "info" and message.startswith("Request cancelled"):
         return summary.interrupted(now)
     return summary.named(text(record, "$set", "summary"))
 
 
-def _after_message(summary: Summary, words: str, calls: list[Any], now: float) -> Summary:
-    summary = summary.in_turn(now).with_message(words, now)
+def _after_message(summary: Summary, message: str, calls: list[Any], now: float) -> Summary:
+    summary = summary.in_turn(now).with_message(message, now)
     for call in calls:
         summary = summary.with_call(text(call, "id"), text(call, "name"), at(call, "args"), time_of(call) or now)
         if text(call, "status") in {"success", "error", "cancelled"}:

@@ -1,4 +1,4 @@
-"""Summarises a conversation in the database of opencode 2, which is only read."""
+"""Summarises a conversation in opencode 2's database, without modifying it."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ WHERE session_id = ? AND type IN ('user', 'assistant', 'idle') ORDER BY seq DESC
 
 
 def summarise(database: Connection, session: str, title: str) -> Summary:
-    """Return the summary by a session's newest messages; raises sqlite3.Error."""
+    """Summarise a session from its latest messages. Raises sqlite3.Error."""
     summary = EMPTY.named(title)
     for kind, created, data in reversed(database.execute(_NEWEST, (READ_BYTES, session)).fetchall()):
         message, now = object_in(str(data).encode()), moment(created, 1000)
@@ -32,8 +32,8 @@ def summarise(database: Connection, session: str, title: str) -> Summary:
 
 
 def _after_assistant(summary: Summary, content: object, now: float) -> Summary:
-    words = events.texts([block for block in listed(content) if at(block, "type") == "text"])
-    summary = summary.with_message("\n".join(words), now)
+    texts = events.texts([block for block in listed(content) if at(block, "type") == "text"])
+    summary = summary.with_message("\n".join(texts), now)
     for block in listed(content):
         if at(block, "type") == "tool" and text(block, "state", "status") not in {"completed", "error"}:
             summary = summary.with_call(text(block, "id"), text(block, "name"), at(block, "state", "input"), now)

@@ -1,4 +1,4 @@
-"""The summary of a conversation, and the steps by which its records change it. Pure."""
+"""An immutable conversation summary, with methods that return it updated for each kind of record. No I/O."""
 
 from __future__ import annotations
 
@@ -23,25 +23,25 @@ class Call(NamedTuple):
     id: str
     activity: str
     subject: str
-    """Its command, else what it does."""
+    """The shell command, or else a description of the call."""
     since: float
     question: str = ""
     needs_approval: bool = False
-    """The log says that it waits for the user's permission."""
+    """The log shows that the call awaits the user's permission."""
 
 
 class Summary(NamedTuple):
-    """What is known of a conversation from the part of its log that was read."""
+    """A conversation's title, last turn, open tool calls and usage, from the part of its transcript that was read."""
 
     name: str = ""
-    """The title that the user or the agent gave it."""
+    """The title set by the user or the agent."""
     first_prompt: str = ""
     turn: str = ""
     """The last turn is `WORKING`, `DONE`, `ERROR` or `INTERRUPTED`; empty before the first."""
     since: float = 0.0
     calls: tuple[Call, ...] = ()
     last_step: str = ""
-    """What the running turn did or said last."""
+    """The running turn's latest message or action."""
     answer: str = ""
     """The start of the last turn's latest message."""
     error: str = ""
@@ -50,22 +50,25 @@ class Summary(NamedTuple):
 
     @property
     def title(self) -> str:
-        """Return its name, else the start of its first prompt."""
+        """The conversation's name, or else the start of its first prompt."""
         return self.name or self.first_prompt
 
     @property
     def activity(self) -> str:
-        """Return what the running turn does."""
+        """A description of the running turn's current step; empty between turns."""
         return "" if self.turn != WORKING else self.calls[-1].activity if self.calls else self.last_step
 
     @property
     def has_outcome(self) -> bool:
-        """Tell whether it says how its last turn has ended."""
+        """Whether the summary shows how the last turn ended."""
         return self.turn in {ERROR, INTERRUPTED} or (self.turn == DONE and bool(self.answer))
 
-    def describe(self, session: Session, began: float) -> Session:
-        """Return a session with these words. A turn from before its process `began` is neither running nor news."""
-        is_current = self.since >= int(began) or not self.since
+    def describe(self, session: Session, started_at: float) -> Session:
+        """Copy the title, activity and answer to a session.
+
+        A turn older than its process counts as neither running nor new.
+        """
+        is_current = self.since >= int(started_at) or not self.since
         return session._replace(
             title=session.title or self.title,
             activity=self.activity if is_current and session.report.state != IDLE else "",
@@ -74,46 +77,48 @@ class Summary(NamedTuple):
         )
 
     def named(self, name: str) -> Summary:
-        """Return it with a title."""
         return self._replace(name=wording.one_line(name, wording.TITLE_CHARS) or self.name)
 
     def begin_turn(self, now: float) -> Summary:
-        """Return it at the start of a turn."""
+        """Start a new turn, clearing the previous turn's calls, answer and error."""
         return self._replace(turn=WORKING, since=now, calls=(), last_step="", answer="", error="", limit_resets=0.0)
 
     def in_turn(self, now: float) -> Summary:
-        """Return it with a running turn, whose start may not have been read."""
+        """Start a turn unless one is running. The turn's first record may not have been read."""
         return self if self.turn == WORKING else self.begin_turn(now)
 
     def with_prompt(self, prompt: str) -> Summary:
-        """Return it after the user has written something. A slash command makes no title."""
+        """Record the conversation's first prompt, which is the fallback title. Slash commands are ignored."""
         if self.first_prompt or prompt.startswith(("/", "<")):
             return self
         return self._replace(first_prompt=wording.plain_start(prompt, wording.TITLE_CHARS))
 
     def with_message(self, markdown: str, now: float) -> Summary:
-        """Return it after the agent has written something."""
-        words = wording.plain_start(markdown)
-        return self.in_turn(now)._replace(answer=words, last_step=words) if words else self
+        """Record a message from the agent as its latest answer."""
+        message = wording.plain_start(markdown)
+        return self.in_turn(now)._replace(answer=message, last_step=message) if message else self
 
     def with_call(self, call_id: str, tool: str, arguments: object, now: float) -> Summary:
-        """Return it after the agent has called a tool."""
+        """Record that the agent has called a tool."""
         activity = wording.activity(tool, arguments)
         subject = wording.one_line(wording.command_in(arguments) or activity.removeprefix("Using "))
         return self.with_open_call(Call(call_id, activity, subject, now, wording.question_in(arguments)))
 
     def with_open_call(self, call: Call) -> Summary:
-        """Return it with one more call that has no result."""
+        """Add a tool call that has no result yet, replacing any call with the same id."""
         summary = self.in_turn(call.since).with_result(call.id, call.since)
         return summary._replace(calls=(*summary.calls, call)[-_MOST_CALLS:], last_step="")
 
     def with_result(self, call_id: str, now: float) -> Summary:
-        """Return it after a tool call has ended. One that ends after its turn begins no new one."""
+        """Remove a finished tool call. A result that arrives after its turn has ended does not start a new turn."""
         summary = self if self.turn else self.begin_turn(now)
         return summary._replace(calls=tuple(call for call in summary.calls if call.id != call_id))
 
     def report(self, *, hides_approvals: bool) -> Report:
-        """Return the state by the log alone. If that `hides_approvals`, an open call may be waiting for one."""
+        """Derive the agent's status from the transcript alone.
+
+        Set `hides_approvals` if the log omits permission requests, so that an open call may be waiting for one.
+        """
         if asking := next((call for call in self.calls if call.question or call.needs_approval), None):
             kind = "question" if asking.question else "permission"
             return Report(BLOCKED, asking.question or f"approve: {asking.subject}", FILE, asking.since, kind)
@@ -123,15 +128,13 @@ class Summary(NamedTuple):
         return Report(state, self.error, FILE, self.since, INTERRUPTED if self.turn == INTERRUPTED else "")
 
     def finished(self, now: float) -> Summary:
-        """Return it after its turn has ended normally. Further records of the same end change nothing."""
+        """End the turn normally. Has no effect if the turn has already ended."""
         return self._replace(turn=DONE, since=now, calls=()) if self.turn in {"", WORKING} else self
 
     def interrupted(self, now: float) -> Summary:
-        """Return it after the user has stopped its turn."""
         return self._replace(turn=INTERRUPTED, since=now, calls=(), answer="", error="")
 
     def failed(self, error: str, now: float) -> Summary:
-        """Return it after an error has ended its turn."""
         return self._replace(turn=ERROR, since=now, calls=(), answer="", error=error)
 
 
@@ -139,20 +142,20 @@ EMPTY = Summary()
 
 
 class LogFormat(NamedTuple):
-    """How one agent's log is summarised."""
+    """The rules for summarising one agent's transcript."""
 
     step: Callable[[Summary, dict[str, Any]], Summary]
     """Returns the summary after one more record; an unknown record changes nothing."""
     noise: bytes = rb"(?!)"
     """A pattern for the start of lines that need not be parsed."""
     is_complete: Callable[[Summary], bool] = lambda _: False
-    """Tells whether the summary of a short tail lacks nothing that a longer one could add."""
+    """Returns whether a summary built from a short tail is complete, so that no more needs to be read."""
 
 
 def time_of(record: object) -> float:
-    """Return a record's timestamp with its milliseconds, which tell two quick turns apart."""
-    stamp = at(record, "timestamp")
-    if not isinstance(stamp, str):
-        return moment(stamp, 1000)
-    seconds, fraction = moment(stamp), stamp[20:23]
-    return seconds + int(fraction) / 1000 if seconds and stamp[19:20] == "." and fraction.isdecimal() else seconds
+    """Return a record's timestamp including milliseconds, which are needed to distinguish two quick turns."""
+    timestamp = at(record, "timestamp")
+    if not isinstance(timestamp, str):
+        return moment(timestamp, 1000)
+    seconds, fraction = moment(timestamp), timestamp[20:23]
+    return seconds + int(fraction) / 1000 if seconds and timestamp[19:20] == "." and fraction.isdecimal() else seconds

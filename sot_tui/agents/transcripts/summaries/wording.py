@@ -26,29 +26,29 @@ _VERBS = (
 """A verb, the names of the tools that it describes, and the arguments that may hold its object."""
 
 
-def one_line(words: str, limit: int = LINE_CHARS) -> str:
-    """Return the start of a text on one line."""
-    line = " ".join(words[: 8 * limit].encode("utf-8", "replace").decode().split())
+def one_line(string: str, limit: int = LINE_CHARS) -> str:
+    """Collapse whitespace and truncate a string to one line of at most `limit` characters."""
+    line = " ".join(string[: 8 * limit].encode("utf-8", "replace").decode().split())
     return line if len(line) <= limit else f"{line[: limit - 1].rstrip()}…"
 
 
 def plain_start(markdown: str, limit: int = LINE_CHARS) -> str:
     """Return the start of a Markdown text on one line, without its markup."""
-    words = re.sub(_BLOCK_MARKUP, "", markdown[: 8 * limit])
-    return one_line(re.sub(_INLINE_MARKUP, lambda match: match[match.lastindex or 0].strip("`"), words), limit)
+    stripped = re.sub(_BLOCK_MARKUP, "", markdown[: 8 * limit])
+    return one_line(re.sub(_INLINE_MARKUP, lambda match: match[match.lastindex or 0].strip("`"), stripped), limit)
 
 
 def without_shell(command: str) -> str:
-    """Return the script in `/bin/bash -lc SCRIPT`. Any other command stays whole, as does a shell elsewhere."""
+    """Extract the script from `/bin/bash -lc SCRIPT`. Other commands, and shells at unusual paths, are unchanged."""
     if not re.match(_WRAPPER, command):
         return command
     import shlex  # noqa: PLC0415  (hooks load this module)
 
     try:
-        words = shlex.split(command)
+        argv = shlex.split(command)
     except ValueError:
         return command
-    match words:
+    match argv:
         case [_, _, script] if script:
             return script
         case _:
@@ -80,12 +80,12 @@ def activity(tool: str, arguments: object) -> str:
 
 def command_in(arguments: object) -> str:
     """Return the shell command in a tool's arguments, if there is one."""
-    words = at(arguments, "command")
-    if isinstance(words, list):
+    argv = at(arguments, "command")
+    if isinstance(argv, list):
         import shlex  # noqa: PLC0415  (as above)
 
-        return without_shell(shlex.join(map(text, words)))
-    return without_shell(text(arguments, "cmd") or text(words))
+        return without_shell(shlex.join(map(text, argv)))
+    return without_shell(text(arguments, "cmd") or text(argv))
 
 
 def question_in(arguments: object) -> str:
