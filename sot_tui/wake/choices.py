@@ -1,7 +1,7 @@
-"""What a dialog offers, and which keys give each answer: its numbers, the arrows and Enter, or the keys that it names.
+"""Parses a dialog's options, and the keys that select each: numbers, arrows and Enter, or keys named in its hints.
 
-Asked only of a row that is known to be blocked, so a numbered menu without a known frame counts too. All of a dialog is
-returned, and whether the agent itself has cut it: no line of a command passes for its frame. Pure.
+Only used for rows that are known to be blocked, so a numbered menu counts even without a recognised frame. The whole
+dialog is returned, with a flag if the agent truncated it. A line of a command is never mistaken for the frame. No I/O.
 """
 
 from __future__ import annotations
@@ -22,19 +22,19 @@ if TYPE_CHECKING:
     from sot_tui.wake.terminal import Screen
 
 _CUT = re.compile(r"[↑↓] \d+ more\b|\[… \d+ lines?\]|\.\.\. (?:\w+ )?\d+ .*hidden|^ *[↑↓] +[1-9]\. | {2}[↑↓]$")
-"""How agents say that a part of a dialog has no room."""
+"""Matches the notes with which agents mark a truncated dialog."""
 
 _NAMED_KEY = re.compile(r"(enter|esc|shift\+tab) to (.+)", re.IGNORECASE)
 _TAKES_TEXT = re.compile(r"Type (?:something|your own)|Tell \w+ what|None of the above +Optionally")
 _MORE_THAN_NO = re.compile(r"\(esc\b|always|again|future|\bblock|\btell\b", re.IGNORECASE)
-"""A No that is remembered or opens a text field, or whose own key is Esc."""
+"""Matches a No that is remembered, opens a text field, or has Esc as its shortcut."""
 _SPACE_TICKS = re.compile(r"\bspace (?:to )?(?:toggle|select)", re.IGNORECASE)
 _MARK = re.compile(r"^( *)[❯›●] ")
 _MOST = 9
 
 
 class Way(Enum):
-    """How an answer is given."""
+    """The keys used to select an option in a dialog."""
 
     NUMBER = "its number"
     DOWN = "up and down, then Enter"
@@ -43,47 +43,47 @@ class Way(Enum):
 
 
 class Offer(NamedTuple):
-    """A dialog as a person has to see it, with its answers."""
+    """A dialog's full text and options, and how to select them."""
 
     lines: tuple[str, ...]
-    """Without its frame; none at either end is empty."""
+    """The text without its frame, and without empty lines at either end."""
     labels: tuple[str, ...]
     way: Way
     focused: int = 0
-    """Which answer Enter would take, from 0."""
+    """The 0-based index of the option that Enter would select."""
     matter: tuple[str, ...] = ()
-    """The lines above the answers, which stay as they are while the mark moves."""
+    """The lines above the options, which do not change when the selection moves."""
     numbered: bool = False
     named: tuple[str, ...] = ()
     cut: bool = False
     kind: str = ""
-    """The value of its `dialog.Kind`; empty if that is unknown."""
+    """A `dialog.DialogKind` value; empty if unknown."""
     space_ticks: bool = False
-    """It is a multi-select in which Space ticks an option. Enter may submit it."""
+    """The dialog is a multi-select in which Space toggles an option. Enter may submit it."""
 
     @property
     def effects(self) -> tuple[str, ...]:
-        """Return the effect of each answer that has a number."""
+        """The effect of each option that has a number key."""
         return tuple(effect_in_dialog(self.kind, label) for label in self.labels[:_MOST])
 
     @property
     def refusal(self) -> int | None:
-        """Return the dialog's own plain No, counted from 0; None if Esc has to refuse it."""
+        """The 0-based index of the dialog's plain No, or None if it must be refused with Esc."""
         noes = (choice for choice, effect in enumerate(self.effects) if effect == DENY and not self.needs_more(choice))
         return next((choice for choice in noes if not _MORE_THAN_NO.search(self.labels[choice])), None)
 
     @property
     def keys(self) -> tuple[str, ...]:
-        """Return the numbers by which a person chooses."""
+        """The number keys with which the user can choose an option."""
         return tuple(str(number) for number in range(1, min(len(self.labels), _MOST) + 1))
 
     def needs_more(self, choice: int) -> bool:
-        """Tell whether an answer only ticks a box or opens a field, so that the dialog goes on."""
+        """Return whether an option only toggles a checkbox or opens a text field, leaving the dialog open."""
         label = self.labels[choice]
         return self.space_ticks or bool(_TAKES_TEXT.match(label) or re.match(r"\[.\] ", label))
 
     def next_key(self, choice: int) -> tuple[str, bool]:
-        """Return the key to press for an answer, counted from 0, and whether it is the one that gives it."""
+        """Return the next key to press to choose an option (0-based), and whether that key is the last one needed."""
         if self.way is Way.NUMBER:
             return str(choice + 1), True
         if self.way is Way.NAMED:
@@ -95,7 +95,7 @@ class Offer(NamedTuple):
 
 
 def offered(screen: Screen) -> Offer | None:
-    """Return the dialog on a screen, None when it is not clear that there is one or how it is answered."""
+    """Parse the dialog on a screen. Returns None unless it is clear that there is one and how to answer it."""
     texts = text_of(screen)
     frame = dialog.frame_on(texts, screen.columns) or _any_menu(texts, screen.columns)
     if frame is None:
@@ -108,73 +108,74 @@ def offered(screen: Screen) -> Offer | None:
     if offer is None:
         return None
     cut = frame.partial or any(map(_CUT.search, frame.lines))
-    matter, kind = _tidy(frame.lines[: frame.options]), dialog.kind_of(frame)
+    body, kind = _tidy(frame.lines[: frame.options]), dialog.kind_of(frame)
     if below and _SPACE_TICKS.search(dialog.last_paragraph(below)):
         offer = offer._replace(space_ticks=True)
-    return offer._replace(lines=_tidy(frame.lines), matter=matter, cut=cut, kind=kind.value if kind else "")
+    return offer._replace(lines=_tidy(frame.lines), matter=body, cut=cut, kind=kind.value if kind else "")
 
 
 def _any_menu(texts: Sequence[str], columns: int) -> Frame | None:
-    """Return a numbered menu at the end of a screen, with all above it up to a rule at the left edge."""
+    """Find a numbered menu at the bottom of the screen, including the text above it up to a horizontal rule."""
     lines = dialog.trimmed(texts)
-    options = [(row, found) for row, line in enumerate(lines) if (found := OPTION.match(line))]
-    first = max((row for row, found in options if found["number"] == "1"), default=len(lines))
-    if dialog.has_box(lines, columns) or not any(found["mark"] == "❯" for row, found in options if row >= first):
+    options = [(row, match) for row, line in enumerate(lines) if (match := OPTION.match(line))]
+    first = max((row for row, match in options if match["number"] == "1"), default=len(lines))
+    if dialog.has_box(lines, columns) or not any(match["mark"] == "❯" for row, match in options if row >= first):
         return None
     top = max((row + 1 for row in range(first) if re.fullmatch("─{3,}", lines[row])), default=0)
     return Frame(tuple(lines[top:]), first - top, has_menu=True, partial=top == 0 and len(lines) >= len(texts) - 1)
 
 
 def _numbered(lines: Sequence[str]) -> Offer | None:
-    options = [found for line in lines if (found := OPTION.match(line))]
-    if len(options) < 2 or [int(found["number"]) for found in options] != list(range(1, len(options) + 1)):
+    options = [match for line in lines if (match := OPTION.match(line))]
+    if len(options) < 2 or [int(match["number"]) for match in options] != list(range(1, len(options) + 1)):
         return None
-    focused = next((place for place, found in enumerate(options) if found["mark"]), 0)
-    # A number would be text in the field that the last option often is; in most menus of Codex it only moves the mark.
-    last = len(options) - 1 - any(line.startswith("───") for line in lines)  # one below a rule is no answer
+    focused = next((index for index, match in enumerate(options) if match["mark"]), 0)
+    # The last option is often a text field, where a digit is typed as text. In most Codex menus a digit only moves the
+    # selection.
+    last = len(options) - 1 - any(line.startswith("───") for line in lines)  # an option below a rule is not an answer
     in_field = focused >= last or _TAKES_TEXT.match(options[focused]["label"])
     only_moves = options[focused]["mark"] == "›" and not dialog.is_approval(lines)
     way = Way.DOWN if in_field or only_moves else Way.NUMBER
-    return Offer((), tuple(found["label"] for found in options), way, focused, numbered=True)
+    return Offer((), tuple(match["label"] for match in options), way, focused, numbered=True)
 
 
 def _marked(lines: Sequence[str], columns: int) -> Offer | None:
-    """Return options without numbers: the marked line, and those beside it that begin where its words do."""
+    """Parse an unnumbered menu: the selected line, and adjacent lines with the same indentation."""
     lines = lines[: lines.index("")] if "" in lines else lines
     mark = next(filter(None, map(_MARK.match, lines)), None)
     if mark is None or OPTION.match(mark.string):
         return None
     labels: list[str] = []
-    focused = room = 0
+    focused = columns_left = 0
     for line in lines:
         if line is mark.string:
             focused = len(labels)
         elif len(line) - len(line.lstrip()) != mark.end():
             continue
-        is_wrapped = labels and line is not mark.string and len(line.split()[0]) >= room
+        is_wrapped = labels and line is not mark.string and len(line.split()[0]) >= columns_left
         labels.append(f"{labels.pop()} {line.strip()}" if is_wrapped else line[mark.end() :])
-        room = columns - len(line)
+        columns_left = columns - len(line)
     return Offer((), tuple(labels), Way.DOWN, focused)
 
 
 def _named(lines: Sequence[str]) -> Offer | None:
-    hints = [found for hint in dialog.last_paragraph(lines).split(" · ") if (found := _NAMED_KEY.fullmatch(hint))]
-    named = tuple(found[1].lower().replace("esc", "escape") for found in hints)
-    return Offer((), tuple(found[2] for found in hints), Way.NAMED, named=named) if hints else None
+    hints = [match for hint in dialog.last_paragraph(lines).split(" · ") if (match := _NAMED_KEY.fullmatch(hint))]
+    named = tuple(match[1].lower().replace("esc", "escape") for match in hints)
+    return Offer((), tuple(match[2] for match in hints), Way.NAMED, named=named) if hints else None
 
 
 def _side_by_side(screen: Screen, texts: Sequence[str]) -> Offer | None:
-    """Return buttons in one line, of which the chosen one alone has a ground of its own."""
+    """Parse a line of buttons, in which the selected one has a different background colour."""
     for row in reversed(range(len(texts))):
-        found = re.match(r" *┃ {3}([A-Z][a-z]+(?: [a-z]+)*(?: {3}[A-Z][a-z]+(?: [a-z]+)*)+)", texts[row])
-        if found:
-            labels, cells = tuple(found[1].split("   ")), screen.rows[row]
-            ground = cells[found.start(1) + len(labels[0]) + 1].bg
-            chosen = [place for place, label in enumerate(labels) if cells[texts[row].index(label)].bg != ground]
+        match = re.match(r" *┃ {3}([A-Z][a-z]+(?: [a-z]+)*(?: {3}[A-Z][a-z]+(?: [a-z]+)*)+)", texts[row])
+        if match:
+            labels, cells = tuple(match[1].split("   ")), screen.rows[row]
+            background = cells[match.start(1) + len(labels[0]) + 1].bg
+            chosen = [index for index, label in enumerate(labels) if cells[texts[row].index(label)].bg != background]
             return Offer((), labels, Way.RIGHT, chosen[0]) if len(chosen) == 1 else None
     return None
 
 
 def _tidy(lines: Sequence[str]) -> tuple[str, ...]:
-    """Return lines without their common margin, and with at most one empty line in a row."""
+    """Dedent the lines, and collapse consecutive empty lines."""
     return tuple(re.sub(r"\n{3,}", "\n\n", textwrap.dedent("\n".join(lines))).strip("\n").split("\n"))

@@ -1,9 +1,9 @@
-"""Does a dialog wait on a person, of which kind is it, which line names it, and where on the screen does it stand.
+"""Detects a dialog that is waiting for the user on an agent's screen, with its kind, title and position. No I/O.
 
-No input box is on the screen, and a dialog in a frame of its own reaches the screen's end: below a rule (Claude Code),
-below the transcript (Codex), in a box (Gemini CLI, Copilot CLI) or beside a bar (opencode). Its kind is told by that
-frame alone, never by the transcript above. What a person opened (a menu, a picker) is none. One look proves nothing:
-whoever acts on it looks twice and compares (`Looks`). Pure.
+There is a dialog if no input box is visible and a frame reaches the bottom of the screen: below a horizontal rule
+(Claude Code), below the transcript (Codex), in a box (Gemini CLI, Copilot CLI) or next to a bar (opencode). Its kind is
+determined from the frame alone, never from the transcript above. Menus and pickers that the user opened do not count.
+One read is unreliable, so callers read twice and compare (`DialogDebouncer`).
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ if TYPE_CHECKING:
     from sot_tui.wake.terminal import Screen
 
 AGAIN_SECS = 0.5
-"""Seconds until a second look; a dialog that was answered may stay on the screen for as long."""
+"""The delay before the second read. An answered dialog may stay on screen for this long."""
 
 _INPUT_GLYPH = "❯\u00a0"
-"""What the main input box begins with; menus put an ASCII blank there."""
+"""The prefix of the main input box. Menus use an ASCII space instead."""
 
 
 class Kind(Enum):
-    """What a dialog is about; the value is the word that is shown."""
+    """The subject of a dialog. The value is the word that is displayed."""
 
     PERMISSION = "permission"
     QUESTION = "question"
@@ -43,62 +43,62 @@ class Kind(Enum):
     LIMIT = "limit"
     """A usage limit is reached, and the agent asks what to do."""
     RESUME = "resume"
-    """The agent asks how an old session is to be taken up."""
+    """The agent asks how to resume an old session."""
     OTHER = "dialog"
-    """A question with numbered answers that is none of these."""
+    """Any other question with numbered answers."""
 
 
 class Waiting(NamedTuple):
-    """A dialog that waits on a person."""
+    """The kind and title of a dialog that is waiting for the user."""
 
     kind: Kind
     line: str
-    """The line of the dialog that names it."""
+    """The dialog's title line."""
 
     def as_report(self, since: float) -> Report:
-        """Return it as evidence of a row's state."""
+        """Convert the dialog to a `blocked` status report."""
         return Report(BLOCKED, self.line, SCREEN, since, self.kind.value)
 
 
 class Looks(NamedTuple):
-    """What was seen of a row's dialog: two equal reads before a change."""
+    """Debounces dialog detection: a change only counts after two consecutive equal reads."""
 
     settled: Waiting | None = None
-    """What two reads, one after the other, have shown alike."""
+    """The last result on which two consecutive reads agreed."""
     last: Waiting | None = None
 
     def after(self, seen: Waiting | None) -> Looks:
-        """Return the looks after one more."""
+        """Return the state after another read of the screen."""
         return Looks(seen if seen == self.last else self.settled, seen)
 
 
 class Frame(NamedTuple):
-    """The lines of a dialog, and where in them its options begin."""
+    """A dialog's lines, and the position of its first option."""
 
     lines: tuple[str, ...]
     options: int
-    """The line of the first option; behind the last line where there is none."""
+    """The index of the first option's line; `len(lines)` if there is none."""
     has_menu: bool
-    """Whether one option is marked and there is at least one more."""
+    """Whether one option is selected and there is at least one other."""
     partial: bool = False
-    """A part of it may be out of sight, though it does not say so."""
+    """Part of the dialog may be off screen, although it shows no truncation note."""
 
 
 _MARKED = re.compile(r" *❯ \S")
 _NUMBERED = re.compile(r" *(?:❯ )?[1-9]\. \S")
 _HINT = re.compile(r"[Ee]nter to |[Ee]sc to |ctrl\+g to edit|\(esc\)")
 _DECIDES = re.compile(r"[Ee]nter to .*[Ee]sc to ")
-"""The last line of a dialog whose answers are keys and no options."""
+"""Matches the last line of a dialog that is answered with named keys instead of options."""
 _CUT = re.compile(r" *↑ \d+ more lines?$")
-"""What a dialog says that is taller than its screen."""
+"""Matches the note in a dialog that is taller than the screen."""
 _TABS = re.compile(r"^ *(?:(?:← +)?[☐☒✔] |Ask ·)")
-"""The first line of a question: one mark for each of its parts."""
+"""Matches a question's first line, which has a checkbox for each of its parts."""
 _GENERIC = "Do you want to proceed?"
 _ASKS = re.compile(r"(?:Do you want|Would you like|Allow|Apply) .*\?")
 _HINT_LINES = 4
-"""Lines of hints, at most, below the last option."""
+"""The maximum number of hint lines below the last option."""
 _OPENING = 4
-"""Lines at a dialog's beginning that may be its heading."""
+"""The number of lines at the top of a dialog that may hold its heading."""
 
 _NAMED = [
     (Kind(kind), re.compile(words, re.MULTILINE), early)
@@ -106,13 +106,13 @@ _NAMED = [
     for table in catalog.SHIPPED.values()
     for kind, words in (table.headings if early else table.phrases)
 ]
-"""Which words say of which kind a dialog is, and whether only its opening lines count."""
+"""Each dialog kind, its pattern, and whether the pattern applies only to the opening lines."""
 
 _WITHOUT_MENU = frozenset({Kind.AUTO_MODE, Kind.TRUST, Kind.LOGIN, Kind.MCP})
 _NAMED_BY_HEADING = frozenset({Kind.TRUST, Kind.AUTO_MODE, Kind.LOGIN, Kind.MCP, Kind.LIMIT, Kind.RESUME})
 
 APPROVAL = "Press enter to confirm or esc to cancel"
-"""The last line of what Codex asks leave for."""
+"""The last line of Codex's approval dialogs."""
 
 OPTION = re.compile(r" *(?:(?P<mark>[❯›●]) +)?(?P<number>[1-9])\. +(?P<label>\S.*)")
 
@@ -124,11 +124,11 @@ _CODEX_BEGINS = re.compile(
 )
 _BAR_ENDS = re.compile(r"enter (?:confirm|submit|toggle)|ctrl\+f |esc dismiss")
 _BAR_LINES = 15
-"""Lines at which opencode cuts a permission off without a sign, in a terminal of any height."""
+"""The height at which opencode silently truncates a permission dialog, whatever the terminal's size."""
 
 
 def read(screen: Screen) -> Waiting | None:
-    """Return the dialog that waits on a person on this screen, None when none clearly does."""
+    """Return the dialog that is waiting for the user on this screen, or None if there is not clearly one."""
     frame = frame_on(text_of(screen), screen.columns)
     kind = frame and kind_of(frame)
     if frame is None or kind is None or (not frame.has_menu and kind not in _WITHOUT_MENU):
@@ -137,9 +137,9 @@ def read(screen: Screen) -> Waiting | None:
 
 
 def frame_on(lines: Sequence[str], columns: int) -> Frame | None:
-    """Return what stands in a frame of its own at the end of a screen, and takes keys."""
+    """Find a framed, interactive dialog at the bottom of the screen."""
     lines = trimmed(lines)
-    if lines and is_rule(lines[-1], columns) and lines[-1].strip("─"):  # a session's name stands below its dialog
+    if lines and is_rule(lines[-1], columns) and lines[-1].strip("─"):  # the session's name is drawn below the dialog
         lines = trimmed(lines[:-1])
     if not lines or has_box(lines, columns):
         return None
@@ -147,17 +147,16 @@ def frame_on(lines: Sequence[str], columns: int) -> Frame | None:
 
 
 def is_approval(lines: Sequence[str]) -> bool:
-    """Tell whether lines end as Codex's approvals do. That of a sub-agent names one more key."""
+    """Return whether the lines end like a Codex approval dialog. A sub-agent's dialog lists one more key."""
     return bool(lines) and lines[-1].strip().startswith(APPROVAL)
 
 
 def trimmed(lines: Sequence[str]) -> Sequence[str]:
-    """Return lines without the empty ones behind them."""
     return lines[: max((row for row, line in enumerate(lines) if line.strip()), default=-1) + 1]
 
 
 def has_box(lines: Sequence[str], columns: int) -> bool:
-    """Tell whether an input box, of one row or more, is on the screen; a shell's too."""
+    """Return whether the screen shows an input box, including one in shell mode."""
     return any(
         line.lstrip(" ").startswith((_INPUT_GLYPH, "!\u00a0")) and is_rule(above, columns)
         for above, line in pairwise(lines)
@@ -165,7 +164,7 @@ def has_box(lines: Sequence[str], columns: int) -> bool:
 
 
 def _below_rule(lines: Sequence[str], columns: int) -> Frame | None:
-    """Return a dialog that reaches from a rule to the screen's end."""
+    """Find a dialog that extends from a horizontal rule to the bottom of the screen (Claude Code)."""
     end = len(lines)
     rules = [row for row in range(end) if is_rule(lines[row], columns) or lines[row] == "▔" * columns]
     marked = next((row for row in range(end - 1, -1, -1) if _MARKED.match(lines[row])), None)
@@ -189,13 +188,13 @@ def _below_rule(lines: Sequence[str], columns: int) -> Frame | None:
 
 
 def last_paragraph(lines: Sequence[str]) -> str:
-    """Return the lines behind the last empty one as one line: hints are wrapped on a narrow screen."""
+    """Join the lines after the last empty line, because key hints wrap on a narrow screen."""
     gap = max((row for row, line in enumerate(lines) if not line), default=-1)
     return " ".join(line.strip() for line in lines[gap + 1 :][-_HINT_LINES:])
 
 
 def _goes_on(lines: Sequence[str], rule: int) -> bool:
-    """Tell whether a dialog goes on below a rule: with one more of its options."""
+    """Return whether a dialog continues with another numbered option below a horizontal rule."""
     return rule + 1 < len(lines) and _NUMBERED.match(lines[rule + 1]) is not None
 
 
@@ -223,15 +222,15 @@ def _first_option(lines: Sequence[str], marked: int) -> int:
 
 
 def _is_no_more_of(line: str) -> bool:
-    """Tell whether a line below the last option is none that belongs to it, by its margin."""
+    """Return whether a line below the last option is indented too little to be part of that option."""
     return len(line) - len(line.lstrip(" ")) < _OPENING
 
 
 def kind_of(frame: Frame) -> Kind | None:
-    """Return what a dialog is about; None for a menu that asks nothing."""
+    """Determine a dialog's kind from its text. Returns None for a menu that asks no question."""
     texts = [line.strip(" ") for line in frame.lines if line.strip(" ╌")]
-    for kind, words, early in _NAMED:
-        if words.search("\n".join(texts[:_OPENING] if early else texts)):
+    for kind, pattern, heading_only in _NAMED:
+        if pattern.search("\n".join(texts[:_OPENING] if heading_only else texts)):
             return kind
     above = [line.strip(" ") for line in frame.lines[: frame.options]]
     if is_approval(texts) or any(_ASKS.match(text) for text in above):
@@ -242,30 +241,30 @@ def kind_of(frame: Frame) -> Kind | None:
 
 
 def _name(kind: Kind, frame: Frame) -> str:
-    """Return the line that names a dialog: its heading, or what it asks where that says more."""
+    """Return a dialog's title: its heading, or its question if that is more informative."""
     above = [text for line in frame.lines[: frame.options] if (text := line.strip(" ╌"))]
     heading = next((text for text in above if not _TABS.match(text)), "")
-    asked = next((text for text in reversed(above) if _is_asked(text)), "")
+    question = next((text for text in reversed(above) if _is_asked(text)), "")
     command = next((text[2:] for text in above if text.startswith("$ ")), "")
     if kind is Kind.PERMISSION and command:
         return f"approve: {command}"
-    if kind in _NAMED_BY_HEADING or not asked or (asked == _GENERIC and not any(map(_CUT.match, frame.lines))):
+    if kind in _NAMED_BY_HEADING or not question or (question == _GENERIC and not any(map(_CUT.match, frame.lines))):
         return heading or kind.value
-    return heading if kind is Kind.PLAN else asked
+    return heading if kind is Kind.PLAN else question
 
 
 def _is_asked(text: str) -> bool:
-    """Tell whether a line is the dialog's own question, and not the agent's reason for it."""
+    """Return whether a line is the dialog's question, rather than the agent's stated reason for asking."""
     return text.removesuffix(" (select all that apply)").endswith("?") and not text.startswith("Reason:")
 
 
 def _below_transcript(lines: Sequence[str]) -> Frame | None:
-    """Return a dialog that has no frame but the end of the screen; the transcript's entries begin at its left edge."""
+    """Find an unframed dialog below the transcript, whose entries start at the left edge (Codex)."""
     marked = next((row for row in reversed(range(len(lines))) if _CODEX_MARKED.match(lines[row])), None)
     if marked is None or not _CODEX_ENDS.search(last_paragraph(lines)):
         return None
     below = max((row + 1 for row in range(marked) if lines[row].startswith(("•", "›"))), default=0)
-    # The first line that may be its heading: a later one may be a line of the command that it asks for.
+    # Use the first possible heading, because a later one could be a line of the command to approve.
     top = next((row for row in range(below, marked) if _CODEX_BEGINS.match(lines[row])), None)
     if top is None and not is_approval(lines):
         return None
@@ -273,7 +272,7 @@ def _below_transcript(lines: Sequence[str]) -> Frame | None:
 
 
 def _boxed(lines: Sequence[str]) -> Frame | None:
-    """Return a dialog in a box at the screen's end."""
+    """Find a dialog drawn in a box at the bottom of the screen (Gemini CLI, Copilot CLI)."""
     left = lines[-1].find("╰")
     if left < 0 or lines[-1][:left].strip():
         return None
@@ -281,13 +280,13 @@ def _boxed(lines: Sequence[str]) -> Frame | None:
     while top > 0 and lines[top - 1][left : left + 1] == "│":
         top -= 1
     inside = [line[left + 1 :].removesuffix("│").rstrip() for line in lines[top:-1]]
-    if not any(found["mark"] for line in inside if (found := OPTION.match(line))):
+    if not any(match["mark"] for line in inside if (match := OPTION.match(line))):
         return None
     return _numbered(inside)._replace(partial=top == 0)
 
 
 def _barred(lines: Sequence[str]) -> Frame | None:
-    """Return a dialog beside a bar at the screen's end."""
+    """Find a dialog drawn next to a vertical bar at the bottom of the screen (opencode)."""
     top = len(lines)
     while top > 0 and lines[top - 1].lstrip().startswith("┃"):
         top -= 1
@@ -296,10 +295,10 @@ def _barred(lines: Sequence[str]) -> Frame | None:
         return None
     if "ctrl+f " not in inside[-1]:
         return _numbered(inside)._replace(partial=top == 0)
-    # A permission is answered by its buttons: numbered lines in it are those of the command.
+    # A permission dialog is answered with buttons, so any numbered lines in it belong to the command.
     return Frame(tuple(inside), len(inside), has_menu=True, partial=top <= 1 or len(lines) - top >= _BAR_LINES)
 
 
 def _numbered(inside: Sequence[str]) -> Frame:
-    firsts = (row for row, line in enumerate(inside) if (found := OPTION.match(line)) and found["number"] == "1")
+    firsts = (row for row, line in enumerate(inside) if (match := OPTION.match(line)) and match["number"] == "1")
     return Frame(tuple(inside), max(firsts, default=len(inside)), has_menu=True)
