@@ -1,11 +1,8 @@
-"""Real processes that take, hold and reclaim the registry lock at a test's word, and stop at a named point.
+"""Child processes that take, hold and reclaim the registry lock on command, and can pause at a named point.
 
-    with Actor(home) as one:
-        one.tells(do="take", wait="HEARTBEAT", stop="lock.settled")
-        assert one.hears() == {"at": "lock.settled"}     # it waits there, until it hears "go" or is killed
-
-The file is both: the class, and the program that the process runs. A test waits for what the process says, with a
-deadline, and never for a time to pass.
+This file is both the `Actor` class and the program that the child runs. After `tells(do="take", wait="HEARTBEAT",
+stop="lock.settled")`, `hears()` returns `{"at": "lock.settled"}`, and the child stays paused until it gets another line
+or is killed. Tests wait for the child's replies with a deadline, and never sleep.
 """
 
 from __future__ import annotations
@@ -27,13 +24,13 @@ from sot_tui.comm.registry import Registry, Wait, Written, replace
 from sot_tui.comm.registry_lock import Held, clear, release, take
 
 DEADLINE_S = 60.0
-"""Seconds within which a process must say something; it only ends a hang."""
+"""How long to wait for a reply. This only ends a hung test."""
 NAMESPACE = ("unshare", "-Urpf", "--mount-proc")
-"""Puts a process into a pid namespace of its own."""
+"""Command prefix that runs a process in a new pid namespace."""
 
 
 class Actor:
-    """A process that acts on one comm home."""
+    """A child process that operates on one comm home, controlled by JSON lines."""
 
     def __init__(self, home: Home, before: tuple[str, ...] = (), **environ: str) -> None:
         self.process = subprocess.Popen(
@@ -57,9 +54,9 @@ class Actor:
     def pid(self) -> int:
         return self.process.pid
 
-    def tells(self, **words: object) -> None:
+    def tells(self, **fields: object) -> None:
         assert self.process.stdin is not None
-        self.process.stdin.write(json.dumps(words).encode() + b"\n")
+        self.process.stdin.write(json.dumps(fields).encode() + b"\n")
         self.process.stdin.flush()
 
     def hears(self) -> dict[str, Any]:
@@ -70,20 +67,20 @@ class Actor:
         if not line:
             assert self.process.stderr is not None
             raise AssertionError(f"process {self.pid} ended: {self.process.stderr.read().decode()}")
-        said: dict[str, Any] = json.loads(line)
-        return said
+        message: dict[str, Any] = json.loads(line)
+        return message
 
-    def asks(self, **words: object) -> dict[str, Any]:
-        self.tells(**words)
+    def asks(self, **fields: object) -> dict[str, Any]:
+        self.tells(**fields)
         return self.hears()
 
     def kill(self) -> None:
-        """Kill it and wait until its pid is free: only then is it gone."""
+        """Kill and reap the process. It counts as dead only once its pid is free."""
         self.process.kill()
         self.process.wait()
 
     def freeze(self) -> None:
-        """Stop it; it is stopped when this returns."""
+        """Send SIGSTOP and wait until the process has stopped."""
         os.kill(self.pid, signal.SIGSTOP)
         _, status = os.waitpid(self.pid, os.WUNTRACED)
         assert os.WIFSTOPPED(status)
@@ -93,20 +90,20 @@ class Actor:
 
 
 def proving_home(folder: Path) -> Home:
-    """Return a new comm home on a disk on which this machine proves deaths; skips where it has none."""
+    """Create a comm home on a mount where a lock holder can be proved dead, or skip the test."""
     for path in (folder, Path("/dev/shm") / f"sot-{os.getpid()}-{folder.name}"):
         home = Home(str(path / "comm"))
         if path.parent.exists():
             ensure_home(home)
             if proves_fresh_reads(home):
                 return home
-    import pytest  # not above: every actor is a process that loads this module
+    import pytest  # imported late, because every actor process loads this module
 
     return pytest.skip("no folder of this machine lies on a mount that proves fresh reads")
 
 
-def _say(**words: object) -> None:
-    sys.stdout.write(json.dumps(words) + "\n")
+def _say(**fields: object) -> None:
+    sys.stdout.write(json.dumps(fields) + "\n")
     sys.stdout.flush()
 
 
@@ -114,13 +111,13 @@ def _hear() -> dict[str, Any]:
     line = sys.stdin.readline()
     if not line:
         sys.exit(0)
-    said: dict[str, Any] = json.loads(line)
-    return said
+    message: dict[str, Any] = json.loads(line)
+    return message
 
 
 def _adds(name: str) -> Any:
-    def change(found: Registry) -> bool:
-        found.agents[name] = {"pid": os.getpid()}
+    def change(registry: Registry) -> bool:
+        registry.agents[name] = {"pid": os.getpid()}
         return True
 
     return change

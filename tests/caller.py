@@ -1,6 +1,7 @@
-"""A client of the control socket that speaks as the scripts do: the wire's own bytes, written here by hand.
+"""A control socket client that sends the same bytes as the shell scripts.
 
-Nothing of the program's codec is used: a frame is a line of text, and what comes back is found by the text of its op.
+It deliberately avoids the product's codec: frames are written by hand, and replies are found by searching for the op's
+name.
 """
 
 from __future__ import annotations
@@ -14,12 +15,12 @@ if TYPE_CHECKING:
     from types import TracebackType
 
 DEADLINE_S = 60.0
-"""How long anything is waited for; it comes in a fraction of that."""
+"""How long to wait for a reply. This only ends a hung test."""
 
 
 def hello(role: str = "cli", name: str = "", host: str = "atlas", **more: object) -> bytes:
-    """Return a hello as the scripts write it."""
-    said = {
+    """Return a hello frame as the shell scripts write it."""
+    payload = {
         "client_id": "sot-comm",
         "last_seen_revision": 0,
         "protocol": 3,
@@ -30,7 +31,7 @@ def hello(role: str = "cli", name: str = "", host: str = "atlas", **more: object
         "name": name,
         **more,
     }
-    return request("hello", {key: value for key, value in said.items() if value is not None}, 1)
+    return request("hello", {key: value for key, value in payload.items() if value is not None}, 1)
 
 
 def request(op: str, payload: object, number: int = 1) -> bytes:
@@ -39,12 +40,12 @@ def request(op: str, payload: object, number: int = 1) -> bytes:
 
 
 class Caller:
-    """One connection; an asynchronous context that ends with it."""
+    """One connection to the control socket, as an async context manager."""
 
     def __init__(self, path: str) -> None:
         self.path = path
         self.lines: list[bytes] = []
-        """Every line that came."""
+        """Every line received so far."""
 
     async def __aenter__(self) -> Self:
         self.reader, self.writer = await asyncio.open_unix_connection(self.path, limit=4 << 20)
@@ -59,7 +60,7 @@ class Caller:
         self.writer.write(data)
 
     async def line(self) -> bytes:
-        """Return the next line, b"" at the end."""
+        """Return the next line, or b"" at EOF."""
         async with asyncio.timeout(DEADLINE_S):
             try:
                 found = await self.reader.readline()
@@ -70,7 +71,7 @@ class Caller:
         return found
 
     async def frame(self, op: str, kind: str = "res") -> dict[str, Any]:
-        """Return the next frame of an op, whatever comes before it."""
+        """Return the next frame with this op and kind, skipping all others."""
         while line := await self.line():
             if f'"op":"{op}"'.encode() in line and f'"kind":"{kind}"'.encode() in line:
                 found: dict[str, Any] = json.loads(line)
@@ -81,7 +82,7 @@ class Caller:
         return (await self.frame(op, "evt"))["payload"]
 
     async def ends(self) -> bytes:
-        """Return what came until the end."""
+        """Read until EOF and return the data."""
         async with asyncio.timeout(DEADLINE_S):
             try:
                 return await self.reader.read()
@@ -89,12 +90,12 @@ class Caller:
                 return b""
 
     async def greet(self, **more: Any) -> dict[str, Any]:
-        """Say hello, and return the whole answer."""
+        """Send a hello and return the reply frame."""
         self.say(hello(**more))
         return await self.frame("hello")
 
     async def ask(self, op: str, payload: object, number: int = 7) -> Any:
-        """Ask once more on an open connection; return the answer's payload."""
+        """Send a request on the open connection and return the reply's payload."""
         self.say(request(op, payload, number))
         while True:
             found = await self.frame(op)
@@ -103,7 +104,7 @@ class Caller:
 
 
 async def burst(path: str, op: str, payload: object, **more: Any) -> Any:
-    """Ask as a script does: hello and request in one burst, both with id 1; return the answer's payload."""
-    async with Caller(path) as one:
-        one.say(hello(**more) + request(op, payload))
-        return (await one.frame(op))["payload"]
+    """Send a hello and a request in one write, both with id 1, as scripts do. Return the reply's payload."""
+    async with Caller(path) as caller:
+        caller.say(hello(**more) + request(op, payload))
+        return (await caller.frame(op))["payload"]

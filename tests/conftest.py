@@ -1,7 +1,7 @@
-"""What every test stands on: a home of its own, Hypothesis as wanted here, and a Textual that always looks the same.
+"""Setup for all tests: a private home, Hypothesis profiles and deterministic Textual settings.
 
-No test may touch the person's own folders, so the environment is turned away from them before each test, and cleared of
-every word that would make a test behave as the session it was started from.
+No test may touch the user's own folders. Before each test, the environment is pointed at temporary folders and cleared
+of the variables of any agent session that started the tests.
 """
 
 from __future__ import annotations
@@ -25,15 +25,15 @@ if TYPE_CHECKING:
 os.environ["TEXTUAL_ANIMATIONS"] = "none"
 os.environ.pop("TEXTUAL_THEME", None)
 
-pytest.register_assert_rewrite("tests.screens.pictures")  # so that a picture that differs is shown
+pytest.register_assert_rewrite("tests.screens.pictures")  # shows the details when a snapshot differs
 
-# A flush takes as long as the disk needs, so no example has a deadline. In CI the same examples come each time.
-# How long it takes to draw one says how busy the machine is, and fails no test.
+# No deadlines, because a flush can take any time. The `too_slow` check would only measure how busy the machine is. CI
+# uses the same examples in every run.
 settings.register_profile("here", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.register_profile("ci", settings.get_profile("here"), derandomize=True, print_blob=True)
 settings.load_profile("ci" if os.environ.get("CI") else "here")
 
-# Who starts the tests in the background may have them ignore these, and every program below them would do so too.
+# A background job may inherit these signals as ignored, and would pass that on to every process that a test starts.
 for _number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):
     if signal.getsignal(_number) is signal.SIG_IGN:
         signal.signal(_number, signal.default_int_handler if _number == signal.SIGINT else signal.SIG_DFL)
@@ -42,12 +42,12 @@ _SAID_BY_A_SESSION = ("SOT_", "COMM_", "CLAUDE", "CODEX", "STEWARD_")
 
 
 def _in_memory():
-    """Return a folder in memory, where a file costs a fraction of the time; None where there is none that will do."""
+    """Return /dev/shm, where files are much faster, if it is writable, allows exec and has room. Otherwise None."""
     try:
-        found = os.statvfs("/dev/shm")
+        stats = os.statvfs("/dev/shm")
     except OSError:
         return None
-    fits = not found.f_flag & os.ST_NOEXEC and found.f_bavail * found.f_frsize > 2**31
+    fits = not stats.f_flag & os.ST_NOEXEC and stats.f_bavail * stats.f_frsize > 2**31
     return "/dev/shm" if fits and os.access("/dev/shm", os.W_OK) else None
 
 
@@ -56,12 +56,12 @@ gc.set_threshold(3_000_000, 2, 2)
 
 
 def pytest_collection_finish():
-    """Keep the collector off ten thousand tests and their modules: a pass over them stalls a test for seconds."""
+    """Exclude the collected tests and their modules from garbage collection, where they would cost seconds per pass."""
     gc.freeze()
 
 
 def pytest_runtest_logfinish():
-    """Collect between tests, where a pause runs into nobody's deadline."""
+    """Collect garbage between tests, where the pause cannot make a test miss its deadline."""
     young, passes, _ = gc.get_count()
     if young > 200_000:
         gc.collect(2 if passes >= 12 else 0)
@@ -69,11 +69,11 @@ def pytest_runtest_logfinish():
 
 @pytest.fixture(autouse=True)
 def _away_from_home(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    """Give the test folders of its own, on a path short enough for a socket (107 bytes at most)."""
+    """Give the test its own home folders, on a path short enough for a socket (107 bytes at most)."""
     for name in list(os.environ):
         if name.startswith(_SAID_BY_A_SESSION):
             monkeypatch.delenv(name)
-    # As after `make install`: a command that is shown names this one.
+    # Put the tested commands first on PATH, as after `make install`, so that messages name them without a path.
     monkeypatch.setenv("PATH", os.path.dirname(sys.executable), prepend=os.pathsep)
     folder = Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-", dir="/tmp")))
     monkeypatch.setenv("SOT_COMM_HOME", str(folder / "comm"))
@@ -91,15 +91,16 @@ def _away_from_home(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
 
 @pytest.fixture
 def comm_home(_away_from_home: Path) -> Path:
-    """Return where the comm home of this test is; nothing is there until something makes it."""
+    """Return the path of this test's comm home, which does not exist yet."""
     return _away_from_home / "comm"
 
 
 @pytest.fixture
 def tmp_path(request: pytest.FixtureRequest) -> Iterator[Path]:
-    """Return a folder that goes with its test; pytest's own stay, and a later run takes minutes to remove them.
+    """Return a folder that is deleted after the test. pytest keeps its own, and takes minutes to remove them later.
 
-    It is in memory, but for the long forms. The comm home is not: there, no session would append to an inbox itself.
+    It is in memory, except for torture tests. The comm home is always on disk, because sessions do not append to an
+    inbox directly on tmpfs.
     """
     base = None if request.node.get_closest_marker("torture") else _MEMORY
     folder = Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-test-", dir=base)))

@@ -1,4 +1,4 @@
-"""A control socket in the test's own loop: the real server, a real comm home, and rows that are kept in memory."""
+"""Runs the real control socket server in the test's event loop, with a real comm home and in-memory rows."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ DEADLINE_S = 60.0
 
 
 class Desk:
-    """An engine as the ops see one: a fleet, and commands that are taken down."""
+    """A fake engine for the socket ops. It has a fleet and records the commands that it receives."""
 
     def __init__(self, home: Home) -> None:
         self.home = home
@@ -34,7 +34,7 @@ class Desk:
         self.outcome: object = None
         self.listeners: list[Callable[[], None]] = []
         self.at_now: Callable[[], None] | None = None
-        """What happens once, when it is asked for the moment."""
+        """A callback that runs once, at the next call of `now`."""
 
     def now(self) -> float:
         happens, self.at_now = self.at_now, None
@@ -63,7 +63,7 @@ class Desk:
 
 
 class Daemon(NamedTuple):
-    """A daemon that serves."""
+    """A running test server and the objects behind it."""
 
     home: Home
     server: Server
@@ -86,7 +86,7 @@ async def daemon(
     no_person: Callable[[Home, int], str] = ancestry.not_a_person,
     path: str = "",
 ) -> AsyncIterator[Daemon]:
-    """Serve until the block ends."""
+    """Run the server for the duration of the `async with` block."""
     path = path or f"{os.environ['XDG_RUNTIME_DIR']}/sot/sessions/sot.sock"
     desk, log = Desk(home), []
     book = rows or RowBook()

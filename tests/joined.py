@@ -1,4 +1,4 @@
-"""A joined session, made up for the tests of its hooks: it has a handle, mail, a transcript and an agent's id."""
+"""A fake joined session for hook tests, with a handle, mail, a transcript and a session id."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ MAIL = "New sot-comm mail for @h — run comm-poll.sh now, act on it, then end t
 
 
 class NamedMachine(Machine):
-    """The same machine with an id, so that a box without one takes inbox locks in a test as well."""
+    """A machine with a fixed machine id, so that inbox locks also work on test hosts that lack one."""
 
     def machine_id(self) -> str:
         return "m1"
 
 
 class JoinedSession(Session):
-    """A session outside any row that is joined as @h; @peer is there too."""
+    """A session outside any row, joined as @h. The registry also lists @peer."""
 
     def __init__(self, folder: Path) -> None:
         super().__init__(folder)
@@ -40,25 +40,25 @@ class JoinedSession(Session):
 
     @property
     def h(self) -> dict[str, Any]:
-        """Return what the registry says of @h now."""
+        """Return the current registry entry of @h."""
         found: dict[str, Any] = self.agents()["h"]
         return found
 
     def facts(self, **facts: object) -> None:
-        """Let @h stand in the registry with these facts, and stamps of an hour ago."""
+        """Register @h with these facts and hour-old timestamps."""
         old = stamp(NOW - 3600)
         self.book({"h": self.entry(last_seen=old, status_at=old, **facts), "peer": self.entry()})
 
     def ago(self, seconds: float) -> str:
-        """Return the stamp of so many seconds ago."""
+        """Return the timestamp of that many seconds ago."""
         return stamp(NOW - seconds)
 
     def share_locks(self) -> None:
-        """Write the record under which this machine takes inbox locks."""
+        """Write the lock manager record that lets this machine take inbox locks."""
         Path(self.home.lock_manager).write_text(f"{mounts.lock_identity(self.home)}\nm1\n")
 
     def mail(self, *senders: str, to: object = "h") -> None:
-        """Put one line of each sender into the inbox, in place of what was there."""
+        """Replace the inbox with one message from each sender."""
         lines = [json.dumps({"from": sender, "to": to, "msg": "m"}) for sender in senders]
         Path(self.home.inbox("h")).write_text("".join(line + "\n" for line in lines))
 
@@ -69,12 +69,12 @@ class JoinedSession(Session):
         self.transcript.write_text("".join(line + "\n" for line in lines))
 
     def scratch(self, name: str) -> str | None:
-        """Return what a scratch file holds, None when there is none."""
+        """Return the contents of a scratch file, or None if it does not exist."""
         path = Path(self.home.scratch, name)
         return path.read_text() if path.exists() else None
 
     def end(self, *, home: Home | None = None, **more: Any) -> turn_end.Hold | turn_end.Ended:
-        """Run the end-of-turn check; a hold is told and remembered, as the verb does it."""
+        """Run the end-of-turn check, and record a hold as the hook command does."""
         turn = turn_end.TurnEnd(KEY, held_before=False, transcript=str(self.transcript), last_message="")
         outcome = self.check(turn._replace(**more), home)
         if isinstance(outcome, turn_end.Hold):
@@ -82,25 +82,25 @@ class JoinedSession(Session):
         return outcome
 
     def check(self, turn: turn_end.TurnEnd, home: Home | None = None) -> turn_end.Hold | turn_end.Ended:
-        """Run the check alone."""
+        """Run the end-of-turn check without recording its result."""
         return turn_end.check(home or self.home, self.who_am_i(), turn)
 
     def held(self, **more: Any) -> str:
-        """Run the check, which must hold; return the reason."""
+        """Assert that the check holds the turn open, and return the reason."""
         outcome = self.end(**more)
         assert isinstance(outcome, turn_end.Hold), outcome
         return outcome.reason
 
     def ended(self, **more: Any) -> tuple[str, ...]:
-        """Run the check, which must pass; return the lines for stderr."""
+        """Assert that the check lets the turn end, and return the lines for stderr."""
         outcome = self.end(**more)
         assert isinstance(outcome, turn_end.Ended), outcome
         return outcome.notes
 
     def prompt(self, text: str, key: str = KEY) -> str:
-        """Let a prompt come in."""
+        """Run the hook for a submitted prompt."""
         return hook_events.begin_turn(self.home, self.who_am_i(), text, key)
 
     def event(self, **fields: object) -> Input:
-        """Return an input with these fields."""
+        """Return a hook input with these fields."""
         return Input(dict(fields))

@@ -1,4 +1,4 @@
-"""A machine with a real daemon, rows and plain terminals, whose list is asked as a program asks it: `list --json`."""
+"""A test machine with a real daemon, rows and plain terminals, observed through `list --json`."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ DEADLINE_SECS = 60.0
 
 
 def until(fact, what=str):
-    """Return a fact once it holds; `what` says how things stand when it never does."""
+    """Poll `fact` until it is truthy and return its value. On timeout, fail with the message from `what`."""
     deadline = time.monotonic() + DEADLINE_SECS
     pause = 0.05
     while not (found := fact()):
@@ -36,7 +36,7 @@ def until(fact, what=str):
 
 
 class Machine:
-    """One project, and whatever is started for it."""
+    """One project folder, with the daemon and agents started for it."""
 
     def __init__(self, folder):
         self.folder, self.home, self.project = folder, folder / "home", folder / "Api"
@@ -51,14 +51,14 @@ class Machine:
         return done.stdout
 
     def write(self, name, text):
-        """Write a file below the home."""
+        """Write a file under the home folder."""
         path = self.home / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text if isinstance(text, str) else json.dumps(text))
         return path
 
     def start(self):
-        """Start the daemon, with the environment as it is now."""
+        """Start the daemon with the current environment, unless it is running."""
         if self.daemon is None:
             self.daemon = subprocess.Popen([Path(sys.executable).with_name("sotd"), "run"], stderr=subprocess.DEVNULL)
             until(lambda: self.ask("ping"))
@@ -82,7 +82,7 @@ class Machine:
         return json.loads(self.run("list", "--json"))
 
     def asked(self):
-        """Return the needs that wait at a door."""
+        """Return the needs that can be answered through a hook or a server."""
         return [need for need in self.ask("tui.needs").get("needs", []) if need["door"] in {"hook", "server"}]
 
     def entry(self, handle="Api-box"):
@@ -103,14 +103,14 @@ class Machine:
         return InTerminal(self, command)
 
     def pids(self):
-        """Return the processes that have this machine's home."""
+        """Return the pids of all processes that use this machine's home folder."""
         return [
             pid for pid in processes.all_pids() if processes.variables_of(pid, ["HOME"]) == {"HOME": str(self.home)}
         ]
 
 
 class Running:
-    """What is typed into and looked at, wherever it runs."""
+    """Base class for a running agent that a test types into and observes."""
 
     def shows(self, words):
         until(lambda: words in self.text(), lambda: f"it never showed {words!r}\n{self.text()}")
@@ -118,22 +118,22 @@ class Running:
     def say(self, words):
         self.type(words)
         self.shows(words[-20:])
-        time.sleep(0.3)  # to agents an Enter right behind a text is a line of a paste
+        time.sleep(0.3)  # agents treat an Enter right after text as part of a paste
         self.type("\r")
 
     def asks(self, words=""):
-        """Return its request with these words, once that waits at a door."""
+        """Wait for an answerable request that contains this text, and return it."""
         return until(lambda: [need for need in self.machine.asked() if words in need["text"]], self.text)[0]
 
     def reply(self, words, label):
-        """Give the first answer with this in its label, as a person does who has no dashboard."""
+        """Answer with `sot-tui answer`, choosing the first option whose label contains `label`."""
         need = self.asks(words)
         numbers = [one["number"] for one in need["answers"] if label in one["label"]]
         assert numbers, need
         return self.machine.run("answer", need["id"], str(numbers[0]))
 
     def becomes(self, state, words="", **keys):
-        """Return its line of the list, once that says so."""
+        """Wait until the agent's list entry has this state, summary text and keys, and return the entry."""
 
         def fits():
             line = self.line()
@@ -147,7 +147,7 @@ class InRow(Running):
         self.machine, self.id = machine, row
 
     def line(self):
-        """Return its line of `list --json`, computed in this process because it is polled."""
+        """Return the row's `list --json` entry. It is computed in this process, because it is polled."""
         home = home_here()
         fleet = look.fleet(home, os.environ, config.read(os.environ, home.disk))
         assert not isinstance(fleet, Unread), fleet
@@ -165,14 +165,14 @@ class InRow(Running):
         return until(lambda: (found := self.machine.do(command, row=self.id))["lines"] and found, self.text)
 
     def answer(self, key):
-        """Answer its dialog as the list does."""
+        """Answer the row's dialog as the dashboard does."""
         self.dialog()
-        time.sleep(0.6)  # agents drop the keys of a dialog's first moment
+        time.sleep(0.6)  # agents ignore keys just after a dialog opens
         said = self.machine.do("answer_dialog", row=self.id, key=key, seen=self.dialog("read_whole_dialog")["lines"])
         assert said["good"], f"{said}\n{self.text()}"
 
     def again(self):
-        """End it if it runs, run it again, and return the command line."""
+        """Stop the agent if it is running, resume it, and return the command line used."""
         assert self.machine.do("end_row", row=self.id, remove=False)["good"]
         line = self.machine.do("resume_line", row=self.id)["text"]
         assert self.machine.do("resume_row", row=self.id)["good"]
@@ -192,7 +192,7 @@ class InTerminal(Running):
         return subprocess.run(command, capture_output=True, text=True, check=True).stdout
 
     def line(self):
-        """Return the one line that it has: as the daemon knows it, where one runs."""
+        """Return the only agent's list entry, from the daemon if one is running."""
         listed = self.machine.ask("tui.fleet") if self.machine.daemon else self.machine.listed()
         lines = [one for one in (*listed["agents"], *listed["sessions"]) if one["state"] != "you"]
         return lines[0] if len(lines) == 1 else None

@@ -1,4 +1,4 @@
-"""A comm home for the tests of mail: on the real disk, on a mount and a machine that every box can show alike."""
+"""A comm home for mail tests: on the real disk, with a fake mount and machine id that are the same on every host."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ TS = "2026-01-02T03:04:05Z"
 
 
 class Machine(SystemProcs):
-    """This machine under another id, so that a box without one runs the same tests."""
+    """This machine with a fixed machine id, so that hosts without one run the same tests."""
 
     def __init__(self, machine_id: str = "m1") -> None:
         self._machine_id = machine_id
@@ -29,13 +29,13 @@ class Machine(SystemProcs):
 
 
 NAMELESS = Machine(UNREAD)
-"""A machine that has no id."""
+"""A machine without a machine id."""
 
 
 def mail_home(
     path: Path, *, disk: Disk | None = None, clock: Clock | None = None, procs: SystemProcs | None = None
 ) -> Home:
-    """Return a comm home with its folders and the record under which a process here may append."""
+    """Create a comm home with its folders, and the lock manager record that lets this process append."""
     home = Home(str(path), disk or MountedDisk(), clock or SystemClock(), procs or Machine())
     for folder in (path, path / "inbox", path / "read", path / "self"):
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)

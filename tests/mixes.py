@@ -1,7 +1,7 @@
-"""Random programs for a terminal, drawn from every kind of thing that stock pyte was seen to get wrong.
+"""Random terminal output that covers every kind of sequence that stock pyte handles wrongly.
 
-Each kind is a row of those tables, or a thing they all lean on (text, moves, erasing). A piece of a kind leaves no
-string or sequence open, so that what follows it is read as what it is.
+The basics (text, cursor moves, erasing) are included too. No generated piece leaves a control string or sequence open,
+so pieces can be concatenated.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _WIDE = ("日", "日本", "한국어 ", "🚀", "中x文y")
 
 
 def text(random: Random) -> str:
-    """Return some words."""
+    """Return one to three random words."""
     return "".join(random.choice(_WORDS) for _ in range(random.randint(1, 3)))
 
 
@@ -28,7 +28,7 @@ def _one(*choices: str) -> Callable[[Random], str]:
 
 
 def _between(*choices: str) -> Callable[[Random], str]:
-    """Return what writes a word, one of these, and a word."""
+    """Return a generator that puts one of the choices between two words."""
     return lambda random: random.choice(_WORDS) + random.choice(choices) + random.choice(_WORDS)
 
 
@@ -79,7 +79,7 @@ def _in_region(*choices: str) -> Callable[[Random], str]:
 
 
 def _at_edge(*choices: str) -> Callable[[Random], str]:
-    """Return what fills a row to its last column, so that the wrap waits, and goes on with one of these."""
+    """Return a generator that fills a row, leaving a wrap pending, and then writes one of the choices."""
     return lambda random: f"\x1b[{random.randint(1, LINES)};1H" + "e" * COLUMNS + random.choice(choices)
 
 
@@ -98,7 +98,7 @@ def _odd(random: Random) -> str:
 
 
 KINDS: dict[str, Callable[[Random], str]] = {
-    # what everything stands on
+    # Basics
     "words": text,
     "wide characters": lambda random: "".join(random.choices(_WIDE, k=2)),
     "line ends": _one("\r\n", "\n", "\r", "\r\n\r\n"),
@@ -108,19 +108,19 @@ KINDS: dict[str, Callable[[Random], str]] = {
     "styles": lambda random: (
         f"\x1b[{random.choice(('', '0', '1', '3', '4', '7', '9', '31', '44', '92', '1;7', '38;5;200', '48;2;9;8;7'))}m"
     ),
-    # 1
+    # The dim attribute
     "dim": _between("\x1b[2m", "\x1b[22m", "\x1b[1;2m", "\x1b[0;2m", "\x1b[2;7m"),
-    # 2
+    # Characters without width
     "zero-width characters": _between(
         "⚠\ufe0f", "e\u0301", "a\u200b", "x\u2060", "क\u0947", "o\u0308\u0323", "z\u200c"
     ),
     "stray controls": _between("\x01", "\x05", "\x7f", "\x00", "\x1c"),
     "C1 as characters": _between("\u0085", "\u009b", "\u009d", "\u0090"),
-    # 3
+    # Unusual parameters and partly overwritten characters
     "private queries": _between("\x1b[?6n", "\x1b[?996n", "\x1b[?4m", "\x1b[?1A", "\x1b[1;2;3H", "\x1b[0;0c"),
     "erasing with odd numbers": _between("\x1b[5J", "\x1b[5K", "\x1b[9K"),
     "half a wide character": _half,
-    # 4
+    # Sequences that are hard to parse
     "kitty keys popped": _between("\x1b[<u", "\x1b[<1u"),
     "kitty keys set": _between("\x1b[=1;1u", "\x1b[>7u", "\x1b[?u"),
     "third attributes": _between("\x1b[=c", "\x1b[>c"),
@@ -132,20 +132,20 @@ KINDS: dict[str, Callable[[Random], str]] = {
     "unknown intermediates": _between("\x1b[#{", "\x1b[1$z", "\x1b[ @", "\x1b[1'z", "\x1b[&w"),
     "sequences cut short": _between("\x1b[3\x1b[1m", "\x1b[3\x18", "\x1b[3\x1a", "\x1b\x1b[4m", "\x1b[1;\x1b[7m"),
     "controls inside sequences": _between("\x1b[3\r1m", "\x1b[\x001m", "\x1b[3\n1m", "\x1b[1\x7f;4m"),
-    # 5
+    # Control strings
     "DCS": _between("\x1bPtext\x1b\\", "\x1bP1$r0m\x1b\\", "\x1bP=1s\x1b\\"),
     "termcap queries": _between("\x1bP+q544e\x1b\\", "\x1bP$qm\x1b\\"),
     "APC": _between("\x1b_Gtext\x1b\\", "\x1b_\x1b\\"),
     "PM and SOS": _between("\x1b^text\x1b\\", "\x1bXtext\x1b\\"),
     "escapes with intermediates": _between("\x1b F", "\x1b-A", "\x1b*0", "\x1b%G", "\x1b#3"),
     "strings cancelled": _between("\x1b]0;t\x18", "\x1b]0;t\x1b[1m", "\x1b_q\x18", "\x1b_q\x1b[4m", "\x1b]P0\x1b\\"),
-    # 6
+    # Private prefixes
     "prefixed SGR": _between("\x1b[>4;2m", "\x1b[>4;1m", "\x1b[>4;0m", "\x1b[>4m", "\x1b[<1m", "\x1b[=4m"),
     "prefixed others": _odd,
-    # 7
+    # The alternate screen
     "alternate screen 1049": _alternate(1049),
     "alternate screen 47": _alternate(47, 1047),
-    # 9
+    # Cursor movement, editing and modes
     "SU and SD": lambda random: text(random) + _counted(random.choice("ST"))(random),
     "REP": lambda random: (
         random.choice(("ab", "x", "hello ")) + f"\x1b[{random.randint(1, 30)}b" + random.choice(("", "c"))
@@ -186,24 +186,24 @@ KINDS: dict[str, Callable[[Random], str]] = {
     "backspaces": _between("\b", "\b\b\b", "\r\b", "\b" * 30),
     "alignment": _one("\x1b#8"),
     "full reset": _one("\x1bc"),
-    # 10
+    # OSC commands
     "colour queries": _between(
         "\x1b]10;?\x1b\\", "\x1b]11;?\x07", "\x1b]104\x07", "\x1b]133;A\x07", "\x1b]4;1;?\x1b\\"
     ),
     "titles": _between("\x1b]0;title\x07", "\x1b]2;title\x1b\\", "\x1b]22;pointer\x1b\\", "\x1bkname\x1b\\"),
     "program status": _between("\x1b]7501;?\x07", "\x1b]7501;state=idle\x1b\\"),
     "links": _between("\x1b]8;;http://a.b\x1b\\link\x1b]8;;\x1b\\"),
-    # 11
+    # Frames
     "synchronized output": lambda random: "\x1b[?2026h" + text(random) + "\x1b[?2026l" + random.choice(("", "s")),
-    # 12
+    # Emoji
     "flags": _between("🇨🇦", "🇨🇦🇩🇪", "🇨"),
     "joined emoji": _between("👩\u200d💻", "👍🏽", "1\ufe0f\u20e3", "❤\ufe0f", "👩\u200d🚀"),
 }
-"""What each kind writes."""
+"""A generator for each kind of output."""
 
 
 def mix(random: Random, kinds: list[str]) -> tuple[list[str], bytes]:
-    """Return the kinds of a program, drawn evenly, and the program."""
+    """Draw two to six kinds uniformly, and return them with their concatenated output."""
     drawn = [random.choice(kinds) for _ in range(random.randint(2, 6))]
     return drawn, "".join([KINDS[kind](random) for kind in drawn]).encode()
 
@@ -237,4 +237,4 @@ MEANT: dict[str, tuple[str, list[str]]] = {
     ),
     "tmux does not save the cursor for mode 1048": ("ab\x1b[?1048hcd\x1b[?1048lX", ["abXd"]),
 }
-"""Where ours is meant to differ from tmux 3.3: why, a program, and the rows that ours shows."""
+"""Intended differences from tmux 3.3: the reason, an input, and the rows that our emulator shows."""

@@ -1,8 +1,8 @@
-"""Terminals that others wrote, to hold ours against: tmux, and Ghostty's where its binding is installed.
+"""Reference terminals to compare our emulator with: tmux, and Ghostty if its binding is installed.
 
-Each is given bytes and says what it shows, as rows of `Cell` and a cursor. tmux runs as a server of its own with one
-client in control mode; bytes are written straight to the panes' terminals, and an end mark in the title tells when they
-have been taken.
+Each takes bytes and returns the rows and the cursor position. tmux runs as a private server with one control mode
+client. Bytes are written directly to a pane's terminal, followed by a title change that shows when tmux has processed
+them.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 AFRESH = b"\x18\x1b\\\x1b[?1049l\x1bc\x1b[?1049h\x1b[?1049l\x1b[2J\x1b[H\x1b7"
-"""Puts every terminal into one state: out of any string, on the main screen, blank, the saved cursors at home."""
+"""Resets any terminal: ends an open control string, clears the main screen and moves the saved cursors home."""
 
 _DEADLINE_S = 60.0
 _GRAPHICS = dict(zip("`afgjklmnopqrstuvwxyz{|}~", "◆▒°±┘┐┌└┼⎺⎻─⎼⎽├┤┴┬│≤≥π≠£·", strict=True))
@@ -28,16 +28,16 @@ _SEQUENCE = re.compile(r"\x1b\[([0-9;:]*)m|\x1b\]8;[^\x1b]*\x1b\\|([\x0e\x0f])|(
 
 
 class Seen(NamedTuple):
-    """What a terminal shows."""
+    """A screen's contents, in a form that can be compared across terminals."""
 
     rows: tuple[tuple[Cell, ...], ...]
-    """One for each code point, without the blanks behind each row's end: tmux does not tell those it erased."""
+    """One cell per code point. Trailing blanks are removed, because tmux does not report erased cells."""
     cursor: tuple[int, int]
-    """Column and row; a column behind the last is the last."""
+    """Column and row. A cursor past the last column is reported in the last column."""
 
 
 def text(shown: Seen) -> list[str]:
-    """Return the rows' text, without the blanks behind it and without the rows behind the last that has any."""
+    """Return each row's text, without trailing spaces or trailing empty rows."""
     rows = ["".join([cell.data for cell in row]).rstrip(" ") for row in shown.rows]
     while rows and not rows[-1]:
         rows.pop()
@@ -45,7 +45,7 @@ def text(shown: Seen) -> list[str]:
 
 
 def seen(rows: tuple[tuple[Cell, ...], ...], x: int, y: int) -> Seen:
-    """Return a screen of ours in the same form, which has no links."""
+    """Convert our emulator's rows and cursor to the comparable form, dropping links."""
     parted = ([cell._replace(data=char, link="") for cell in row for char in cell.data] for row in rows)
     return Seen(tuple(map(_trimmed, parted)), (x, y))
 
@@ -57,7 +57,7 @@ def _trimmed(cells: list[Cell]) -> tuple[Cell, ...]:
 
 
 class Tmux:
-    """A tmux server with some panes of one size, and its control client."""
+    """A tmux server with panes of equal size, and its control client."""
 
     def __init__(self, folder: Path, columns: int, lines: int, panes: int = 1) -> None:
         self._columns, self._lines = columns, lines
@@ -97,15 +97,15 @@ class Tmux:
         self._client.communicate()
 
     def show(self, programs: list[bytes]) -> list[Seen]:
-        """Return what each program shows, written whole to a pane of its own."""
+        """Write each input to its own pane and return the resulting screens."""
         for place in range(len(programs)):
             self.write(place, programs[place])
         return [self.look(place) for place in range(len(programs))]
 
     def write(self, place: int, program: bytes) -> None:
-        """Write bytes to a pane, and wait until tmux has taken them."""
+        """Write bytes to a pane and wait until tmux has processed them."""
         file = self._files[place]
-        termios.tcflush(file, termios.TCIFLUSH)  # tmux's answers to queries
+        termios.tcflush(file, termios.TCIFLUSH)  # discard tmux's replies to queries
         self._count += 1
         mark = f"mark {self._count}"
         _write_all(file, program + f"\x1b\\\x1b]2;{mark}\x07".encode())
@@ -114,14 +114,13 @@ class Tmux:
             assert time.monotonic() < deadline, f"tmux says {title} where {mark} was written"
 
     def resize(self, place: int, columns: int, lines: int) -> None:
-        """Change a pane's size."""
         self.ask(f"resize-window -t {self.windows[place]} -x {columns} -y {lines}")
 
     def look(self, place: int) -> Seen:
-        """Return what a pane shows."""
+        """Return a pane's current screen."""
         window = self.windows[place]
-        said = self.ask(f"display-message -p -t {window} '#{{cursor_x}} #{{cursor_y}} #{{pane_width}}'")[0]
-        x, y, columns = map(int, said.split())
+        output = self.ask(f"display-message -p -t {window} '#{{cursor_x}} #{{cursor_y}} #{{pane_width}}'")[0]
+        x, y, columns = map(int, output.split())
         lines = self.ask(f"capture-pane -p -e -N -t {window}")
         return Seen(tuple(_trimmed(row) for row in _parsed(lines)), (min(x, columns - 1), y))
 
@@ -164,14 +163,14 @@ _PLACED = {38: "fg", 48: "bg", 58: "underline_color"}
 
 
 def _parsed(lines: list[str]) -> list[list[Cell]]:
-    """Read what `capture-pane -e` writes. Attributes go on from one row to the next."""
+    """Parse the output of `capture-pane -e`. Attributes carry over from one row to the next."""
     rows = []
     style: dict[str, Any] = {}
     graphics = False
     for line in lines:
         row = []
-        for found in _SEQUENCE.finditer(line):
-            params, shift, char = found.groups()
+        for match in _SEQUENCE.finditer(line):
+            params, shift, char = match.groups()
             if params is not None:
                 _turn(style, [part.split(":") for part in params.split(";")])
             elif shift:
@@ -183,14 +182,14 @@ def _parsed(lines: list[str]) -> list[list[Cell]]:
 
 
 def _turn(style: dict[str, Any], numbers: list[list[str]]) -> None:
-    """Take one selection of attributes, as tmux writes them."""
+    """Apply the parameters of one SGR sequence to `style`."""
     while numbers:
         parts = numbers.pop(0)
         number = int(parts[0] or 0)
         if number == 0:
             style.clear()
         elif number == 5 and len(parts) > 1:
-            style["overline"] = True  # tmux 3.3 writes 53 so
+            style["overline"] = True  # tmux 3.3 writes 53 as 5:3
         elif number == 4:
             style["underline"] = int(parts[1]) if len(parts) > 1 else 1
         elif number in _FLAGS:
@@ -210,7 +209,7 @@ def _turn(style: dict[str, Any], numbers: list[list[str]]) -> None:
 
 
 class Ghostty:
-    """Ghostty's terminal, of one size."""
+    """A Ghostty terminal of a fixed size."""
 
     def __init__(self, columns: int, lines: int) -> None:
         import pyghostty
@@ -219,7 +218,7 @@ class Ghostty:
         self._columns = columns
 
     def show(self, program: bytes) -> tuple[list[str], tuple[int, int]]:
-        """Return the text of the rows, as `text` does, and the cursor after a program."""
+        """Feed the input, and return the rows' text (trimmed like `text`) and the cursor."""
         self._terminal.feed(program)
         rows = [row.rstrip(" ") for row in self._terminal.text().split("\n")]
         while rows and not rows[-1]:

@@ -1,7 +1,7 @@
-"""A scripted daemon: a real Unix socket, and the wire's own bytes, written here by hand and not by the program's codec.
+"""A scripted daemon on a real Unix socket. It writes frames by hand, without the product's codec.
 
-It answers the hello, then the request, each answer with the op and the id of its request; a script may put anything
-between them, send half of it, hold it back, refuse, or say nothing. What it was sent it keeps, byte for byte.
+It answers the hello and then one request, repeating each op and id. A test can make it insert data, truncate or delay a
+reply, refuse, or stay silent. Everything received is recorded.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ MISMATCH = {
     "error": "protocol mismatch: backend 0.6.1 (protocol 2) vs frontend comm (protocol 3) — update the older side",
     "code": "protocol_mismatch",
 }
-"""The hello's answer of a daemon that speaks an older protocol."""
+"""The hello reply of a daemon with an older protocol."""
 TWO_ACCOUNTS = {"error": "this host has said hello as two OS accounts", "code": "os_user_conflict"}
-"""The hello's answer of a daemon that knows two accounts of one host."""
+"""The hello reply of a daemon that has seen two accounts from one host."""
 WELCOME = {
     "session_id": "6f0c",
     "revision": 12,
@@ -37,7 +37,7 @@ WELCOME = {
 }
 EVENT = {"action": "agent_state", "slug": "", "workspace_id": ""}
 DEADLINE_S = 60.0
-"""Seconds after which a step of the peer gives up, so that a test that is broken ends."""
+"""Timeout for each step, so that a broken test ends."""
 
 
 def line(kind: str, op: str, payload: object, number: int = 1, rev: int | None = None) -> bytes:
@@ -50,28 +50,28 @@ def line(kind: str, op: str, payload: object, number: int = 1, rev: int | None =
 
 
 class Peer:
-    """A daemon with a script; use it in a `with`."""
+    """A scripted daemon, as a context manager."""
 
     def __init__(self, path: Path, answers: dict[str, object] | None = None) -> None:
         self.path = path
         self.answers = answers or {}
-        """What each op is answered with: a payload, a function of the request's payload, or None for no answer."""
+        """The reply for each op: a payload, a function of the request's payload, or None for no reply."""
         self.hello: object = WELCOME
-        """What the hello is answered with; None for nothing."""
+        """The reply to the hello, or None for no reply."""
         self.first = b""
-        """What is written before anything else."""
+        """Bytes to send before anything else."""
         self.between = b""
-        """What is written between the hello's answer and the other one."""
+        """Bytes to send between the two replies."""
         self.closes_at_hello = False
-        """Whether the connection ends with the hello's answer, the request unread."""
+        """Whether to close after the hello reply, leaving the request unread."""
         self.keeps = 1 << 30
-        """How many bytes of an answer are sent before the connection ends."""
+        """How many bytes of the reply to send before closing."""
         self.hold: threading.Event | None = None
-        """What an answer waits for."""
+        """If present, the reply waits for this event."""
         self.burst: list[bytes] = []
-        """What each connection sent, byte for byte."""
+        """The bytes received on each connection."""
         self.asked: list[tuple[str, Any]] = []
-        """Each request's op and payload, the hellos' left out."""
+        """The op and payload of each request, except hellos."""
         self._stop = threading.Event()
         self._threads: list[threading.Thread] = []
 
@@ -119,7 +119,7 @@ class Peer:
         with connection, suppress(OSError), connection.makefile("rb") as lines:
             connection.sendall(self.first)
             if self.closes_at_hello:
-                # One byte read, so that the rest stays unread when the connection ends.
+                # Read only one byte, so that unread data remains when the connection closes.
                 connection.recv(1)
                 connection.sendall(line("res", "hello", self.hello))
                 return
@@ -129,16 +129,16 @@ class Peer:
             connection.sendall(self.between)
             request = lines.readline()
             self.burst.append(hello + request)
-            said = json.loads(request)
-            self.asked.append((said["op"], said["payload"]))
-            answer = self.answers.get(said["op"], {"error": f"unknown op: {said['op']}"})
+            frame = json.loads(request)
+            self.asked.append((frame["op"], frame["payload"]))
+            answer = self.answers.get(frame["op"], {"error": f"unknown op: {frame['op']}"})
             if callable(answer):
-                answer = answer(said["payload"])
+                answer = answer(frame["payload"])
             if self.hold is not None:
                 self.hold.wait(DEADLINE_S)
             if answer is not None:
-                data = line("res", said["op"], answer, number=said["id"])
+                data = line("res", frame["op"], answer, number=frame["id"])
                 connection.sendall(data[: self.keeps])
                 if self.keeps < len(data):
                     return
-            lines.read()  # until the client goes
+            lines.read()  # until the client disconnects

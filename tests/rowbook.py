@@ -1,4 +1,4 @@
-"""Rows without a process: the same surface as the supervisor's, kept in memory, for tests of what asks it."""
+"""An in-memory replacement for the row supervisor, for testing its callers without processes."""
 
 from __future__ import annotations
 
@@ -24,17 +24,17 @@ class Typed:
 
 @dataclass
 class RowBook:
-    """The rows there are; a row that is made is ready at once."""
+    """A fake row supervisor. A new row is ready immediately."""
 
     rows: dict[str, Row] = field(default_factory=dict)
     typed: list[tuple[str, bytes, bool]] = field(default_factory=list)
     seen: list[str] = field(default_factory=list)
-    """The rows that a person has viewed."""
+    """The rows that the user has viewed."""
     began: bool = True
     hold: asyncio.Event | None = None
-    """What a typing waits for between its text and its Enter."""
+    """If present, `type` waits for this event between the text and Enter."""
     refuses: Refused | None = None
-    """What the next change is refused with."""
+    """If present, every change is refused with this value."""
     listeners: list[Callable[[str, Row], None]] = field(default_factory=list)
 
     def add(self, slug: str, **more: object) -> Row:

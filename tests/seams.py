@@ -1,4 +1,4 @@
-"""Time, mounts and processes as a test holds them: a clock that jumps, a mount of choice, a machine that is a table."""
+"""Fakes for time, mounts and processes: a clock that never waits, a configurable mount table and a process table."""
 
 from __future__ import annotations
 
@@ -11,23 +11,23 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 FRESH_MOUNT = b"27 1 254:0 / / rw,relatime - ext4 /dev/vda rw\n"
-"""A mountinfo that proves fresh reads everywhere, so that a test runs alike in a container."""
+"""A mountinfo on which all reads count as fresh, so that tests behave the same in a container."""
 STALE_MOUNT = b"27 1 0:40 / / rw,relatime - overlay overlay rw\n"
-"""A mountinfo that proves none."""
+"""A mountinfo on which no read counts as fresh."""
 
 EPOCH = 1_780_000_000.0
-"""Where every fake wall clock starts."""
+"""The start time of every fake wall clock."""
 
 
 class JumpingClock:
-    """A clock whose sleeps take no time and move both clocks; it remembers each of them."""
+    """A clock whose `sleep` records the duration and advances both times without waiting."""
 
     def __init__(self, now: float = EPOCH) -> None:
         self.wall = now
         self.mono = 1000.0
         self.slept: list[float] = []
         self.on_sleep: Callable[[float], None] | None = None
-        """What happens elsewhere while this process sleeps."""
+        """Called after each sleep, to simulate other processes."""
 
     def now(self) -> float:
         return self.wall
@@ -42,13 +42,13 @@ class JumpingClock:
             self.on_sleep(seconds)
 
     def pass_(self, seconds: float) -> None:
-        # Whole microseconds, so that twenty times 0.05 are 1.
+        # Round to microseconds, so that twenty steps of 0.05 add up to exactly 1.
         self.wall = round(self.wall + seconds, 6)
         self.mono = round(self.mono + seconds, 6)
 
 
 class MountedDisk(Disk):
-    """The real disk, lying on a mount of one's choice."""
+    """The real disk with a fake mount table."""
 
     def __init__(self, mountinfo: bytes = FRESH_MOUNT) -> None:
         self.mountinfo = mountinfo
@@ -62,7 +62,7 @@ class MountedDisk(Disk):
 
 
 class Machine:
-    """One machine, for all the processes on it: who runs on it is a table of pids and starts."""
+    """A fake machine, whose processes are a table of pids and start times."""
 
     def __init__(self, name: str = "box", machine: str = "m1", boot: str = "b1", namespace: str = "4026531836") -> None:
         self.name, self.machine, self.boot, self.namespace = name, machine, boot, namespace
@@ -71,7 +71,7 @@ class Machine:
         self.pids = 1000
 
     def start(self, pid: int | None = None) -> Process:
-        """Start a process, under a pid of one's choice if that is free."""
+        """Start a fake process, optionally with a given free pid."""
         self.pids += 1
         self.ticks += 1
         pid = pid or self.pids
@@ -89,7 +89,7 @@ class Machine:
 
 
 class Process:
-    """One process of a machine: what it can ask of the machine about itself and the others."""
+    """A process on a fake machine, with its view of that machine and of the other processes."""
 
     def __init__(self, machine: Machine, pid: int) -> None:
         self.machine, self._pid, self._serial = machine, pid, 0

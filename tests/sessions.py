@@ -1,4 +1,4 @@
-"""A session outside or inside a row, made up for a test: its comm home, its project, and the processes above it."""
+"""A fake session, inside or outside a row, with its comm home, project and ancestor processes."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ if TYPE_CHECKING:
     from sot_tui.session.identity import Context, Pin
 
 NOW = 1_767_323_045.0
-"""2026-01-02T03:04:05Z, the time of every made-up session."""
+"""2026-01-02T03:04:05Z, the current time in every fake session."""
 
 
 class Above(Disk):
-    """The real disk, but for the processes above the session: their argument lists, nearest first."""
+    """The real disk, with fake /proc entries for the session's ancestors. Takes their argv lists, nearest first."""
 
     def __init__(self, *above: list[str]) -> None:
         self.above = above
@@ -38,7 +38,7 @@ class Above(Disk):
 
 
 class Machine(SystemProcs):
-    """A machine called Box-A, and a process with a number of its own."""
+    """A machine named Box-A, on which this process has a fixed pid."""
 
     PID = 70_000
 
@@ -56,7 +56,7 @@ class Machine(SystemProcs):
 
 
 class Still:
-    """A clock that stands."""
+    """A clock that never advances."""
 
     def now(self) -> float:
         return NOW
@@ -69,52 +69,52 @@ class Still:
 
 
 class Session:
-    """One process that may act as a handle."""
+    """A fake process that can join and act as a handle."""
 
     def __init__(self, folder: Path, project: str = "work/alpha") -> None:
         self.folder = folder
         self.cwd = folder / project
         self.cwd.mkdir(parents=True, exist_ok=True)
-        # Without it the daemon of whoever runs the tests would be asked, and their own folders be used.
+        # Without these, the test would use the daemon and folders of the user who runs it.
         self.environ = {name: os.environ[name] for name in ("XDG_RUNTIME_DIR", "HOME")}
         self.home = Home(str(folder / "comm"), disk=Above(), clock=Still(), procs=Machine())
 
     def under(self, *above: list[str]) -> Session:
-        """Put it below these processes, nearest first."""
+        """Set the session's ancestor processes, nearest first."""
         self.home = self.home._replace(disk=Above(*above))
         return self
 
     def in_row(self, row: str) -> Session:
-        """Put it inside a row."""
+        """Make the session appear to run inside a row."""
         self.environ["SOT_WORKSPACE_ID"] = row
         return self.under(["bash"], ["/opt/sot-capsule", "run", f"/s/workspaces/{row}"])
 
     @property
     def slot(self) -> Path:
-        """Its self file, when none is pinned."""
+        """The path of the session's default self file."""
         return Path(self.home.selves) / f"box-a__{self.environ.get('SOT_WORKSPACE_ID') or 'nopane'}.txt"
 
     def claims(self, text: str, path: Path | None = None) -> Session:
-        """Put `text` into its self file, `{root}` being its project."""
+        """Write `text` to the self file, replacing `{root}` with the project folder."""
         path = path or self.slot
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text.format(root=self.cwd), encoding="utf-8")
         return self
 
     def book(self, agents: dict[str, Any], version: object = 1) -> Session:
-        """Write a registry with these entries; None for an entry means one as a join writes it."""
+        """Write a registry with these entries. None stands for the entry that a join would write."""
         whole = {handle: entry if entry is not None else self.entry() for handle, entry in agents.items()}
         return self.registry(json.dumps({"protocol_version": version, "agents": whole}))
 
     def registry(self, text: str) -> Session:
-        """Write a registry of any text."""
+        """Write this exact text as the registry."""
         path = Path(self.home.registry)
         path.parent.mkdir(mode=0o700, exist_ok=True)
         path.write_text(text, encoding="utf-8")
         return self
 
     def entry(self, **more: object) -> dict[str, Any]:
-        """Return an entry of this project, as a join writes it."""
+        """Return the registry entry that a join would write for this project."""
         return {
             "host": "box-a",
             "workspace_id": "",
@@ -128,28 +128,27 @@ class Session:
         }
 
     def agents(self) -> dict[str, Any]:
-        """Return the entries that stand in the registry now."""
+        """Return the current registry entries."""
         found: dict[str, Any] = json.loads(Path(self.home.registry).read_text(encoding="utf-8"))["agents"]
         return found
 
     def who_am_i(self, pin: Pin | None = None) -> Context:
-        """Return what it knows of itself."""
+        """Return the session's identity."""
         return identity.who_am_i(self.home, self.environ, str(self.cwd), pin)
 
     def join(
         self, name: str = "", *, repin: bool = False, pin: Pin | None = None
     ) -> joining.Joined | joining.NotJoined:
-        """Join."""
         return joining.join(self.home, self.environ, str(self.cwd), joining.Wish(name, (), repin), pin)
 
     def joined(self, name: str = "", *, repin: bool = False, pin: Pin | None = None) -> joining.Joined:
-        """Join, which must not fail."""
+        """Join, and assert that it succeeds."""
         outcome = self.join(name, repin=repin, pin=pin)
         assert isinstance(outcome, joining.Joined), outcome
         return outcome
 
     def refused(self, name: str = "", *, repin: bool = False) -> joining.NotJoined:
-        """Join, which must fail and leave the registry as it was."""
+        """Try to join, and assert that it fails without changing the registry."""
         before = Path(self.home.registry).read_bytes() if Path(self.home.registry).exists() else None
         outcome = self.join(name, repin=repin)
         assert isinstance(outcome, joining.NotJoined), outcome

@@ -1,11 +1,9 @@
-"""Weaken every guard of the rooms that must not fail, one at a time, in a copy, and see which test notices.
+"""Mutation testing: weaken each guard of the critical packages in a copy of the tree, and see whether a test fails.
 
-`python -m tools.mutants [PATH ...]` takes each file of `ROOMS`, or those named: it drops a call, negates a condition,
-shifts a bound, and runs the quick tests that pass through that line, those of its own file first, until one fails. What
-no test notices has survived; accepted survivors are listed with reasons in `docs/internals/mutants/accepted.toml`.
-With `--write` each file's counts and survivors go to `docs/internals/mutants/README.md` as soon as it is done;
-those of other files
-stay. Nothing else of the tree is touched.
+`python -m tools.mutants [PATH ...]` mutates each file of `ROOMS`, or the files named: it drops a call, negates a
+condition or shifts a bound. It then runs the quick tests that cover that line, those of its own file first, until one
+fails. Accepted survivors are listed with reasons in `docs/internals/mutants/accepted.toml`. With `--write`, each file's
+counts and survivors replace its old ones in `docs/internals/mutants/README.md`. Nothing else is changed.
 """
 
 from __future__ import annotations

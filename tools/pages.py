@@ -27,12 +27,11 @@ DOCS = Path(__file__).resolve().parents[1] / "docs" / "reference"
 _HEAD = """\
 # Settings
 
-`$XDG_CONFIG_HOME/sot/tui.toml`, or `~/.config/sot/tui.toml` when the variable is not set. The file is yours: nothing of
-this program writes it, and none is needed. `sot-tui info` prints every key with its value and where that comes from.
+`$XDG_CONFIG_HOME/sot/tui.toml`, or `~/.config/sot/tui.toml` when the variable is not set. The file is optional, and
+sot-tui never writes it. `sot-tui info` prints every setting with its value and source.
 
-A key that is not known, a value of another type, or a file that cannot be read is one warning, in `sot-tui doctor` and
-on the dashboard's message line; the default is used in its place. A change counts from the next start,
-and of the quiet hours at once.
+An unknown key, a value of the wrong type or an unreadable file causes one warning, in `sot-tui doctor` and on the
+dashboard's message line, and the default is used. Changes apply at the next start; quiet hours apply at once.
 
 | Key | Type | Default | What it does |
 |---|---|---|---|
@@ -47,14 +46,14 @@ doubt_secs = 600
 quiet_hours = "22:00-07:00"
 ```
 
-This page is made by `make docs` from the table in `sot_tui/base/config.py`.
+`make docs` generates this page from `sot_tui/base/config.py`.
 """
 _TYPES = {
-    Kind.TEXT: "text",
+    Kind.TEXT: "string",
     Kind.SWITCH: "`true` or `false`",
     Kind.SECONDS: "seconds",
     Kind.HOURS: "hours",
-    Kind.LINES: "list of texts",
+    Kind.LINES: "list of strings",
 }
 
 
@@ -62,45 +61,45 @@ _KEYS_HEAD = """\
 # Keys
 
 `?` shows the keys of the screen you are on, `^p` (Ctrl+P) finds any action by its name. The last line of each screen
-names what can be done there now, as far as there is room, and each of its words can be clicked. A key means one thing
-everywhere; one that can do nothing now says why.
+shows as many of the available actions as fit, and you can click them. A key means the same everywhere. If it cannot
+act right now, it tells you why.
 
 `F9` goes to the next agent who needs you, even while you type in a terminal. `F12` and `^]` leave a terminal. All three
 are [settings](settings.md).
 """
 _KEYS_FOOT = """
-This page is made by `make docs` from the table in `sot_tui/screens/actions.py`.
+`make docs` generates this page from `sot_tui/screens/actions.py`.
 """
 
 _COMMANDS_HEAD = """\
 # Commands
 
-What each says with `--help`. `sot-tui` alone opens the [dashboard](../guide/dashboard.md).
+The `--help` text of every command. `sot-tui` without a command opens the [dashboard](../guide/dashboard.md).
 
 | Exit code | Meaning |
 |---|---|
-| 0 | done, or nothing was to be done |
-| 1 | failed, and a line says why |
-| 2 | the words were not understood; for a `send` or a `relay` that names nobody it is 1 |
-| 3 | the identity slot belongs to a different project |
+| 0 | success, or nothing to do |
+| 1 | failure; a message gives the reason |
+| 2 | invalid arguments; `send` or `relay` without a recipient exits with 1 instead |
+| 3 | this session's identity file belongs to a different project |
 | 75 | the inbox is being written: try again |
-| 130, 141 | interrupted; whoever read the output went away |
+| 130, 141 | interrupted by Ctrl+C; the output pipe was closed |
 
 | Variable | Meaning |
 |---|---|
-| `SOT_COMM_HOME` | the comm home |
-| `SOT_COMM_NAME` | the handle, in place of the derived one |
-| `SOT_COMM_SELF_FILE` | this session's own identity slot, in place of the one that all shells of the box share |
-| `SOT_COMM_HOOKS` | `off` makes every hook stand down |
-| `COMM_LIVE_SECS` | how long after its last stamp a handle is live (600) |
-| `SOT_LOCK_WAIT_SECS` | how long a command waits for the registry lock (10; about 1 for a mere stamp) |
-| `SOT_INBOX_LOCK_WAIT_SECS`, `SOT_INBOX_READ_WAIT_SECS` | how long a filing (2) and a poll (3) wait for an inbox |
-| `SOT_SEND_TIMEOUT` | how long a daemon's answer is waited for (10; for a message the inbox wait plus 3) |
-| `SOT_COMM_SPAWN_CAPSULE_WAIT` | how long a spawn waits for its row to be ready (90) |
-| `SOT_SOCKET` | where this box's daemon is, a path |
-| `SOT_SPAWN_ENDPOINT` | the same as an endpoint, `unix:/path` or `ssh:host`; it comes first |
-| `SOT_RELAY_ENDPOINT` | where the hub is, in place of what `~/.config/sot/hosts.toml` says |
-| `STEWARD_NTFY_URL`, `STEWARD_NTFY_TOKEN` | the topic that is pushed to, its token; `…_FILE`: a file with it |
+| `SOT_COMM_HOME` | the folder that holds addresses and messages (default `~/.sot-comm`) |
+| `SOT_COMM_NAME` | this session's address, instead of the one derived from its project |
+| `SOT_COMM_SELF_FILE` | this session's own identity file, instead of the one that all shells on the machine share |
+| `SOT_COMM_HOOKS` | `off` disables all hooks |
+| `COMM_LIVE_SECS` | how long an address stays online after its last activity (600) |
+| `SOT_LOCK_WAIT_SECS` | how long a command waits for the address book's lock (10; about 1 for a heartbeat) |
+| `SOT_INBOX_LOCK_WAIT_SECS`, `SOT_INBOX_READ_WAIT_SECS` | how long `send` (2) and `poll` (3) wait for an inbox's lock |
+| `SOT_SEND_TIMEOUT` | how long to wait for a daemon's reply (10; for a message, the inbox wait plus 3) |
+| `SOT_COMM_SPAWN_CAPSULE_WAIT` | how long `spawn` waits for the agent's terminal to be ready (90) |
+| `SOT_SOCKET` | the path of the local daemon's socket |
+| `SOT_SPAWN_ENDPOINT` | the daemon to use, as `unix:/path` or `ssh:host`; overrides `SOT_SOCKET` |
+| `SOT_RELAY_ENDPOINT` | the hub's endpoint; overrides `~/.config/sot/hosts.toml` |
+| `STEWARD_NTFY_URL`, `STEWARD_NTFY_TOKEN` | the ntfy topic and its token; add `_FILE` to read either from a file |
 
 Times are in seconds.
 
@@ -108,12 +107,12 @@ Times are in seconds.
 |---|---|
 """
 _COMMANDS_FOOT = """
-This page is made by `make docs` from the commands themselves.
+`make docs` generates this page from each command's `--help`.
 """
 
 
 def settings() -> str:
-    """Return the page that the table of settings makes."""
+    """Return the text of settings.md."""
     return _HEAD + "".join(_row(key) for key in KEYS) + _FOOT
 
 
@@ -132,7 +131,7 @@ def _toml(value: str | float) -> str:
 
 
 def keys() -> str:
-    """Return the page that the table of actions makes: what works everywhere, then each place in the table's order."""
+    """Return the text of keys.md: the global keys, then those of each screen."""
     places = dict.fromkeys([actions.Where.EVERYWHERE, actions.Where.LINES, *(one.where for one in actions.TABLE)])
     return _KEYS_HEAD + "".join(_place(where) for where in places) + _KEYS_FOOT
 
@@ -147,7 +146,7 @@ def _keys_of(action: actions.Action) -> str:
 
 
 def commands() -> str:
-    """Return the page that the commands make: a line for each, then what each says of itself."""
+    """Return the text of commands.md: an index, then each command's help."""
     lines = (f"| [`{verb}`](#sot-tui-{verb}) | {what} |\n" for verb, what in cli.VERBS.items())
     usages = {f"sot-tui {verb}": import_module(cli.module_of(verb)).USAGE for verb in cli.VERBS}
     told = (f"\n## {name}\n\n```text\n{usage}```\n" for name, usage in {**usages, "sotd": sotd.USAGE}.items())
@@ -175,7 +174,7 @@ PAGES = {"commands.md": commands, "settings.md": settings, "keys.md": keys, "soc
 
 
 def main() -> int:
-    """Write the pages, or compare them; the exit code is 1 when one is not what its table says."""
+    """Write or check the pages. Return 1 if a checked page is out of date."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").partition("\n")[0])
     parser.add_argument("--check", action="store_true", help="write nothing; fail when a page is out of date")
     if not parser.parse_args().check:
@@ -184,7 +183,7 @@ def main() -> int:
         return 0
     old = [name for name, page in PAGES.items() if (DOCS / name).read_text(encoding="utf-8") != page()]
     for name in old:
-        print(f"docs/reference/{name} is not what the product's table says; `make docs` writes it")
+        print(f"docs/reference/{name} is out of date; run `make docs`")
     return 1 if old else 0
 
 

@@ -90,7 +90,7 @@ ON_CHANGE = {
 }
 
 KEYS = (
-    Key("operator", Kind.TEXT, "", "The name agents use to message you. If empty, `operator-<machine>`."),
+    Key("operator", Kind.TEXT, "", "Your address, which agents use to message you. If empty, `operator-<machine>`."),
     Key(
         "theme",
         Kind.TEXT,
@@ -132,7 +132,7 @@ KEYS = (
         "on_leave",
         Kind.CHOICE,
         "rows",
-        "Whether a background daemon takes over when you close the last dashboard: `rows` (if agents are running "
+        "Whether a background daemon takes over when you close the last dashboard: `rows` (only while agents run "
         "or you are away), `always`, or `never`.",
         words=("rows", "always", "never"),
     ),
@@ -140,8 +140,8 @@ KEYS = (
         "clear_dead_locks",
         Kind.CHOICE,
         "ask",
-        "When a crashed process leaves the registry locked while a dashboard is open: `ask` gives you up to five "
-        "minutes to clear the lock yourself; `auto` clears it within a minute.",
+        "When a crashed process leaves the address book locked while a dashboard is open: `ask` gives you up to "
+        "five minutes to clear the lock yourself; `auto` clears it within a minute.",
         words=("ask", "auto"),
     ),
     Key(

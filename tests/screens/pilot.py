@@ -1,7 +1,7 @@
-"""When Textual's pilot goes on after a key, a click or a pause.
+"""Makes Textual's pilot wait until the app is really idle after a key, a click or a pause.
 
-By itself it looks at how busy this process is, which says nothing on a machine that others keep busy. Here it goes on
-when the app has nothing left to do and the engine's threads have answered: a fact, which a busy machine only delays.
+By default the pilot guesses from this process's CPU use, which is unreliable on a busy machine. Here it continues once
+the app has no pending work and the engine's threads have replied.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ from textual.widgets import Button
 from sot_tui.engine.executors import Executor, Pool
 
 MOST_ROUNDS = 400
-"""Rounds of the loop after which an app is taken for one that never rests, such as one that shows a flood."""
+"""Loop iterations after which we stop waiting for an app that is never idle, such as one showing a flood."""
 ANSWER_SECS = 0.5
-"""A thread that has been at its work for longer waits for something, such as a lock, and is not waited for."""
+"""A thread that works for longer than this is assumed to be blocked, such as on a lock, and is not waited for."""
 STEP_SECS = 0.03
 _asked_at = []
 _parsed = {}
@@ -35,30 +35,30 @@ _paint = Compositor.render_update
 
 @pytest.fixture(autouse=True)
 def patient_pilot(monkeypatch, request):
-    """Make every pilot wait for facts, and parse a style sheet once for each theme and not for each app."""
+    """Make every pilot wait for an idle app, and cache parsed style sheets across apps."""
     monkeypatch.setattr(textual.app, "wait_for_idle", settle)
     monkeypatch.setattr(textual.pilot, "wait_for_idle", settle)
     monkeypatch.setattr(textual.pilot.Pilot, "pause", _pause)
     monkeypatch.setattr(Stylesheet, "_parse_rules", _once(Stylesheet._parse_rules))
-    monkeypatch.setattr(RuleSet, "__hash__", object.__hash__)  # the same by identity, and not in Python
-    if "svg" not in request.fixturenames:  # a picture is of every frame painted over the last
+    monkeypatch.setattr(RuleSet, "__hash__", object.__hash__)  # also hashes by identity, but in C
+    if "svg" not in request.fixturenames:  # a snapshot needs every frame to be painted
         monkeypatch.setattr(Compositor, "render_update", _paint_later)
     else:
         for wait in ("_BUSY_COUNTDOWN", "_NO_MATCHES_COUNTDOWN", "_RESULT_BATCH_TIME"):
-            monkeypatch.setattr(CommandPalette, wait, 600.0)  # a slow machine gets the same palette
-    monkeypatch.setattr(Button, "_start_active_affect", lambda _: None)  # meanwhile it would take no second click
+            monkeypatch.setattr(CommandPalette, wait, 600.0)  # the palette must look the same on a slow machine
+    monkeypatch.setattr(Button, "_start_active_affect", lambda _: None)  # a button ignores clicks during this effect
     for threads in (Executor, Pool):
         monkeypatch.setattr(threads, "run", _watched(threads.run))
 
 
 def strips(app):
-    """Return the screen's lines. Unless Textual is told what lies below a dialog, it keeps the wrong screen there."""
+    """Return the screen's lines. The background screens are set first, or Textual shows a stale one behind a dialog."""
     visible_screen_stack.set(app._background_screens)
     return app.screen._compositor.render_strips()
 
 
 def _paint_later(compositor, full=False, **how):
-    """Skip the frames between two pauses, as a slow terminal does: what is to be painted adds up."""
+    """Skip partial frames between pauses, as a slow terminal does. Dirty regions accumulate."""
     return _paint(compositor, full, **how) if full else None
 
 
@@ -85,7 +85,7 @@ def _watched(run):
 
 
 async def _pause(pilot, delay=None):
-    """Let the app rest for so long; the time in which it works or is stalled does not count."""
+    """Let the app idle for `delay` seconds, not counting the time in which it is busy or stalled."""
     await settle()
     for _ in range(math.ceil((delay or 0) / STEP_SECS)):
         await asyncio.sleep(min(delay, STEP_SECS))
@@ -95,7 +95,7 @@ async def _pause(pilot, delay=None):
 
 
 async def settle(*_):
-    """Return when all is laid out, and all others in this loop wait for a person, a timer or another process."""
+    """Wait until layout is complete and every other task is waiting for input, a timer or another process."""
     app, ready = active_app.get(), asyncio.get_running_loop()._ready
     for _round in range(MOST_ROUNDS):
         await asyncio.sleep(0)
@@ -110,12 +110,12 @@ async def settle(*_):
         if not behind:
             return
         for screen in behind:
-            screen._on_timer_update()  # what it does by itself sixty times a second
+            screen._on_timer_update()  # normally called sixty times a second
 
 
 def _is_behind(screen):
-    """Tell whether a screen still has something to lay out or to paint."""
+    """Return whether a screen has pending layout or painting."""
     if screen._layout_required or screen._scroll_required or screen._dirty_widgets or screen._callbacks:
         return True
-    # One below a dialog asks for this anew whenever it was painted.
+    # A screen behind a dialog requests another repaint after each one.
     return screen._repaint_required and screen is screen.app.screen
